@@ -123,6 +123,10 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
 
 /// The messages in a second of virtual time.
 fn messages_per_second(scenario: &Scenario) -> f64 {
+    scenario.by_era().iter().map(|(share, era)| share * messages_per_second_in_era(era)).sum()
+}
+
+fn messages_per_second_in_era(scenario: &Scenario) -> f64 {
     let peers = f64::from(scenario.peers);
     let rate = scenario.load.as_ref().map_or(0.0, |load| {
         load.rate_max().map_or(10.0, |rate| rate / f64::from(load.bundle_size()))

@@ -33,7 +33,7 @@ fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform
         cells.iter().any(|it| it.scenario().is_some() && !it.given.contains_key("duration"));
     let has_chain = any(|it| it.chain.enabled);
     let has_miners =
-        any(|it| it.chain.enabled && it.chain.engine.about().makers() == Makers::Miners);
+        any(|it| it.chain.enabled && it.engines().iter().any(|it| it.makers() == Makers::Miners));
     let has_rate =
         any(|it| it.load.as_ref().is_some_and(|it| it.rate.is_some() && it.changes.is_empty()));
     let can_explain = platform == Platform::Simulated

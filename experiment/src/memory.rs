@@ -110,7 +110,14 @@ impl MemoryNeed {
     }
 
     fn with_growth(self, scenario: &Scenario, plan: Option<&ScenarioPlan>) -> Self {
-        let Growth { blocks, payments } = Growth::of(scenario, plan);
+        let add = |sum: Self, (share, era): &(f64, Scenario)| {
+            let Growth { blocks, payments } = Growth::of(era, plan);
+            sum.with_era(era, Growth { blocks: share * blocks, payments: share * payments })
+        };
+        scenario.by_era().iter().fold(self, add)
+    }
+
+    fn with_era(self, scenario: &Scenario, Growth { blocks, payments }: Growth) -> Self {
         let engine = &scenario.chain.engine;
         let validators = f64::from(engine.validator_count(scenario.peers));
         let signers = if engine.about().is_final() { validators } else { 0.0 };

@@ -63,10 +63,10 @@ impl Fingerprint {
 
     /// The fingerprints of the loaded protocols that these cells run, by name.
     pub fn of_cells(cells: &[GridCell]) -> Vec<Self> {
-        let engines = cells.iter().filter_map(|cell| match &cell.workload {
-            Workload::Attack(attack) => Some(attack.attacked_engine()),
-            Workload::Chain(scenario) => Some(scenario.chain.engine.about().name),
-            Workload::Search(_) => None,
+        let engines = cells.iter().flat_map(|cell| match &cell.workload {
+            Workload::Attack(attack) => vec![attack.attacked_engine()],
+            Workload::Chain(scenario) => scenario.engines().iter().map(|it| it.name).collect(),
+            Workload::Search(_) => Vec::new(),
         });
         engines.collect_set().into_iter().filter_map(Self::of).collect()
     }

@@ -9,6 +9,7 @@ mod parts;
 mod payments;
 mod schedule;
 mod starts;
+mod switch;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -37,10 +38,10 @@ use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
-use crate::measure::LoadSamples;
+use crate::measure::{LoadSamples, SwitchLog};
 use crate::mining_process::Race;
 use crate::observe::Observed;
-use crate::oracle::check_view_start;
+use crate::oracle::{check_disk_loss, check_mining_tip, check_view_start};
 use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
 use crate::reach::Reach;
@@ -130,6 +131,8 @@ pub struct Trial {
     pub(crate) engine_log: EngineLog,
     pub(crate) limits: LimitLog,
     pub(crate) load_samples: LoadSamples,
+    pub(crate) switch_log: SwitchLog,
+    refused_switch: Option<String>,
     churn: Vec<(PeerId, ChurnSchedule)>,
     /// Nodes that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
@@ -175,11 +178,7 @@ impl Trial {
     fn new(plan: ScenarioPlan) -> Self {
         // This saves real time only: a node's simulated processor pays for ed25519.
         synod_ledger::accept_keyed_hashes();
-        // Only proof of work has a mining race.
-        let (rate, target) = match plan.chain.pow() {
-            Some(pow) => (plan.hash_rate / pow.block_time().as_secs_f64(), pow.params().target),
-            None => (0.0, CompactTarget::MAX),
-        };
+        let (rate, target) = mining_pace(&plan);
         Self {
             race: Race::new(plan.seed, &plan.power, rate, target),
             observed: Observed::new(&plan),
@@ -203,6 +202,8 @@ impl Trial {
             engine_log: EngineLog::new(&plan.chain),
             limits: LimitLog::default(),
             load_samples: LoadSamples::default(),
+            switch_log: SwitchLog::default(),
+            refused_switch: None,
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             starts: Starts::new(plan.graph.peer_count()),
@@ -244,7 +245,7 @@ impl Trial {
         net.is_up(peer).then(|| QueryId(host.search(net, peer, overlay, question, 1) as u64))
     }
 
-    /// The chain.
+    /// The chain, in the current era.
     pub fn chain(&self) -> &Arc<Chain> {
         &self.plan.chain
     }
@@ -283,7 +284,10 @@ impl Trial {
             self.chain().about().profile().is_probabilistic && self.plan.schedule.is_empty();
         match finality.fork {
             Some(fork) if !may_overrule => Some(fork.to_string()),
-            _ => finality.violation.as_ref().or(self.engine_log.conflict.as_ref()).cloned(),
+            _ => {
+                let violation = finality.violation.as_ref().or(finality.dropped.as_ref());
+                violation.or(self.engine_log.conflict.as_ref()).cloned()
+            }
         }
     }
 
@@ -450,6 +454,9 @@ impl Trial {
                 net.command(net.now() + LOAD_TIME, peer, Command::Replica(loaded));
             }
             ReplicaEvent::Mine(Some(job)) => {
+                if let Err(reason) = check_mining_tip(net, peer) {
+                    self.engine_log.violation.get_or_insert(reason);
+                }
                 if self.race.on_job(job.target) {
                     self.restart_seal_timer(net);
                 }
@@ -624,6 +631,11 @@ impl Experiment for Trial {
         if self.undo_cancelled_start(net, peer) {
             return;
         }
+        if self.starts.wiped.remove(&peer) == Some(self.chain().era_id())
+            && let Err(reason) = check_disk_loss(net, &self.plan, peer)
+        {
+            self.engine_log.violation.get_or_insert(reason);
+        }
         if self.plan.is_full(peer) {
             self.observed.started(peer);
         }
@@ -679,6 +691,15 @@ impl Experiment for Trial {
 
     fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {
         work::of_effect(peer.full_replica(), effect)
+    }
+}
+
+/// The blocks per second of all miners at the era's first target, and that target. Only proof of
+/// work has a mining race.
+fn mining_pace(plan: &ScenarioPlan) -> (f64, CompactTarget) {
+    match plan.chain.pow() {
+        Some(pow) => (plan.hash_rate / pow.block_time().as_secs_f64(), pow.params().target),
+        None => (0.0, CompactTarget::MAX),
     }
 }
 

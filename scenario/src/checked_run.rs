@@ -187,6 +187,9 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
     let net = world.net();
     let trial = world.experiment();
     let broken = |reason: String| Some(Broken { step: net.stats().steps, at: net.now(), reason });
+    if let Some(reason) = trial.refused_switch() {
+        return broken(reason.to_owned());
+    }
     for check in checks {
         match check {
             Check::Agreement => {

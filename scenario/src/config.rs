@@ -11,6 +11,7 @@ mod certificates;
 mod chain;
 mod coins;
 mod draft;
+mod eras;
 mod error;
 mod genesis;
 mod gossip;
@@ -27,6 +28,7 @@ mod schedule;
 mod sections;
 mod size;
 mod stakes;
+mod switch;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -52,6 +54,9 @@ pub use certificates::Certificates;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 #[doc(hidden)]
 pub use draft::PlanDraft;
+#[doc(hidden)]
+pub use eras::PlannedEra;
+pub(crate) use eras::{Boundary, EraPlan};
 pub use error::{ScenarioError, TextPosition};
 pub use genesis::Founders;
 pub use gossip::{
@@ -73,6 +78,9 @@ pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, 
 pub(crate) use size::PEERS_MAX;
 pub(crate) use stakes::STAKES;
 pub use stakes::read_stakes;
+pub use switch::Switch;
+#[doc(hidden)]
+pub use switch::{NextEra, SwitchContext};
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the
 /// program version determine a run.
@@ -286,7 +294,9 @@ impl Scenario {
         read: &dyn Fn(&str) -> io::Result<String>,
     ) -> Result<PlanDraft, ScenarioError> {
         self.check()?;
-        let mut drawn = self.draw_peers(seed)?;
+        let mut with_stakes = self.clone();
+        let stake_warnings = with_stakes.read_stakes(read)?;
+        let mut drawn = with_stakes.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
         let graph = self.topology.build_with_warnings(self.peers, &mut rng, read);
         let (graph, mut warnings) =
@@ -312,8 +322,7 @@ impl Scenario {
         if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
             overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
         }
-        let mut with_stakes = self.clone();
-        warnings.extend(with_stakes.read_stakes(read)?);
+        warnings.extend(stake_warnings);
         warnings.extend(self.validators_warning());
         let workload = match &self.load {
             Some(load) => load.workload(&mut drawn.load, read, &mut warnings)?,
@@ -347,6 +356,7 @@ impl Scenario {
             schedule: self.schedule.clone(),
             roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
             overlays: drawn.overlays,
+            eras: drawn.eras.with_bundling(self.bundling(workload.bundle)),
             workload,
             has_real_signatures: self.real_signatures,
             warnings,
@@ -380,7 +390,8 @@ impl Scenario {
             if let Topology::File { path } = &mut self.topology { Some(path) } else { None };
         let times = self.load.as_mut().and_then(|load| load.times.as_mut());
         let regions = self.links.regions.as_mut().filter(is_file);
-        regions.into_iter().chain(edges).chain(times).chain(self.chain.files_mut())
+        let stakes = stakes::files_mut(&mut self.chain, &mut self.actions);
+        regions.into_iter().chain(edges).chain(times).chain(stakes)
     }
 
     /// Draws everything but the topology and the links.
@@ -392,8 +403,6 @@ impl Scenario {
             let drawn = action.draw(self.peers, seed);
             actions.push(drawn.map_err(|error| error.within(&format!("actions[{index}]")))?);
         }
-        // Actions at the same time are executed in the order of the file.
-        actions.shared_sort_by_key(Action::at);
         let churn = self.churn.as_ref().map(|churn| churn.schedules(self.peers, seed)).transpose();
         let load = self.load.as_ref().map(|load| load.load(&self.stop)).transpose();
         let load = load.map_err(|error| error.within("load"))?.unwrap_or(Load::NONE);
@@ -411,7 +420,7 @@ impl Scenario {
         let light = self.draw_light(&chain, seed)?;
         let mut power = self.mining.power(self.peers, seed).map_err(|it| it.within("mining"))?;
         light.iter().for_each(|peer| power[peer.0 as usize] = 0);
-        let is_mined = chain.about().makers() == Makers::Miners;
+        let is_mined = self.engines().iter().any(|about| about.makers() == Makers::Miners);
         if is_mined && !light.is_empty() && power.iter().all(|power| *power == 0) {
             return Err(ScenarioError::field(
                 "light",
@@ -422,8 +431,9 @@ impl Scenario {
         if !self.chain.enabled {
             power.fill(0);
         }
-        let engine = &self.chain.with_params_in_place().map_err(|it| it.within("chain"))?.engine;
-        let adversaries = adversaries::draw(&self.adversaries, engine, self.peers, seed)?;
+        let (eras, adversaries) = self.draw_eras(&chain, &mut actions, &light, seed)?;
+        // Actions at the same time are executed in the order of the file.
+        actions.shared_sort_by_key(Action::at);
         self.check_schedule(&chain, &adversaries)?;
         Ok(Drawn {
             power,
@@ -434,6 +444,7 @@ impl Scenario {
             churn: churn.map_err(|error| error.within("churn"))?.unwrap_or_default(),
             absent: self.absent.draw(self.peers, seed, "absent")?,
             adversaries,
+            eras,
         })
     }
 
@@ -477,6 +488,7 @@ impl Scenario {
             (!self.adversaries.is_empty(), "`adversaries`"),
             (!is_nobody(&self.light), "`light`"),
             (self.stop.blocks.is_some(), "`stop.blocks`"),
+            (self.switches().next().is_some(), "a `switch`"),
         ];
         match needs_chain.into_iter().find(|(is_so, _)| *is_so && !self.chain.enabled) {
             Some((_, what)) => {
@@ -502,6 +514,7 @@ struct Drawn {
     churn: Vec<(PeerId, ChurnSchedule)>,
     absent: Vec<PeerId>,
     adversaries: BTreeMap<PeerId, adversary::Behaviour>,
+    eras: EraPlan,
 }
 
 /// The maximum length of a name in bytes, which is also the limit for a chain's name.

@@ -151,8 +151,9 @@ pub(crate) fn forge(
             payment = Some(draft.sign(vec![(outpoint, owner)], output, owner));
         }
         Forgery::Past => {
-            let times =
-                replica.tree().ancestry(&replica.tip()).map(|header| HeaderSummary::of(header));
+            let headers = replica.tree().ancestry(&replica.tip());
+            let in_era = headers.take_while(|header| !replica.chain().is_past(header));
+            let times = in_era.map(|header| HeaderSummary::of(header));
             draft.time = median(&times.collect::<Vec<_>>());
         }
         Forgery::Phantom => {
@@ -341,7 +342,14 @@ impl<'a> BlockDraft<'a> {
             false => Seal::Declared { target: self.target, draw: self.draw },
         };
         Block::new(
-            Header { chain, parent, height, time: self.time, root, seal },
+            Header {
+                chain: self.replica.chain().era_id(),
+                parent,
+                height,
+                time: self.time,
+                root,
+                seal,
+            },
             coinbase,
             self.payments,
         )

@@ -47,7 +47,7 @@ pub use chain_experiment::{Acknowledged, Alarm, Trial};
 pub use churn_schedule::ChurnSchedule;
 pub use compat::root::*;
 pub use config::{Scenario, ScenarioError};
-pub use observe::{Found, Observed, REACHES};
+pub use observe::{Found, Observed, ObservedEra, REACHES};
 pub use outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
 pub use plan::{Clients, Load, ScenarioPlan, Stop};
 pub use run::{Broken, Ended, Progress, Watch, advance, drive, run};

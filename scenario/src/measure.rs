@@ -8,7 +8,7 @@
 //! Tene, "How not to measure latency"). In a closed loop, a slow network does reduce its load.
 
 mod client;
-mod computed;
+mod eras;
 mod formulas;
 mod latency;
 mod log;
@@ -16,8 +16,10 @@ mod saturation;
 mod search;
 mod simulated;
 mod stall;
+mod switches;
 mod theory;
 mod throughput;
+mod totals;
 pub(crate) mod traffic;
 mod under_load;
 pub mod waits;
@@ -25,11 +27,10 @@ pub mod waits;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
-use self::computed::Computed;
+pub use self::eras::{EraSpan, LoggedEra};
 use self::formulas::Run;
 pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
@@ -38,11 +39,16 @@ use self::saturation::Sample;
 pub use self::saturation::{Bound, Busiest, CoreUse, Saturation};
 use self::simulated::SimulatedRun;
 pub use self::stall::Stall;
+pub(crate) use self::switches::SwitchLog;
+#[doc(hidden)]
+pub use self::switches::{EraMeter, MeteredEra};
 pub use self::throughput::{Throughput, carried_per_second};
+use self::totals::Totals;
+pub(crate) use self::totals::sent_by_kind;
 pub(crate) use self::traffic::is_sent_per_transaction;
 pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
-use crate::metrics::{ChainMetric, Figures};
+use crate::metrics::{ChainMetric, EraFigures, Figures};
 use crate::overlay::compare::SearchMeter;
 use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
@@ -112,7 +118,6 @@ impl Measurement {
             net.count_work();
         }
         let mut samples = Vec::new();
-        let mut computed = Vec::new();
         let mut loads = Vec::new();
         for until in [params.from, params.until, end] {
             while let Some(meter) = &mut meter
@@ -126,14 +131,14 @@ impl Measurement {
             if run_until(&mut world, until, watch)? == Watch::Stop {
                 return Ok(None);
             }
-            samples.push(sent_so_far(&world));
-            computed.push(Computed::so_far(&world));
+            samples.push(Totals::so_far(&world));
             loads.push(Sample::of(&world));
         }
-        let sent = sent_between(&samples[0], &samples[1]);
-        let computed = computed[1].since(computed[0]);
-        let mut measurement =
-            Self::new(&world, params, energy, sent, computed, Throughput::InWindow);
+        if let Some(reason) = world.experiment().refused_switch().map(str::to_owned) {
+            return Err(Broken { step: world.net().stats().steps, at: world.net().now(), reason });
+        }
+        let ends = samples.first_chunk().expect("both ends of the window have a sample");
+        let mut measurement = Self::new(&world, params, energy, ends, Throughput::InWindow);
         measurement.log.saturation = Some(Saturation::between(&world, &loads[0], &loads[1]));
         if let Some(searches) = meter.and_then(|meter| meter.finish(&world)) {
             measurement.figures.add_searches(&searches, has_chain);
@@ -145,16 +150,16 @@ impl Measurement {
     /// [`Trial::keep_arrivals`], and those of processors a scenario that has them. Rates are those
     /// of the [time under load](RunLog::under_load).
     pub fn so_far(world: &World<Trial>) -> Self {
-        let computed = Computed::so_far(world);
+        let ends = [Totals::default(), Totals::so_far(world)];
         let params = MeasureParams::so_far(world);
         let energy = EnergyModel::default();
-        let mut measurement =
-            Self::new(world, &params, &energy, sent_so_far(world), computed, Throughput::UnderLoad);
+        let mut measurement = Self::new(world, &params, &energy, &ends, Throughput::UnderLoad);
         measurement.log.saturation = Some(Saturation::under_load(world, &measurement.log));
         measurement
     }
 
-    /// Whether the run of this plan had stopped confirming at the end of the window.
+    /// Whether the run of this plan had stopped confirming at the end of the window. After a
+    /// switch, it needs [`Trial::scenario_plan`], which has the last era's chain.
     pub fn stall(&self, plan: &ScenarioPlan) -> Option<Stall> {
         // Without miners nothing is confirmed, but validators go on.
         let wound_down = self.log.wound_down.filter(|_| !plan.chain.about().is_final());
@@ -173,20 +178,34 @@ impl Measurement {
         accepted.into_iter().filter_map(payment).collect()
     }
 
-    /// `sent` and `computed` are those of the window.
+    /// `ends` has the totals at both ends of the window.
     fn new(
         world: &World<Trial>,
         params: &MeasureParams,
         energy: &EnergyModel,
-        sent: SentByKind,
-        computed: Computed,
+        ends: &[Totals; 2],
         throughput: Throughput,
     ) -> Self {
+        let trial = world.experiment();
         let simulated = SimulatedRun::new(world, params);
-        let log = simulated.log(&sent, computed.time, throughput);
-        let run = Run::new(&log, world.experiment().scenario_plan(), energy);
-        let figures = Figures::of_simulated_run(&run, &simulated, computed.signatures);
-        Self { log, figures, sent }
+        let totals = ends[1].since(&ends[0]);
+        let log = simulated.log(&totals, throughput);
+        let run = Run::new(&log, trial.scenario_plan(), energy);
+        let mut figures = Figures::of_simulated_run(&run, &simulated, totals.signatures);
+        let of_era = |era: &MeteredEra<Totals>| {
+            let [first, last] = era.counters(&log.window, ends)?;
+            let totals = last.since(first);
+            let mut own = simulated.with_counters(log.of_era(&era.logged), &totals);
+            // Only the engines of other eras may count rounds.
+            own.rounds = own.rounds.filter(|rounds| *rounds > 0);
+            let plan = era.plan(trial.scenario_plan());
+            let run = Run::new(&own, &plan, energy);
+            let simulated = simulated.of_era(&era.logged);
+            let figures = Figures::of_simulated_run(&run, &simulated, totals.signatures);
+            Some(EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures))
+        };
+        figures.set_eras(trial.switch_log.meter.eras().iter().filter_map(of_era).collect());
+        Self { log, figures, sent: totals.sent }
     }
 }
 
@@ -249,11 +268,7 @@ pub fn measure_so_far(world: &World<Trial>) -> Measured {
 /// The log of a run from its beginning until now.
 pub(crate) fn log_so_far(world: &World<Trial>) -> RunLog {
     let params = MeasureParams::so_far(world);
-    SimulatedRun::new(world, &params).log(
-        &sent_so_far(world),
-        world.net().processor_time(),
-        Throughput::UnderLoad,
-    )
+    SimulatedRun::new(world, &params).log(&Totals::so_far(world), Throughput::UnderLoad)
 }
 
 /// Runs until a time, and tells `watch` which share of the whole run is done.
@@ -280,33 +295,6 @@ pub const VOTES: [&str; 3] = ["commit", "pre_prepare", "prepare"];
 
 /// The messages and bytes sent, by kind of message.
 type SentByKind = BTreeMap<&'static str, MessageCount>;
-
-fn sent_so_far(world: &World<Trial>) -> SentByKind {
-    sent_by_kind(world).filter(|(_, sent)| sent.messages > 0).collect_map()
-}
-
-/// What all peers have sent since the start of the run, as single transactions would count it.
-pub(crate) fn sent_by_kind(
-    world: &World<Trial>,
-) -> impl Iterator<Item = (&'static str, MessageCount)> {
-    let bundle = world.experiment().chain().bundling().size();
-    world.net().counters().traffic.by_kind().into_iter().map(move |mut traffic| {
-        if is_sent_per_transaction(traffic.kind) {
-            traffic.sent.messages *= u64::from(bundle);
-        }
-        (traffic.kind, traffic.sent)
-    })
-}
-
-/// What was sent between two samples, each of which counts from the start of the run.
-fn sent_between(first: &SentByKind, second: &SentByKind) -> SentByKind {
-    let difference = |(kind, count): (&&'static str, &MessageCount)| {
-        let before = first.get(kind).copied().unwrap_or_default();
-        let messages = count.messages - before.messages;
-        (*kind, MessageCount { messages, bytes: count.bytes - before.bytes })
-    };
-    second.iter().map(difference).filter(|(_, count)| count.messages > 0).collect_map()
-}
 
 impl MeasureParams {
     /// A window over a run until now, and the attacker that experiments assume by default.

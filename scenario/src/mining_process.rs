@@ -58,6 +58,15 @@ impl Race {
         }
     }
 
+    /// Begins an era with this total rate at its first target. The random numbers go on.
+    pub(crate) fn set_pace(&mut self, rate: f64, first: CompactTarget) {
+        self.rate = rate;
+        self.first_work = work_as_f64(first);
+        self.easiest = 1.0;
+        self.ease.clear();
+        self.rejected = 0;
+    }
+
     /// Whether any node mines.
     pub(crate) fn has_miners(&self) -> bool {
         self.total() > 0 && self.rate > 0.0

@@ -1,6 +1,7 @@
 //! Observations of a whole network: who found each block, when it reached the nodes, forks and
 //! reorganisations.
 
+mod eras;
 mod finality;
 
 use std::collections::{BTreeMap, HashMap};
@@ -8,10 +9,12 @@ use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use synod_consensus::Replica;
+use synod_consensus::engine::Makers;
 use synod_consensus::pbft::{ValidatorId, View};
 use synod_ledger::{Address, BlockId, Height};
 use synod_machine::{PeerId, Reject, Time};
 
+pub use self::eras::ObservedEra;
 pub(crate) use self::finality::{FORK, Finality};
 use crate::ScenarioPlan;
 use crate::forge::CheapBranch;
@@ -48,6 +51,8 @@ pub struct Found {
     arrivals: Vec<Time>,
     /// The time in its header. With pBFT, this is when it was proposed.
     pub(crate) stamp: Time,
+    /// Whether a stake has won it.
+    pub(crate) is_minted: bool,
 }
 
 impl Found {
@@ -71,6 +76,7 @@ pub struct Observed {
     /// The staker or validator that has each address. The first node that has a block on its chain
     /// need not be its maker.
     makers: HashMap<Address, PeerId>,
+    eras: Vec<ObservedEra>,
     pub(crate) finality: Finality,
     /// All blocks, parents before children, beginning with the genesis.
     found: Vec<Found>,
@@ -95,7 +101,7 @@ pub struct Observed {
     pub conflicts: u64,
     /// The number of reports of slashable offences; every node reports each offence.
     pub offences: u64,
-    /// The number of reports of equivocation by validator.
+    /// The number of reports of equivocation by validator, in the current era.
     pub caught: BTreeMap<ValidatorId, u64>,
     /// The highest view that a validator started.
     pub view: View,
@@ -125,17 +131,14 @@ impl Observed {
             has_block: vec![u64::MAX; peers.div_ceil(64) as usize],
             arrivals: Vec::new(),
             stamp: Time::ZERO,
-        };
-        let signers: Vec<PeerId> = match plan.validators().count() {
-            0 if plan.chain.state().stakes().is_empty() => Vec::new(),
-            0 => (0..peers).map(PeerId).collect(),
-            _ => plan.validators().nodes().collect(),
+            is_minted: false,
         };
         Self {
             peers,
             full: plan.full_count(),
             keeps_arrivals: false,
-            makers: signers.into_iter().map(|it| (signer(it).address(), it)).collect(),
+            makers: makers(plan),
+            eras: Vec::new(),
             finality: Finality::new(plan),
             index: HashMap::from([(genesis.id, 0)]),
             found: vec![genesis],
@@ -277,6 +280,7 @@ impl Observed {
             has_block: vec![0; self.peers.div_ceil(64) as usize],
             arrivals: vec![Time::MAX; if self.keeps_arrivals { self.peers as usize } else { 0 }],
             stamp,
+            is_minted: header.seal.staker().is_some(),
         });
         self.on_tip.push(0);
         self.index.insert(tip, self.found.len() - 1);
@@ -318,7 +322,7 @@ impl Observed {
 
     /// The blocks whose transactions were committed since the last call: those that are
     /// `generations` below a block that reached half of the nodes, or else those that half of them
-    /// have as final.
+    /// have as final. An era's first block commits all blocks below it.
     pub(crate) fn take_committed(&mut self, generations: Option<usize>) -> Vec<BlockId> {
         let reached_half = std::mem::take(&mut self.reached_half);
         let Some(generations) = generations else { return self.finality.take_committed() };
@@ -327,6 +331,20 @@ impl Observed {
                 (0..generations).try_fold(*index, |index, _| self.found[index].parent)?;
             self.found[ancestor].parent.map(|_| self.found[ancestor].id)
         };
-        reached_half.iter().filter_map(ancestor_id).collect()
+        let begins_era =
+            |index: &&usize| self.eras.iter().any(|it| it.block == self.found[**index].id);
+        let era_block = reached_half.iter().find(begins_era).copied();
+        let past = std::iter::successors(era_block, |index| self.found[*index].parent);
+        let past = past.map(|index| self.found[index].id);
+        reached_half.iter().filter_map(ancestor_id).chain(past).collect()
     }
+}
+
+/// The stakers or validators of the plan's era, by their addresses.
+fn makers(plan: &ScenarioPlan) -> HashMap<Address, PeerId> {
+    let signers: Vec<PeerId> = match plan.chain.about().makers() {
+        Makers::Stakers => (0..plan.graph.peer_count()).map(PeerId).collect(),
+        _ => plan.validators().nodes().collect(),
+    };
+    signers.into_iter().map(|peer| (signer(peer).address(), peer)).collect()
 }

@@ -8,6 +8,7 @@
 
 mod chains;
 mod coins;
+mod eras;
 pub(crate) mod headers;
 mod model;
 mod payments;
@@ -29,6 +30,7 @@ use synod_machine::{PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
 
+pub(crate) use self::eras::{check_disk_loss, check_mining_tip};
 use self::headers::Wide;
 use self::model::Model;
 pub(crate) use self::run::{
@@ -64,10 +66,10 @@ pub enum Oracle {
     /// A block issues exactly the scheduled subsidy, and pays its producer exactly the fees.
     Emission,
     /// A transaction with enough confirmations is not lost, even if a heavier branch replaces its
-    /// block.
+    /// block. A switch drops no final block.
     Finality,
     /// A node's tip is the end of the heaviest chain whose blocks it has, and the first of equally
-    /// heavy ones.
+    /// heavy ones. A switch keeps the heaviest chain.
     ForkChoice,
     /// A block's header has the height, target, time and seal that its ancestors require.
     Header,
@@ -268,12 +270,14 @@ impl Oracles {
         self.plan = Arc::clone(&world.experiment().plan);
         let now = world.net().now();
         self.note_wipes(now);
+        self.check_switches(world)?;
         check_rejects(world)?;
         let overlays = world.experiment().overlays.as_ref();
         if let Some(reason) = overlays.and_then(|it| it.searches.violation.clone()) {
             return Err(Verdict::Unsafe(Oracle::Promise, reason));
         }
         self.check_validators(world)?;
+        self.check_refusal(world.experiment())?;
         for peer in world.net().peers() {
             let Some(host) = world.net().full_peer(peer) else { continue };
             self.check_blocks(world, peer, host)?;
@@ -335,7 +339,7 @@ impl Oracles {
         Ok(())
     }
 
-    /// Whether a node is a validator that is faulty during the whole run. Such a node may lose
+    /// Whether a node is a validator that is faulty during the whole era. Such a node may lose
     /// transactions, and need not agree with the others.
     fn is_faulty(&self, peer: PeerId) -> bool {
         self.plan.adversaries.contains_key(&peer)
@@ -470,6 +474,7 @@ impl Oracles {
         if self.scope == Scope::Recent {
             return Ok(()); // Counting the records takes as long as reading them all.
         }
+        eras::check_old_records(world, peer)?;
         // Each transaction that was submitted to the node has one record, also if the node crashed
         // before it answered. The limit is not exact: it counts the transactions of all nodes.
         let trial = world.experiment();
@@ -484,11 +489,19 @@ impl Oracles {
         let validators = self.plan.chain.genesis().engine.validators().len();
         let added_records =
             self.plan.chain.other().map_or(0, |rule| rule.engine().records_max(validators));
-        let records_max =
-            block_records + payments + agreement_records + RECORDS_OF_STAKE + added_records;
+        let era_records = usize::from(self.model.switch_count() > 0);
+        let records_max = block_records
+            + era_records
+            + payments
+            + agreement_records
+            + RECORDS_OF_STAKE
+            + added_records;
         let records = world.net().disk(peer).len();
         // Vertices are deleted only after a commit.
-        if records > records_max && run::tolerance::has_enough_leaders_after_healing(&self.plan) {
+        if records > records_max
+            && eras::is_disk_current(world, peer)
+            && run::tolerance::has_enough_leaders_after_healing(&self.plan)
+        {
             let reason = format!(
                 "node {} stores {records} records, at most {records_max} are allowed",
                 peer.0

@@ -240,20 +240,22 @@ pub(crate) fn stakes(world: &World<Trial>) -> Vec<StakeFigures> {
     let net = world.net();
     let trial = world.experiment();
     let observed = trial.observed();
-    let stakes = trial.chain().state().stakes();
+    let stakes = trial.chain().genesis().created_stakes();
     let host_at_tip = peer_at_common_tip(world).and_then(|peer| net.full_peer(peer));
-    let total = trial.chain().state().stake_total();
-    let main = observed.main_chain();
+    let total: u64 = stakes.values().map(|stake| stake.0).sum();
+    let found = || observed.found().iter().filter(|block| block.is_minted);
+    let mut main = observed.main_chain();
+    main.retain(|block| block.is_minted);
     let of_peer = |peer: PeerId| {
         let address = signer(peer).address();
-        let (_, stake) = stakes.iter().find(|(owner, _)| *owner == address)?;
-        let blocks = main[1..].iter().filter(|block| block.by == peer).count() as u64;
+        let stake = stakes.get(&address)?;
+        let blocks = main.iter().filter(|block| block.by == peer).count() as u64;
         Some(StakeFigures {
             peer: peer.0,
-            stake_share: ratio(stake.0 as f64, total.0 as f64),
-            found: observed.found()[1..].iter().filter(|block| block.by == peer).count() as u64,
+            stake_share: ratio(stake.0 as f64, total as f64),
+            found: found().filter(|block| block.by == peer).count() as u64,
             blocks,
-            block_share: ratio(blocks as f64, (main.len() - 1) as f64),
+            block_share: ratio(blocks as f64, main.len() as f64),
             lost_at: host_at_tip
                 .and_then(|host| host.replica().state().last_slashed_at(&address))
                 .map(|height| height.0),

@@ -13,7 +13,7 @@ use synod_sim::model::{Graph, LinkModel};
 
 use crate::ChurnSchedule;
 use crate::arrival_schedule::{Pace, exponential, wait};
-use crate::config::{Action, Arrivals, Impact, Move};
+use crate::config::{Action, Arrivals, EraPlan, Impact, Move};
 use crate::overlay::OverlayPlan;
 use crate::validator_nodes::ValidatorNodes;
 
@@ -25,7 +25,7 @@ pub struct ScenarioPlan {
     pub name: String,
     /// The seed of all random numbers.
     pub seed: u64,
-    /// The simulated chain.
+    /// The simulated chain. In the plan of a [`Trial`](crate::Trial), it is in the current era.
     pub chain: Arc<Chain>,
     /// The gossip protocol for blocks and transactions. Each node replaces the random stream and
     /// the node id by its own.
@@ -59,11 +59,12 @@ pub struct ScenarioPlan {
     /// The number of confirmations after which a transaction counts as committed, if the engine
     /// makes no block final.
     pub confirmations: u64,
-    /// The Byzantine validators and their behaviour during the whole run.
+    /// The Byzantine validators and their behaviour, in the era of the chain.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
     pub(crate) schedule: Vec<Move>,
     pub(crate) roster: Roster,
     pub(crate) overlays: Option<OverlayPlan>,
+    pub(crate) eras: EraPlan,
     pub(crate) workload: Workload,
     /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
     pub(crate) has_real_signatures: bool,
@@ -106,7 +107,10 @@ impl ScenarioPlan {
     /// Which nodes are the chain's validators.
     #[doc(hidden)]
     pub fn validators(&self) -> ValidatorNodes {
-        ValidatorNodes::of(&self.chain)
+        match &self.eras.current {
+            Some(era) => era.validators.clone(),
+            None => ValidatorNodes::first(&self.chain),
+        }
     }
 
     /// What the scenario's files have and is not used, such as a column of a table.

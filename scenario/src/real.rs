@@ -1,6 +1,8 @@
 //! What real nodes make of a scenario: the fields that they refuse, and those that they only
 //! approximate. `synod-localnet` runs the rest.
 
+use synod_sim::model::Span;
+
 pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
@@ -39,11 +41,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "two nodes have one connection",
         ),
         (!chain.enabled, "chain.enabled", "every node has a chain"),
-        (
-            !(0.1..=86_400.0).contains(&chain.block_time.secs()),
-            "chain.block-time",
-            "nodes take from 100 ms to 24 h",
-        ),
+        (!is_real_block_time(chain.block_time), "chain.block-time", BLOCK_TIMES),
         (chain.relay != Relay::Push, "chain.relay", "nodes push whole blocks"),
         (
             chain.certificates != Certificates::List,
@@ -86,9 +84,19 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         if let Some(reason) = action.why_only_simulated() {
             refusals.push((format!("actions[{index}]"), reason));
         }
+        let block_time = action.as_switch().and_then(|switch| switch.block_time);
+        if !block_time.is_none_or(is_real_block_time) {
+            refusals.push((format!("actions[{index}].block-time"), BLOCK_TIMES));
+        }
     }
     refusals
 }
+
+fn is_real_block_time(time: Span) -> bool {
+    (0.1..=86_400.0).contains(&time.secs())
+}
+
+const BLOCK_TIMES: &str = "nodes take from 100 ms to 24 h";
 
 /// The bound that `load.transaction-bytes` violates, if transactions cannot be padded to it.
 fn refused_size(scenario: &Scenario, plan: &ScenarioPlan) -> Option<(String, &'static str)> {
@@ -156,6 +164,10 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
             has(|action| action.at().duration() < START_SPREAD),
             "actions before 1 s: they take place at 1 s, when all nodes run and are connected; \
              only a node that is listed in a crash or wipe at 0 s does not start",
+        ),
+        (
+            has(|action| action.as_switch().is_some()),
+            "switch: nodes take some time to restart, in which they get no transactions",
         ),
         (has(has_fine_times), "times within actions: they are rounded to whole milliseconds"),
         (

@@ -268,6 +268,9 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     candidate.adversaries.iter_mut().map(|adversary| &mut adversary.peers).for_each(remove_others);
     candidate.places.iter_mut().map(|place| &mut place.peers).for_each(remove_others);
     candidate.actions.iter_mut().flat_map(Action::selections_mut).for_each(remove_others);
+    for switch in candidate.actions.iter_mut().filter_map(Action::as_switch_mut) {
+        switch.selections_mut().for_each(|(_, nodes)| remove_others(nodes));
+    }
     let has_no_peers = |action: &Action| action.selections() == [PeerSelection::Listed(Vec::new())];
     candidate.actions.retain(|action| !has_no_peers(action));
     candidate

@@ -76,6 +76,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         schedule: Vec::new(),
         roster: Roster::ALL_FULL,
         overlays: None,
+        eras: Default::default(),
         workload: Workload::PLAIN,
         has_real_signatures: false,
         warnings: Vec::new(),

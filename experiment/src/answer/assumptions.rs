@@ -438,10 +438,11 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
         let peers =
             table.get("peers").and_then(|it| synod_formats::from_toml_value(it.clone()).ok());
         let peers = peers.map(|peers| format!(" of {}", selection(&peers, "nodes")));
+        let engine = field("engine").map(|engine| format!(" to {engine}"));
         format!(
             "{}{} at {}",
             field("do").unwrap_or_default(),
-            peers.unwrap_or_default(),
+            peers.or(engine).unwrap_or_default(),
             field("at").unwrap_or_default()
         )
     };

@@ -16,6 +16,8 @@ pub(crate) struct EngineLog {
     rounds: BTreeMap<PeerId, usize>,
     /// When the greatest of these numbers grew.
     round_starts: Vec<Time>,
+    /// The number of rounds in earlier eras, from which each validator counts on.
+    earlier_rounds: usize,
     /// When each validator has decided a block, if that was before it had a certificate.
     pub(crate) decided: BTreeMap<(BlockId, PeerId), Time>,
     /// In a traced run, the step in which each node has first decided or connected a block.
@@ -23,7 +25,7 @@ pub(crate) struct EngineLog {
     /// The mutex is never locked. It keeps a [`Trial`](super::Trial) `Sync` although an oracle need
     /// not be.
     oracle: Option<Mutex<Box<dyn Oracle>>>,
-    /// The first violation that the engine's oracle has found.
+    /// The first violation that the engine's oracle has found, or a check of a validator's start.
     pub(crate) violation: Option<String>,
     /// The first conflicting commits that an honest validator has reported.
     pub(crate) conflict: Option<String>,
@@ -35,12 +37,20 @@ impl EngineLog {
             counts: BTreeMap::new(),
             rounds: BTreeMap::new(),
             round_starts: Vec::new(),
+            earlier_rounds: 0,
             decided: BTreeMap::new(),
             commit_steps: BTreeMap::new(),
             oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
             violation: None,
             conflict: None,
         }
+    }
+
+    /// The next engine has its own rounds and lemmas.
+    pub(super) fn on_switch(&mut self, chain: &Chain) {
+        self.oracle = Self::new(chain).oracle;
+        self.rounds.clear();
+        self.earlier_rounds = self.round_starts.len();
     }
 
     /// See [`RunLog::rounds`].
@@ -77,7 +87,7 @@ impl EngineLog {
     }
 
     fn on_round(&mut self, now: Time, peer: PeerId) {
-        let rounds = self.rounds.entry(peer).or_default();
+        let rounds = self.rounds.entry(peer).or_insert(self.earlier_rounds);
         *rounds += 1;
         if *rounds > self.round_starts.len() {
             self.round_starts.push(now);

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::engine::Makers;
+use synod_consensus::eras::lost_disk_records;
 use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem, adversary};
 use synod_ledger::{State, Tx};
 use synod_machine::{Host, PeerId};
@@ -64,13 +65,14 @@ impl Trial {
                 each.for_each(|peer| net.omit(peer, sent, received));
             }
             Action::Partition { ref sides, .. } => self.partition(net, sides),
-            Action::Pause { .. } => each.for_each(|peer| net.pause(peer)),
+            Action::Pause { .. } => each.for_each(|peer| self.starts.pause(net, peer)),
             Action::Reap { most, .. } => each.for_each(|peer| self.reap(net, peer, most as usize)),
             Action::Reconnect { .. } => self.reconnect(net),
             Action::Repair { .. } => self.repair(net, &peers),
             Action::Rest { .. } => each.for_each(|peer| self.set_resting(net, peer, true)),
-            Action::Resume { .. } => each.for_each(|peer| net.resume(peer)),
+            Action::Resume { .. } => each.for_each(|peer| self.starts.resume(net, peer)),
             Action::Start { .. } => self.start(net, &peers),
+            Action::Switch(ref switch) => self.execute_switch(net, switch),
             Action::Turn { behaviour, .. } => {
                 each.for_each(|peer| self.turn(net, peer, behaviour.into()));
             }
@@ -96,7 +98,8 @@ impl Trial {
         self.execute(net, &action);
     }
 
-    /// What decides the rank of a full node that is up, or that is about to start with the run.
+    /// What decides the rank of a full node that is up, or that is about to start with the run or
+    /// with an era.
     fn standing(&self, net: &NetOf<Self>, peer: PeerId) -> Option<Standing> {
         let stake_in = |state: &State| match self.plan.chain.about().makers() {
             Makers::Stakers => state.stake_of(&signer(peer).address()),
@@ -107,6 +110,12 @@ impl Trial {
             |peer: &Peer| Some(validators.node_of(peer.replica().engine_state().leader?));
         if let Some(up) = net.full_peer(peer) {
             return Some(Standing { stake: stake_in(up.replica().state()), leader: leader_of(up) });
+        }
+        let has_switched_now = self.observed.eras().last().is_some_and(|era| era.at == net.now());
+        if has_switched_now && self.plan.is_full(peer) && self.starts.is_ahead(net, peer) {
+            let stakes = self.plan.chain.genesis().created_stakes();
+            let stake = stakes.get(&signer(peer).address()).copied().unwrap_or_default();
+            return Some(Standing { stake, leader: None });
         }
         if !self.starts.is_first_ahead(peer) || !self.plan.is_full(peer) {
             return None;
@@ -140,10 +149,12 @@ impl Trial {
     /// does not vote or make blocks as if it had never done so.
     fn wipe(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         self.observed.finality.wiped(peer);
+        self.starts.wiped.insert(peer, self.plan.chain.era_id());
         net.wipe(peer);
         if self.plan.chain.about().makers() != Makers::Miners && self.plan.is_full(peer) {
-            let (key, record) = synod_consensus::Record::disk_loss_marker();
-            net.put(peer, key, Record::Replica(record));
+            for (key, record) in lost_disk_records(&self.plan.chain) {
+                net.put(peer, key, Record::Replica(record));
+            }
         }
     }
 
@@ -168,6 +179,9 @@ impl Trial {
         else {
             return;
         };
+        if !replica.has_reached_era() {
+            return;
+        }
         let draw = self.rng.next_u64();
         if matches!(what, Forgery::Greeting | Forgery::Headers) {
             return self.forge_as_neighbour(net, peer, what, draw);
@@ -219,7 +233,9 @@ impl Trial {
                     messages
                 })
             }
-            _ => repeated_greeting(replica, sender, draw).into_iter().collect(),
+            _ => repeated_greeting(replica, &self.plan.validators(), sender, draw)
+                .into_iter()
+                .collect(),
         };
         messages.into_iter().for_each(|message| net.send(sender, peer, Message::Replica(message)));
     }
@@ -320,8 +336,7 @@ impl Trial {
         self.stop_schedule(net);
         let all: Vec<PeerId> = net.peers().collect();
         self.repair(net, &all);
-        all.iter().for_each(|peer| net.resume(*peer));
-        self.starts.resume_all();
+        self.starts.resume_all(net);
         self.start(net, &all);
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use synod_consensus::Command as ReplicaCommand;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::BlockRoute;
-use synod_machine::{PeerId, Time};
+use synod_machine::PeerId;
 use synod_peer::Command;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites};
 
@@ -63,7 +63,7 @@ impl Schedule {
             in_force: BTreeMap::new(),
             progress: BTreeMap::new(),
             front: Progress::default(),
-            rounds: vec![RoundStart { number: 1, at: Time::ZERO, leader: None }],
+            rounds: vec![RoundStart { number: 1, at: plan.era_start(), leader: None }],
             changes: Vec::new(),
             patience: timeout * TIMEOUTS_MAX,
             timer: 0,
@@ -91,6 +91,18 @@ impl Trial {
         self.enter_rounds(net, 1..=1);
         self.draw_split(net);
         self.restart_schedule_timer(net);
+    }
+
+    /// Follows the rounds of a new era. Twins get further splits if it has validators.
+    pub(super) fn restart_schedule(&mut self, net: &mut NetOf<Self>) {
+        self.end_moves(net, |_, _| true);
+        // Miners have the same alarm, so no number may come twice.
+        let timer = self.schedule.timer.max(self.seal_timer) + 1;
+        self.seal_timer = timer;
+        self.schedule = Schedule { timer, ..Schedule::new(&self.plan) };
+        if self.plan.validators().count() > 0 {
+            self.begin_schedule(net);
+        }
     }
 
     /// Ends all moves for good.

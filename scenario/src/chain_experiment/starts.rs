@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use synod_ledger::ChainId;
 use synod_machine::{PeerId, Time};
 use synod_sim::{NetOf, UnsyncedWrites};
 
@@ -22,6 +23,10 @@ pub(super) struct Starts {
     cancelled: BTreeSet<PeerId>,
     /// The actions that wait for a node's start. Each names only that node.
     waiting: BTreeMap<PeerId, Vec<Action>>,
+    /// The nodes that are paused, and stay so through a switch.
+    pub(super) paused: BTreeSet<PeerId>,
+    /// The nodes that have not started since they were wiped, with the era of the wipe.
+    pub(super) wiped: BTreeMap<PeerId, ChainId>,
 }
 
 impl Starts {
@@ -31,6 +36,8 @@ impl Starts {
             is_first_ahead: vec![false; peers as usize],
             cancelled: BTreeSet::new(),
             waiting: BTreeMap::new(),
+            paused: BTreeSet::new(),
+            wiped: BTreeMap::new(),
         }
     }
 
@@ -60,7 +67,7 @@ impl Starts {
             return peers;
         }
         peers.retain(|&peer| {
-            if net.is_up(peer) || !self.is_due(net, peer) || self.cancelled.contains(&peer) {
+            if !self.is_ahead(net, peer) {
                 return true;
             }
             let mut own = action.clone();
@@ -71,8 +78,26 @@ impl Starts {
         peers
     }
 
-    /// Forgets the pauses that wait for a start.
-    pub(super) fn resume_all(&mut self) {
+    /// Whether a node is about to start.
+    pub(super) fn is_ahead(&self, net: &NetOf<Trial>, peer: PeerId) -> bool {
+        !net.is_up(peer) && self.is_due(net, peer) && !self.cancelled.contains(&peer)
+    }
+
+    pub(super) fn pause(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+        net.pause(peer);
+        if net.is_up(peer) {
+            self.paused.insert(peer);
+        }
+    }
+
+    pub(super) fn resume(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+        net.resume(peer);
+        self.paused.remove(&peer);
+    }
+
+    /// Resumes all nodes, and forgets the pauses that wait for a start.
+    pub(super) fn resume_all(&mut self, net: &mut NetOf<Trial>) {
+        net.peers().for_each(|peer| self.resume(net, peer));
         for actions in self.waiting.values_mut() {
             actions.retain(|action| !matches!(action, Action::Pause { .. }));
         }
@@ -90,6 +115,7 @@ impl Trial {
         self.observed.stopped(peer);
         self.starts.is_first_ahead[peer.0 as usize] = false;
         self.starts.waiting.remove(&peer);
+        self.starts.paused.remove(&peer);
         if self.starts.is_due(net, peer) {
             self.starts.cancelled.insert(peer);
         }

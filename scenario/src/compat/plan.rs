@@ -88,6 +88,7 @@ pub struct RunPlan {
     workload: Workload,
     has_real_signatures: bool,
     warnings: Vec<String>,
+    eras: crate::config::EraPlan,
 }
 
 impl RunPlan {
@@ -196,6 +197,7 @@ impl RunPlan {
             workload: plan.workload,
             has_real_signatures: plan.has_real_signatures,
             warnings: plan.warnings,
+            eras: plan.eras,
         }
     }
 
@@ -230,6 +232,7 @@ impl From<Plan> for RunPlan {
             workload: Workload::PLAIN,
             has_real_signatures: false,
             warnings: Vec::new(),
+            eras: Default::default(),
         }
     }
 }
@@ -247,6 +250,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             workload,
             has_real_signatures,
             warnings,
+            eras,
             ..
         } = plan;
         let Plan {
@@ -293,6 +297,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             workload,
             has_real_signatures,
             warnings,
+            eras,
         }
     }
 }

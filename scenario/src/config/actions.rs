@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::PeerId;
 use synod_sim::model::{Rate, Span};
 
-use super::{PeerSelection, ScenarioError};
+use super::{PeerSelection, ScenarioError, Switch};
 use crate::forge::Forgery;
 
 /// A fault or another change at a set time.
@@ -218,6 +218,10 @@ pub enum Action {
         /// The nodes to which the action applies.
         peers: PeerSelection,
     },
+    /// Begins a new era, as `synod switch` does: the best stored block becomes final, and the nodes
+    /// restart with another engine, other parameters or other validators. What the action leaves
+    /// out stays as it is. Faults stay too, but wiped validators start.
+    Switch(Box<Switch>),
 }
 
 /// What a crash does to the tail of a disk's writes, which was not synced.
@@ -316,6 +320,7 @@ impl Action {
             | Self::Start { at, .. }
             | Self::Turn { at, .. }
             | Self::Wipe { at, .. } => *at,
+            Self::Switch(switch) => switch.at,
         }
     }
 
@@ -343,6 +348,7 @@ impl Action {
             | Self::Start { at, .. }
             | Self::Turn { at, .. }
             | Self::Wipe { at, .. } => *at = time,
+            Self::Switch(switch) => switch.at = time,
         }
         self
     }
@@ -353,7 +359,17 @@ impl Action {
         self.selections().iter().flat_map(PeerSelection::listed).collect()
     }
 
-    /// The groups of nodes that the action names.
+    /// The request, if the action is a switch.
+    #[doc(hidden)]
+    pub fn as_switch(&self) -> Option<&Switch> {
+        if let Self::Switch(switch) = self { Some(switch) } else { None }
+    }
+
+    pub(crate) fn as_switch_mut(&mut self) -> Option<&mut Switch> {
+        if let Self::Switch(switch) = self { Some(switch) } else { None }
+    }
+
+    /// The groups of nodes that the action names. A switch applies to all nodes, and names none.
     pub(crate) fn selections(&self) -> &[PeerSelection] {
         match self {
             Self::Bandwidth { peers, .. }
@@ -373,7 +389,7 @@ impl Action {
             | Self::Start { peers, .. }
             | Self::Turn { peers, .. }
             | Self::Wipe { peers, .. } => std::slice::from_ref(peers),
-            Self::Heal { .. } | Self::Reconnect { .. } => &[],
+            Self::Heal { .. } | Self::Reconnect { .. } | Self::Switch(_) => &[],
             Self::Partition { sides, .. } => sides,
         }
     }
@@ -398,7 +414,7 @@ impl Action {
             | Self::Start { peers, .. }
             | Self::Turn { peers, .. }
             | Self::Wipe { peers, .. } => std::slice::from_mut(peers),
-            Self::Heal { .. } | Self::Reconnect { .. } => &mut [],
+            Self::Heal { .. } | Self::Reconnect { .. } | Self::Switch(_) => &mut [],
             Self::Partition { sides, .. } => sides,
         }
     }
@@ -411,6 +427,7 @@ impl Action {
             | Self::Rest { .. }
             | Self::Resume { .. }
             | Self::Start { .. }
+            | Self::Switch(_)
             | Self::Turn { behaviour: PeerBehaviour::Honest, .. } => Impact::Harmless,
             Self::Bandwidth { .. }
             | Self::Clock { .. }

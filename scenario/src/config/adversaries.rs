@@ -11,8 +11,10 @@ use synod_machine::PeerId;
 
 use super::{EngineConfig, PeerSelection, SCHEDULED, ScenarioError};
 use crate::twins::TWINS;
+use crate::validator_nodes::ValidatorNodes;
 
-/// Validators that are Byzantine during the whole run.
+/// Validators that are Byzantine during the whole run. After a `switch`, they are so if they are
+/// validators and the engine has their behaviour.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AdversaryConfig {
@@ -125,46 +127,92 @@ fn read_behaviour<'de, D: Deserializer<'de>>(
     ValidatorBehaviour::named(&String::deserialize(deserializer)?).map_err(de::Error::custom)
 }
 
-/// Draws the Byzantine validators and their behaviour, for a network of this many nodes.
-pub(super) fn draw(
-    adversaries: &[AdversaryConfig],
-    engine: &EngineConfig,
-    peers: u32,
-    seed: u64,
-) -> Result<BTreeMap<PeerId, Behaviour>, ScenarioError> {
-    let mut drawn = BTreeMap::new();
-    let mut groups = Vec::new();
-    for (index, adversary) in adversaries.iter().enumerate() {
-        let field = |name: &str| format!("adversaries[{index}].{name}");
-        let wrong = |expected| {
-            ScenarioError::field(field("behaviour"), expected, adversary.behaviour.name())
-        };
-        let behaviour = adversary.behaviour.behaviour(engine).map_err(wrong)?;
-        let validators = engine.validator_count(peers);
-        let group = adversary.peers.draw_validators(peers, validators, seed, &field("peers"))?;
-        for &peer in &group {
-            if peer.0 >= validators {
-                return Err(ScenarioError::field(
-                    field("peers"),
-                    "validators",
-                    format!("node {}", peer.0),
-                ));
+/// The nodes and the behaviour of each entry of a scenario's `adversaries`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Adversaries(Vec<(Vec<PeerId>, ValidatorBehaviour)>);
+
+impl Adversaries {
+    /// Draws each entry among the validators of the first era that it fits, in a network of this
+    /// many nodes.
+    pub(super) fn draw(
+        adversaries: &[AdversaryConfig],
+        eras: &[(&EngineConfig, &ValidatorNodes)],
+        peers: u32,
+        seed: u64,
+    ) -> Result<Self, ScenarioError> {
+        let mut drawn = Self::default();
+        for (index, adversary) in adversaries.iter().enumerate() {
+            let group = adversary.draw(eras, peers, seed);
+            let group = group.map_err(|error| error.within(&format!("adversaries[{index}]")))?;
+            drawn.0.push((group, adversary.behaviour));
+        }
+        // The last entry for a node counts, which must leave each earlier entry a node.
+        let acting = eras.iter().map(|(engine, nodes)| (engine, drawn.in_era(engine, nodes)));
+        let acting = Vec::from_iter(acting);
+        for (index, (group, behaviour)) in drawn.0.iter().enumerate() {
+            let acts = acting.iter().any(|(engine, acting)| {
+                let Ok(own) = behaviour.behaviour(engine) else { return false };
+                group.iter().any(|peer| acting.get(peer) == Some(&own))
+            });
+            if !acts && let Some(first) = group.first() {
+                let expected = "a node that no later entry names, because a node has one behaviour";
+                let field = format!("adversaries[{index}].peers");
+                return Err(ScenarioError::field(field, expected, format!("node {}", first.0)));
             }
-            drawn.insert(peer, behaviour);
         }
-        groups.push((group, behaviour));
+        Ok(drawn)
     }
-    // The last entry for a node counts, which must leave each earlier entry a node.
-    for (index, (group, behaviour)) in groups.iter().enumerate() {
-        if let Some(first) = group.first()
-            && group.iter().all(|peer| drawn[peer] != *behaviour)
-        {
-            let expected = "a node that no later entry names, because a node has one behaviour";
-            let field = format!("adversaries[{index}].peers");
-            return Err(ScenarioError::field(field, expected, format!("node {}", first.0)));
+
+    /// The Byzantine validators of an era, and their behaviour.
+    pub(super) fn in_era(
+        &self,
+        engine: &EngineConfig,
+        validators: &ValidatorNodes,
+    ) -> BTreeMap<PeerId, Behaviour> {
+        let mut acting = BTreeMap::new();
+        for (group, behaviour) in &self.0 {
+            let Ok(behaviour) = behaviour.behaviour(engine) else { continue };
+            for peer in group.iter().filter(|peer| validators.contains(**peer)) {
+                acting.insert(*peer, behaviour);
+            }
         }
+        acting
     }
-    Ok(drawn)
+
+    /// Like [`Self::in_era`], but without twins, whose copies a run has from its start.
+    pub(super) fn in_later_era(
+        &self,
+        engine: &EngineConfig,
+        validators: &ValidatorNodes,
+    ) -> BTreeMap<PeerId, Behaviour> {
+        let mut acting = self.in_era(engine, validators);
+        acting.retain(|_, behaviour| *behaviour != Behaviour::Other(TWINS));
+        acting
+    }
+}
+
+impl AdversaryConfig {
+    /// Draws the nodes. If no era fits, the error is that of the last one with validators.
+    fn draw(
+        &self,
+        eras: &[(&EngineConfig, &ValidatorNodes)],
+        peers: u32,
+        seed: u64,
+    ) -> Result<Vec<PeerId>, ScenarioError> {
+        let draw_in = |(engine, validators): &(&EngineConfig, &ValidatorNodes)| {
+            let wrong =
+                |expected| ScenarioError::field("behaviour", expected, self.behaviour.name());
+            self.behaviour.behaviour(engine).map_err(wrong)?;
+            let validators = Vec::from_iter(validators.nodes());
+            self.peers.draw_among(peers, &validators, "validators", seed, "peers")
+        };
+        let first = draw_in(&eras[0]);
+        if self.behaviour == ValidatorBehaviour::Other(TWINS) {
+            return first;
+        }
+        let later = eras[1..].iter().filter(|(_, validators)| validators.count() > 0);
+        later.fold(first, |drawn, era| drawn.or_else(|_| draw_in(era)))
+    }
 }
 
 #[cfg(test)]

@@ -18,21 +18,26 @@ impl Scenario {
         coins: u32,
         bundle: u32,
     ) -> Result<Arc<Chain>, ScenarioError> {
-        let chain = self.draw_chain_for_load(seed, coins, bundle)?;
-        self.chain.certificates.apply(chain)
+        let config = ChainConfig { coins, ..self.chain.clone() };
+        let mut chain = config.chain(self.peers, seed).map_err(|it| it.within("chain"))?;
+        self.check_room(&chain, bundle)?;
+        self.check_certificates()?;
+        if let Some(bundling) = self.bundling(bundle) {
+            chain = chain.with_bundling(bundling);
+        }
+        Ok(self.chain.certificates.apply(chain))
     }
 
-    fn draw_chain_for_load(
-        &self,
-        seed: u64,
-        coins: u32,
-        bundle: u32,
-    ) -> Result<Arc<Chain>, ScenarioError> {
-        let config = ChainConfig { coins, ..self.chain.clone() };
-        let chain = config.chain(self.peers, seed).map_err(|it| it.within("chain"))?;
-        let Some(load) = self.weighed_load() else { return Ok(chain) };
+    /// What each transaction stands for, if the load has bundles or a size.
+    pub(super) fn bundling(&self, bundle: u32) -> Option<Bundling> {
+        self.weighed_load().map(|load| Bundling::new(bundle, load.transaction_bytes))
+    }
+
+    /// Checks that a bundle fits into a block of the chain.
+    pub(super) fn check_room(&self, chain: &Chain, bundle: u32) -> Result<(), ScenarioError> {
+        let Some(load) = self.weighed_load() else { return Ok(()) };
         load.load(&self.stop).map_err(|error| error.within("load"))?;
-        let Room { transactions, field } = Room::of_block(&chain, load);
+        let Room { transactions, field } = Room::of_block(chain, load);
         if transactions == 0 {
             let expected = format!("a size that fits into a block; lower it, or raise `{field}`");
             let bytes = load.transaction_len();
@@ -42,7 +47,7 @@ impl Scenario {
             let expected = format!("at most the {transactions} transactions that `{field}` allows");
             return Err(ScenarioError::field("load.bundle", expected, bundle));
         }
-        Ok(chain.with_bundling(Bundling::new(bundle, load.transaction_bytes)))
+        Ok(())
     }
 
     /// The number of transactions in a bundle, as long as no file of rates is read.

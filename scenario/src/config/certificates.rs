@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::Chain;
 
-use super::ScenarioError;
+use super::{Scenario, ScenarioError};
 
 /// The form of quorum certificates, which sets their size and the time to verify one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -22,20 +22,27 @@ pub enum Certificates {
 }
 
 impl Certificates {
-    /// The same chain with such certificates.
-    pub(super) fn apply(self, chain: Arc<Chain>) -> Result<Arc<Chain>, ScenarioError> {
-        if self == Self::List {
-            return Ok(chain);
-        }
-        let about = chain.about();
-        if !about.is_final() {
-            let expected =
-                format!("list, because no quorum certifies the blocks of {}", about.name);
-            return Err(ScenarioError::field("chain.certificates", expected, "aggregate"));
+    /// The same chain with such certificates, if its engine has any.
+    pub(super) fn apply(self, chain: Arc<Chain>) -> Arc<Chain> {
+        if self == Self::List || !chain.about().is_final() {
+            return chain;
         }
         let validators = chain.genesis().engine.validators().len();
         let bundling = chain.bundling().with_aggregate_certificates(validators);
-        Ok(chain.with_bundling(bundling))
+        chain.with_bundling(bundling)
+    }
+}
+
+impl Scenario {
+    /// Refuses aggregate certificates if no era has certificates.
+    pub(super) fn check_certificates(&self) -> Result<(), ScenarioError> {
+        let has_certificates = || self.engines().iter().any(|about| about.is_final());
+        if self.chain.certificates == Certificates::List || has_certificates() {
+            return Ok(());
+        }
+        let engine = self.chain.engine.about().name;
+        let expected = format!("list, because no quorum certifies the blocks of {engine}");
+        Err(ScenarioError::field("chain.certificates", expected, "aggregate"))
     }
 }
 

@@ -179,7 +179,7 @@ impl EngineConfig {
     }
 }
 
-const fn a_thousand_coins() -> Coins {
+pub(super) const fn a_thousand_coins() -> Coins {
     Coins(Amount::from_coins(1_000))
 }
 
@@ -340,11 +340,7 @@ impl ChainConfig {
     /// produce blocks and when. The seed is therefore used as the genesis's timestamp, and the
     /// scenario's name is no part of the genesis.
     pub(super) fn chain(&self, peers: u32, seed: u64) -> Result<Arc<Chain>, ScenarioError> {
-        let block_time_ms = self.block_time.nanos() / NANOS_PER_MILLI;
-        if block_time_ms == 0 || block_time_ms * NANOS_PER_MILLI != self.block_time.nanos() {
-            let expected = "whole milliseconds, at least one";
-            return Err(ScenarioError::field("block-time", expected, self.block_time));
-        }
+        check_block_time(self.block_time)?;
         self.engine.check(peers)?;
         let has_lots = matches!(self.engine, EngineConfig::Other(_) | EngineConfig::Pos { .. });
         let founders = Founders::simulated(self, if has_lots { seed } else { 0 });
@@ -359,10 +355,7 @@ impl ChainConfig {
                 unreachable!("`Chain::simulated` must accept simulated proofs of work")
             }
         })?;
-        chain.with_payment_route(self.payments.map(Into::into)).map_err(|error| {
-            let expected = format!("`gossip`, because {} has no leader", error.engine);
-            ScenarioError::field("payments", expected, "`leader`")
-        })
+        with_route(chain, self.payments)
     }
 
     fn block_relay(&self) -> Result<BlockRelay, ScenarioError> {
@@ -380,8 +373,26 @@ impl ChainConfig {
     }
 }
 
+pub(super) fn check_block_time(time: Span) -> Result<(), ScenarioError> {
+    if time == Span::ZERO || !time.nanos().is_multiple_of(NANOS_PER_MILLI) {
+        return Err(ScenarioError::field("block-time", "whole milliseconds, at least one", time));
+    }
+    Ok(())
+}
+
+/// The same chain with this dissemination of transactions, or with the engine's own.
+pub(super) fn with_route(
+    chain: Arc<Chain>,
+    route: Option<PaymentRoute>,
+) -> Result<Arc<Chain>, ScenarioError> {
+    chain.with_payment_route(route.map(Into::into)).map_err(|error| {
+        let expected = format!("`gossip`, because {} has no leader", error.engine);
+        ScenarioError::field("payments", expected, "`leader`")
+    })
+}
+
 /// The maximum number of stakes. Each has a key to derive, and draws in every second of a run.
-const MINTERS_MAX: u32 = 100_000;
+pub(super) const MINTERS_MAX: u32 = 100_000;
 
 impl EngineConfig {
     /// Checks what [`Genesis::check`](synod_ledger::Genesis::check) does not cover.

@@ -45,10 +45,19 @@ impl Founders {
         }
     }
 
-    fn peer(&self, peer: u32) -> Validator {
+    pub(super) fn peer(&self, peer: u32) -> Validator {
         let simulated =
             || Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
         self.nodes.get(peer as usize).cloned().unwrap_or_else(simulated)
+    }
+
+    /// The node of a validator, if it is among these, which are in ascending order.
+    pub(super) fn find(&self, validator: &Validator, among: &[PeerId]) -> Option<PeerId> {
+        // The name saves deriving the keys of all simulated nodes.
+        let named = validator.name.strip_prefix("peer").and_then(|number| number.parse().ok());
+        let candidates = named.into_iter().chain(0..self.nodes.len() as u32).map(PeerId);
+        let mut candidates = candidates.filter(|peer| among.binary_search(peer).is_ok());
+        candidates.find(|peer| self.peer(peer.0).key == validator.key)
     }
 }
 
@@ -62,10 +71,12 @@ impl ChainConfig {
     ) -> Result<VersionedGenesis, ScenarioError> {
         let chain = self.with_params_in_place()?;
         let stakes = chain.stakes(founders);
+        let staked = Vec::from_iter(stakes.iter().map(|balance| balance.stake));
+        let validators = (0..chain.engine.validator_count(peers)).map(|peer| founders.peer(peer));
         let genesis = Genesis {
             name: founders.name.clone(),
             time_unix_ms: founders.time_unix_ms,
-            engine: chain.engine_in_genesis(peers, founders, &stakes),
+            engine: chain.engine_in_genesis(validators.collect(), founders, &staked),
             ledger: LedgerParams {
                 subsidy: self.subsidy.0,
                 halving_interval: self.halving_interval,
@@ -81,9 +92,13 @@ impl ChainConfig {
         Ok(if founders.is_devnet { genesis.for_play() } else { genesis })
     }
 
-    fn engine_in_genesis(&self, peers: u32, founders: &Founders, stakes: &[Balance]) -> Engine {
-        let count = self.engine.validator_count(peers);
-        let validators = (0..count).map(|peer| founders.peer(peer)).collect();
+    /// The engine of an era that begins with these validators and these staked coins.
+    pub(super) fn engine_in_genesis(
+        &self,
+        validators: Vec<Validator>,
+        founders: &Founders,
+        stakes: &[Amount],
+    ) -> Engine {
         let block_time_ms = self.block_time.nanos() / NANOS_PER_MILLI;
         let retarget = match self.retarget {
             Retarget::Lwma { window } => synod_ledger::Retarget::Lwma { window },
@@ -153,9 +168,9 @@ impl ChainConfig {
 }
 
 /// The difficulty at which all stakes together win one block per block time, on average.
-fn difficulty(stakes: &[Balance], block_time_ms: u64) -> u64 {
-    let total: u128 = stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
-    u64::try_from(total * u128::from(block_time_ms) / 1_000).unwrap_or(u64::MAX)
+fn difficulty(stakes: &[Amount], block_time_ms: u64) -> u64 {
+    let total: u128 = stakes.iter().map(|stake| u128::from(stake.0)).sum();
+    u64::try_from(total.saturating_mul(block_time_ms.into()) / 1_000).unwrap_or(u64::MAX)
 }
 
 /// The hash rate, in hashes per second, from which the first target of a simulated chain is

@@ -119,26 +119,51 @@ impl PeerSelection {
         self.draw_with_roles(peers, seed, field)
     }
 
-    /// Like [`Self::draw`], but a random selection is a count or a share of the validators.
-    pub(super) fn draw_validators(
+    /// Like [`Self::draw`], but a random selection is a count or a share of the `candidates`, which
+    /// are in ascending order. `noun` says what they are.
+    pub(super) fn draw_among(
         &self,
         peers: u32,
-        validators: u32,
+        candidates: &[PeerId],
+        noun: &str,
         seed: u64,
         field: &str,
     ) -> Result<Vec<PeerId>, ScenarioError> {
         let drawn = self.draw(peers, seed, field)?;
+        let is_candidate = |peer: &PeerId| candidates.binary_search(peer).is_ok();
+        let max = candidates.len() as u32;
         let (count, group) = match self {
-            Self::All | Self::Listed(_) => return Ok(drawn),
+            Self::All | Self::Listed(_) => {
+                return match drawn.iter().find(|peer| !is_candidate(peer)) {
+                    Some(peer) => {
+                        Err(ScenarioError::field(field, noun, format!("node {}", peer.0)))
+                    }
+                    None => Ok(drawn),
+                };
+            }
             Self::Count { count, group } => (*count, group),
-            Self::Share { share, group } => ((f64::from(validators) * share).round() as u32, group),
+            Self::Share { share, group } => ((f64::from(max) * share).round() as u32, group),
         };
-        if count > validators {
-            let expected = format!("at most {validators}, the number of validators");
+        if count > max {
+            let expected = format!("at most {max}, the number of {noun}");
             return Err(ScenarioError::field(field, expected, count));
         }
-        let order = order(peers, seed, group).into_iter().filter(|peer| peer.0 < validators);
+        let order = order(peers, seed, group).into_iter().filter(is_candidate);
         Ok(Vec::from_iter(order.take(count as usize).collect_set()))
+    }
+
+    /// Draws among the `full` nodes, which are in ascending order. `"all"` means only these.
+    pub(super) fn draw_full(
+        &self,
+        full: &[PeerId],
+        seed: u64,
+        field: &str,
+    ) -> Result<Vec<PeerId>, ScenarioError> {
+        if *self == Self::All {
+            return Ok(full.to_vec());
+        }
+        let peers = full.last().map_or(0, |last| last.0 + 1);
+        self.draw_among(peers, full, "full nodes", seed, field)
     }
 
     /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).

@@ -50,6 +50,7 @@ impl Scenario {
             .into_iter()
             .chain(self.churn.iter().map(|churn| &churn.peers))
             .chain(self.actions.iter().flat_map(super::Action::selections))
+            .chain(self.switches().map(|_| &super::PeerSelection::All))
             .chain(self.adversaries.iter().map(|adversary| &adversary.peers))
             .chain(self.places.iter().map(|place| &place.peers));
         let visited: u64 = selections.map(|selection| selection.visited(self.peers)).sum();

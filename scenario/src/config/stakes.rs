@@ -6,7 +6,7 @@ use synod_ledger::{EngineFields, FieldValue, VALIDATORS_MAX};
 use synod_sim::model::ModelError;
 use synod_tables::Choices;
 
-use super::{ChainConfig, EngineConfig, Scenario, ScenarioError};
+use super::{Action, ChainConfig, EngineConfig, Scenario, ScenarioError};
 
 /// The name of the parameter.
 pub(crate) const STAKES: &str = "stakes";
@@ -37,22 +37,34 @@ impl Scenario {
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<Vec<String>, ScenarioError> {
         let mut warnings = Vec::new();
-        for params in self.chain.params_with_stakes() {
+        for params in all_params(&mut self.chain, &mut self.actions) {
             warnings.extend(read_stakes(params, &read)?);
         }
         Ok(warnings)
     }
 }
 
-impl ChainConfig {
-    /// The paths of files of stakes.
-    pub(super) fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        self.params_with_stakes().filter_map(|params| match params.get_mut(STAKES) {
-            Some(FieldValue::String(path)) => Some(path),
-            _ => None,
-        })
-    }
+/// The paths of a scenario's files of stakes.
+pub(super) fn files_mut<'a>(
+    chain: &'a mut ChainConfig,
+    actions: &'a mut [Action],
+) -> impl Iterator<Item = &'a mut String> {
+    all_params(chain, actions).filter_map(|params| match params.get_mut(STAKES) {
+        Some(FieldValue::String(path)) => Some(path),
+        _ => None,
+    })
+}
 
+/// The parameters of all eras that may have stakes.
+fn all_params<'a>(
+    chain: &'a mut ChainConfig,
+    actions: &'a mut [Action],
+) -> impl Iterator<Item = &'a mut EngineFields> {
+    let switches = actions.iter_mut().filter_map(Action::as_switch_mut);
+    chain.params_with_stakes().chain(switches.map(|switch| &mut switch.params))
+}
+
+impl ChainConfig {
     /// The same chain with equal stakes in place of a file that is not read yet.
     pub(super) fn without_files(&self) -> Self {
         let mut chain = self.clone();

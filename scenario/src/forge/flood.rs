@@ -39,7 +39,8 @@ pub(crate) fn flood(
         if forgery == Forgery::Twice {
             return variants(replica, peers, tip.header(), draw);
         }
-        let parents: Vec<&BlockNode> = replica.tree().iter().collect();
+        let parents: Vec<&BlockNode> =
+            replica.tree().iter().filter(|it| !replica.chain().is_past(it.header())).collect();
         let block = |number: u64| {
             let parent = parents[(draw.wrapping_add(number * 7) % parents.len() as u64) as usize];
             let stranger = stranger(draw.wrapping_add(number));
@@ -48,7 +49,14 @@ pub(crate) fn flood(
                 (parent.header().time.as_secs() + 1).max(now.as_secs().saturating_sub(number));
             let seal =
                 Seal::Stake { key: stranger.public(), difficulty, signature: Signature::NONE };
-            empty_block(parent.header(), Time::from_secs(second), seal, number, Some(&stranger))
+            empty_block(
+                replica,
+                parent.header(),
+                Time::from_secs(second),
+                seal,
+                number,
+                Some(&stranger),
+            )
         };
         return Flood { blocks: (0..BLOCKS).map(block).collect(), double_signer: None };
     }
@@ -59,6 +67,7 @@ pub(crate) fn flood(
                 _ => Seal::Agreed { certificate },
             };
             empty_block(
+                replica,
                 tip.header(),
                 now.max(tip.header().time),
                 seal,
@@ -88,7 +97,14 @@ fn variants(replica: &Replica, peers: u32, header: &Header, draw: u64) -> Flood 
     };
     let variant = |number: u64| {
         let extra = draw.wrapping_add(number);
-        empty_block(parent.header(), header.time, header.seal.clone(), extra, Some(&signer(by)))
+        empty_block(
+            replica,
+            parent.header(),
+            header.time,
+            header.seal.clone(),
+            extra,
+            Some(&signer(by)),
+        )
     };
     Flood { blocks: (0..BLOCKS).map(variant).collect(), double_signer }
 }
@@ -102,17 +118,18 @@ fn stranger(number: u64) -> SecretKey {
 
 /// A block without transactions and reward. `extra` makes it unique.
 fn empty_block(
+    replica: &Replica,
     parent: &Header,
     time: Time,
     seal: Seal,
     extra: u64,
     secret: Option<&SecretKey>,
 ) -> Block {
-    let chain = parent.chain;
+    let chain = replica.chain().rules().chain;
     let height = parent.height.next();
     let coinbase = Coinbase { chain, height, extra, outputs: Vec::new() };
     let root = Block::root_of(&coinbase, &[]);
-    let header = Header { chain, parent: parent.id(), height, time, root, seal };
+    let header = Header { chain: parent.chain, parent: parent.id(), height, time, root, seal };
     let header = secret.map_or(header.clone(), |secret| header.signed(secret));
     Block::new(header, coinbase, Vec::new())
 }

@@ -10,10 +10,14 @@ use crate::validator_nodes::ValidatorNodes;
 
 /// A greeting of a validator other than `sender`. Validators of the first release signed greetings,
 /// which anybody can repeat. `None` if the chain has no validators.
-pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) -> Option<Message> {
+pub(crate) fn repeated_greeting(
+    replica: &Replica,
+    nodes: &ValidatorNodes,
+    sender: PeerId,
+    draw: u64,
+) -> Option<Message> {
     let rules = replica.agreement()?.rules();
     let validators = (0..rules.validators.count() as u8).map(ValidatorId);
-    let nodes = ValidatorNodes::of(replica.chain());
     let others: Vec<ValidatorId> = validators.filter(|id| nodes.node_of(*id) != sender).collect();
     let id = others[(draw % others.len() as u64) as usize];
     let identity = ValidatorIdentity { id, secret: signer(nodes.node_of(id)) };
@@ -21,7 +25,7 @@ pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) ->
     Some(Message::Agreement(pbft::Message::Hello { hello, asks: false }))
 }
 
-/// A branch that is not worth its memory: copies of the first headers of a replica's chain, with
+/// A branch that is not worth its memory: copies of the first headers of a replica's era, with
 /// other contents.
 ///
 /// A header's target follows from the times and targets of its ancestors, so the copies have valid
@@ -47,10 +51,12 @@ impl CheapBranch {
         let weight_min = weight_min(replica, tip);
         let mut originals: Vec<&SharedHeader> = tree.ancestry(&tip.id()).collect();
         originals.reverse();
-        let mut parent = replica.chain().id();
+        let first = tree.get(&replica.chain().era_block().id())?;
+        let mut parent = first.id();
         let mut headers = Vec::new();
-        let mut weight = U256::ZERO;
-        for original in originals.into_iter().skip(1).take(HEADERS_MAX) {
+        let mut weight = first.weight();
+        for original in originals.into_iter().skip(first.height().0 as usize + 1).take(HEADERS_MAX)
+        {
             let total = weight + rule.weight(original);
             if total >= weight_min {
                 break;
@@ -91,11 +97,8 @@ impl CheapBranch {
 
 /// The least work of a branch that a replica stores, if `best` is its best header.
 fn weight_min(replica: &Replica, best: &BlockNode) -> U256 {
-    let behind_max = replica
-        .chain()
-        .rule()
-        .weight(best.shared_header())
-        .saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
+    let behind_max =
+        replica.chain().weight(best.shared_header()).saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
     best.weight().saturating_sub(behind_max)
 }
 

@@ -21,7 +21,8 @@ pub(crate) struct Finality {
     peers: Vec<PeerFinality>,
     /// The number of full nodes. Only they are observed.
     full: usize,
-    faulty: BTreeSet<PeerId>,
+    pub(super) faulty: BTreeSet<PeerId>,
+    validators: ValidatorNodes,
     /// By height from 1 on: the block that is final at honest nodes, and the first of them.
     chain: Vec<(SharedHeader, PeerId)>,
     /// When blocks became final. `None` if that is when they arrive.
@@ -30,6 +31,8 @@ pub(crate) struct Finality {
     committed: Vec<BlockId>,
     /// The first case of two conflicting final blocks, or of a node that has left one.
     pub(crate) violation: Option<String>,
+    /// The first case of a switch that has dropped a final block.
+    pub(crate) dropped: Option<String>,
     /// The first decision of an honest node at each height, with or without a certificate.
     decisions: HashMap<Height, Decision>,
     pub(crate) fork: Option<Fork>,
@@ -59,10 +62,12 @@ impl Finality {
             peers: vec![PeerFinality::default(); count as usize],
             full: plan.full_count() as usize,
             faulty: plan.adversaries.keys().copied().collect_set(),
+            validators: plan.validators(),
             chain: Vec::new(),
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),
             violation: None,
+            dropped: None,
             decisions: HashMap::new(),
             fork: None,
         }
@@ -93,6 +98,30 @@ impl Finality {
         }
     }
 
+    /// Begins the plan's era. `kept` has the blocks that stay, from the genesis on.
+    ///
+    /// Decisions without a certificate end with their engine. A final block may be dropped only if
+    /// each honest node that had it has lost its disk.
+    pub(super) fn on_switch(&mut self, plan: &ScenarioPlan, kept: &[BlockId]) {
+        let is_kept = |height: Height, id: BlockId| kept.get(height.0 as usize) == Some(&id);
+        self.chain.retain(|(header, _)| is_kept(header.height, header.id()));
+        self.decisions.retain(|height, decision| is_kept(*height, decision.block));
+        self.peers.resize(plan.graph.peer_count() as usize, PeerFinality::default());
+        for (peer, state) in (0..).zip(&mut self.peers) {
+            state.height = state.height.min(Height(self.chain.len() as u64));
+            let dropped = state.last.take_if(|last| !kept.iter().rev().any(|id| id == last));
+            if let Some(block) = dropped.filter(|_| !self.faulty.contains(&PeerId(peer))) {
+                let reason = format!("a switch drops block {block}, which is final at node {peer}");
+                self.dropped.get_or_insert(reason);
+            }
+        }
+        self.faulty = plan.adversaries.keys().copied().collect_set();
+        self.validators = plan.validators();
+        if plan.blocks_above().is_none() {
+            self.times.get_or_insert_default();
+        }
+    }
+
     /// Notes the blocks that are final at a node with this new tip.
     pub(super) fn on_tip(
         &mut self,
@@ -107,7 +136,10 @@ impl Finality {
         let is_honest = !self.faulty.contains(&peer);
         let before = self.peers[peer.0 as usize];
         let height = before.height.max(last.height());
-        self.peers[peer.0 as usize] = PeerFinality { last: Some(last.id()), height };
+        // A node that has not reached a new era no longer knows what the old engine made final.
+        let is_higher = |id: &BlockId| tree.get(id).is_some_and(|it| it.height() > last.height());
+        let kept = before.last.filter(|id| !replica.has_reached_era() && is_higher(id));
+        self.peers[peer.0 as usize] = PeerFinality { last: kept.or(Some(last.id())), height };
         if is_honest && before.last.is_some_and(|before| !tree.is_on_chain(&before, &tip)) {
             self.violation.get_or_insert(format!("node {} has left a final block", peer.0));
         }
@@ -157,7 +189,7 @@ impl Finality {
             return;
         }
         let maker = block().and_then(|block| replica.chain().maker(&block));
-        let maker = maker.map(|id| ValidatorNodes::of(replica.chain()).node_of(id).0);
+        let maker = maker.map(|id| self.validators.node_of(id).0);
         let decision =
             Decision { block: header.id(), maker, made_at: header.time, node: peer.0, at: now };
         match first {

@@ -29,6 +29,8 @@ impl Oracles {
             self.check_certificate(peer, node)?;
             let is_valid = match status {
                 BlockStatus::Valid => true,
+                // The reference ledger no longer checks all that made it invalid.
+                BlockStatus::Invalid if self.plan.chain.is_past(node.header()) => continue,
                 BlockStatus::Invalid => false,
                 BlockStatus::Body | BlockStatus::Header => continue,
             };
@@ -138,7 +140,8 @@ impl Oracles {
             Engine::Pow(_) => FUTURE_MIN.max(chain.block_time() * FUTURE_BLOCKS),
         };
         let latest = world.net().clock(peer) + ahead_max;
-        match self.blocks_in_scope(peer, host).find(|node| node.header().time > latest) {
+        let mut blocks = self.blocks_in_scope(peer, host);
+        match blocks.find(|it| it.header().time > latest && self.model.is_sealed_now(it.header())) {
             Some(node) => {
                 let reason = format!(
                     "block {:?} at node {} has the time {}, at most {latest} is allowed",
@@ -166,6 +169,9 @@ impl Oracles {
         }
         let tree = replica.tree();
         let tip = replica.tip();
+        if tree.get(&tip).is_some_and(|node| self.plan.chain.is_past(node.header())) {
+            return Ok(()); // No rule chooses among the branches of a past era.
+        }
         let tip_work = self.work_of(tree, tip);
         for node in self.blocks_in_scope(peer, host).filter(|node| has_body(node.status())) {
             let work = self.work_of(tree, node.id());

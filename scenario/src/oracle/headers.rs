@@ -104,11 +104,12 @@ pub(super) struct StakeRule {
 }
 
 /// Checks a header on top of `chain`, which begins with the newest block, for a producer with this
-/// eligible stake.
+/// eligible stake. Epochs count from the first block of the era, which has the height `first`.
 pub(super) fn check_stake(
     StakeRule { params, version, lottery }: &StakeRule,
     header: &Header,
     chain: &[HeaderSummary],
+    first: u64,
     stake: u64,
 ) -> Result<(), String> {
     let Seal::Stake { key, difficulty, .. } = &header.seal else {
@@ -127,7 +128,7 @@ pub(super) fn check_stake(
     }
     let owner = key.address();
     let seed = match lottery {
-        Lottery::Epoch => epoch_seed(params, chain, header.height.0 as usize - 1),
+        Lottery::Epoch => epoch_seed(params, chain, (header.height.0 - first) as usize - 1),
         Lottery::Parent => header.parent.0,
     };
     let drawn =
@@ -146,7 +147,7 @@ fn epoch_seed(params: &PosParams, chain: &[HeaderSummary], top: usize) -> Bytes<
     let depth = params.stake_depth as usize;
     let blocks = (1..=depth).take_while(|blocks| 3 * blocks <= depth + 1).last().unwrap_or(1);
     let id_at = |height: usize| chain[top - height].id;
-    // Heights count from 0, the genesis. An epoch begins after a multiple of `blocks`.
+    // Heights count from 0, the era's first block. An epoch begins after a multiple of `blocks`.
     let begin = top / blocks * blocks;
     match begin.checked_sub(2 * blocks) {
         None => digest("first epochs", &id_at(0)),

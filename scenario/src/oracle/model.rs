@@ -4,20 +4,22 @@
 //! Whether a block is valid depends only on its content and its ancestors. Each signature is
 //! verified separately, and only once.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod eras;
+
+use std::collections::BTreeSet;
 
 use sha2::{Digest, Sha256};
 use synod_consensus::Chain;
 use synod_ledger::{
-    Block, BlockId, Engine, Header, IdMap, IdSet, LedgerParams, OutPoint, OutputKind, Payment,
-    PowParams, RulesVersion, Seal, SharedHeader, Tx, TxId,
+    Block, BlockId, Header, IdMap, IdSet, LedgerParams, OutPoint, OutputKind, Payment, Seal, Tx,
+    TxId,
 };
 use synod_machine::{Bytes, wire};
 
+use self::eras::{ModelEra, Rule};
 use super::coins::{CoinHistory, Draft, ModelCoin};
-use super::headers::{self, HeaderSummary, StakeRule, Wide};
+use super::headers::{HeaderSummary, StakeRule, Wide};
 use super::signatures::is_signed;
-use super::votes::CertificateChecker;
 use super::{Oracle, stakes};
 
 /// A valid block and the state after it.
@@ -31,36 +33,10 @@ pub(super) struct ModelBlock {
     pub(super) supply: u64,
 }
 
-/// The rule by which headers are checked.
-pub(super) enum Rule {
-    /// An added engine, of which there is no second implementation. If blocks are final, the first
-    /// of each height.
-    Added(Box<synod_consensus::Rule>, BTreeMap<u64, BlockId>),
-    /// pBFT: votes of a quorum.
-    Agreed(CertificateChecker),
-    /// Proof of stake.
-    Stake(StakeRule),
-    /// Proof of work, whose hashes are only declared in a simulation.
-    Work(PowParams, RulesVersion),
-}
-
-impl Rule {
-    /// The number of ancestors on which the validity of a header can depend.
-    fn ancestors_max(&self) -> usize {
-        match self {
-            Self::Added(..) | Self::Agreed(_) => 1,
-            Self::Stake(StakeRule { params, .. }) => {
-                headers::ancestors_max(params.retarget, params.stake_depth)
-            }
-            Self::Work(params, _) => headers::ancestors_max(params.retarget, 0),
-        }
-    }
-}
-
 /// The reference ledger: all valid blocks. The genesis has the index 0.
 pub(super) struct Model {
     ledger: LedgerParams,
-    rule: Rule,
+    eras: Vec<ModelEra>,
     pub(super) chain: Bytes<8>,
     blocks: Vec<ModelBlock>,
     /// The UTXOs after each block, by the same indices.
@@ -80,18 +56,6 @@ pub(super) type Violation = (Oracle, String);
 impl Model {
     pub(super) fn new(chain: &Chain) -> Self {
         let genesis = chain.genesis();
-        let rule = match &genesis.engine {
-            Engine::Other(_) => Rule::Added(Box::new(chain.rule().clone()), BTreeMap::new()),
-            Engine::Pbft(params) => {
-                Rule::Agreed(CertificateChecker::new(params, genesis.chain_id()))
-            }
-            Engine::Pos(params) => Rule::Stake(StakeRule {
-                params: params.clone(),
-                version: genesis.version(),
-                lottery: genesis.lottery(),
-            }),
-            Engine::Pow(params) => Rule::Work(params.clone(), genesis.version()),
-        };
         let block = chain.block().clone();
         let created = created_coins(coinbase_id(&block), &block.coinbase().outputs, 0, false);
         let mut coins = CoinHistory::default();
@@ -104,7 +68,7 @@ impl Model {
         let genesis_block = ModelBlock { block, height: 0, summary, work: Wide::ZERO, supply };
         Self {
             ledger: genesis.ledger,
-            rule,
+            eras: vec![ModelEra::of(chain)],
             chain: genesis.chain_id().0,
             blocks: vec![genesis_block],
             coins,
@@ -129,9 +93,10 @@ impl Model {
         blocks_with.iter().any(|at| self.coins.is_in_chain(*at, tip))
     }
 
-    /// The owners of slashed stakes, and the heights at which they were slashed.
+    /// The owners of stakes that were slashed in the current era, and the heights of that.
     pub(super) fn slashings(&self) -> impl Iterator<Item = (Bytes<20>, u64)> + '_ {
-        self.slashed.iter().map(|(owner, at)| (*owner, self.blocks[*at].height))
+        let all = self.slashed.iter().map(|(owner, at)| (*owner, self.blocks[*at].block.header()));
+        all.filter(|(_, it)| self.is_sealed_now(it)).map(|(owner, header)| (owner, header.height.0))
     }
 
     /// The number of different transactions in all blocks.
@@ -150,38 +115,23 @@ impl Model {
         let parent = self.find(&header.parent);
         let parent =
             parent.ok_or_else(|| (Oracle::Header, "its parent is not valid".to_string()))?;
-        let ancestors = self.coins.chain_of(parent).take(self.rule.ancestors_max());
-        let summaries: Vec<HeaderSummary> = ancestors.map(|at| self.blocks[at].summary).collect();
         let wrong = |reason: String| (Oracle::Header, reason);
-        if header.chain.0 != self.chain {
-            return Err(wrong("it belongs to another chain".to_string()));
-        }
+        let era = self.era_of(header).ok_or_else(|| wrong("it belongs to another chain".into()))?;
         let height = self.blocks[parent].height + 1;
         if header.height.0 != height {
             return Err(wrong(format!("the height is {}, expected {height}", header.height)));
         }
-        match &mut self.rule {
-            Rule::Added(..) => check_time(header, &summaries),
-            Rule::Agreed(checker) => {
-                checker.check(block.shared_header()).and_then(|()| check_time(header, &summaries))
-            }
-            Rule::Stake(rule) => {
-                let depth = rule.params.stake_depth as usize;
-                let stake = eligible_stake(&self.coins, parent, depth, header);
-                headers::check_stake(rule, header, &summaries, stake)
-            }
-            Rule::Work(params, version) => {
-                headers::check_work(params, *version, header, &summaries)
-            }
+        let begins_era = header.chain != self.blocks[parent].block.header().chain;
+        if !begins_era {
+            self.check_header(era, parent, block.shared_header()).map_err(wrong)?;
         }
-        .map_err(wrong)?;
         if header.root != root_of(block) {
             return Err((Oracle::Block, "the Merkle root does not match the content".to_string()));
         }
         // Votes are added after the block has been proposed, so they do not count towards the
         // maximum size.
         let bytes = wire::encode(block).len() - votes_len(header);
-        if bytes > self.ledger.block_bytes_max as usize {
+        if bytes > self.ledger.block_bytes_max as usize && !begins_era {
             return Err((
                 Oracle::Block,
                 format!(
@@ -190,7 +140,10 @@ impl Model {
                 ),
             ));
         }
-        let AppliedBlock { coins, supply, slashed_owners } = self.apply(parent, block, height)?;
+        let AppliedBlock { coins, supply, slashed_owners } = match begins_era {
+            true => self.apply_era_block(era, parent, block)?,
+            false => self.apply(parent, block, height)?,
+        };
         let work = self.blocks[parent].work + self.weight(block.shared_header());
         let summary = HeaderSummary::of(header);
         self.blocks.push(ModelBlock { block: block.clone(), height, summary, work, supply });
@@ -201,27 +154,6 @@ impl Model {
             self.blocks_with.entry(tx.digest()).or_default().push(index);
         }
         Ok(index)
-    }
-
-    /// With pBFT, checks the certificate of a header, and that no other block at the same height
-    /// has a certificate. The nodes may have different certificates for the same block, so each
-    /// node's certificate is checked.
-    pub(super) fn check_certificate(&mut self, header: &SharedHeader) -> Result<(), Violation> {
-        match &mut self.rule {
-            Rule::Agreed(checker) => {
-                checker.check(header).map_err(|reason| (Oracle::Header, reason))?;
-                checker.check_no_conflict(header).map_err(|reason| (Oracle::Agreement, reason))
-            }
-            Rule::Added(rule, decided) if rule.about().is_final() => {
-                let is_first =
-                    *decided.entry(header.height.0).or_insert(header.id()) == header.id();
-                is_first.then_some(()).ok_or((
-                    Oracle::Agreement,
-                    format!("two blocks are final at height {}", header.height),
-                ))
-            }
-            Rule::Added(..) | Rule::Stake(..) | Rule::Work(..) => Ok(()),
-        }
     }
 
     /// Validates the content of a block, and computes the state after it.
@@ -327,11 +259,12 @@ impl Model {
         let mut reward = 0;
         for (index, evidence) in block.evidence().iter().enumerate() {
             let wrong = |reason: String| (Oracle::Block, format!("evidence {index}: {reason}"));
-            let Rule::Stake(StakeRule { params, .. }) = &self.rule else {
+            let era = &self.eras[self.era_of(block.header()).expect("the header was checked")];
+            let Rule::Stake(StakeRule { params, .. }) = &era.rule else {
                 return Err(wrong("this chain has no proof of stake".to_string()));
             };
             let (owner, offence_height) =
-                stakes::offender(params, self.chain, evidence, height).map_err(wrong)?;
+                stakes::offender(params, era.id.0, evidence, height).map_err(wrong)?;
             let is_punished = self.slashed.range((owner, 0)..=(owner, parent)).any(|(_, at)| {
                 self.blocks[*at].height >= offence_height && self.coins.is_in_chain(*at, parent)
             });
@@ -382,30 +315,6 @@ struct Slashing {
     reward: u64,
 }
 
-impl Model {
-    /// The work that a header adds to its chain.
-    pub(super) fn weight(&self, header: &SharedHeader) -> Wide {
-        match (&header.seal, &self.rule) {
-            (Seal::Other { .. }, Rule::Added(rule, _)) => Wide::from(rule.weight(header)),
-            (Seal::Agreed { .. }, _) => Wide::from(1),
-            (Seal::Declared { target, .. } | Seal::Work { target, .. }, _) => {
-                headers::work(target.0)
-            }
-            (Seal::Genesis | Seal::Other { .. }, _) => Wide::ZERO,
-            (Seal::Stake { difficulty, .. }, _) => Wide::from(*difficulty),
-        }
-    }
-}
-
-/// Checks that a header is later than its parent, the first header of `chain`.
-fn check_time(header: &Header, chain: &[HeaderSummary]) -> Result<(), String> {
-    if header.time > chain[0].time {
-        Ok(())
-    } else {
-        Err(format!("the time {} is not after the parent's", header.time))
-    }
-}
-
 /// The number of bytes that the votes of a block take.
 fn votes_len(header: &Header) -> usize {
     match &header.seal {
@@ -413,14 +322,6 @@ fn votes_len(header: &Header) -> usize {
         seal @ Seal::Other { .. } => wire::encode(seal).len(),
         Seal::Declared { .. } | Seal::Genesis | Seal::Stake { .. } | Seal::Work { .. } => 0,
     }
-}
-
-/// The eligible stake of a header's producer: the smallest of its stakes after the parent and after
-/// each of the `depth` blocks before the parent.
-fn eligible_stake(coins: &CoinHistory, parent: usize, depth: usize, header: &Header) -> u64 {
-    let Seal::Stake { key, .. } = &header.seal else { return 0 };
-    let owner = key.address().0;
-    coins.chain_of(parent).take(depth + 1).map(|at| coins.stake(at, owner)).min().unwrap_or(0)
 }
 
 fn created_coins(

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_ledger::{Mempool, Tx, TxId};
+use synod_ledger::{Block, Mempool, Tx, TxId};
 use synod_machine::PeerId;
 use synod_peer::Peer;
 use synod_sim::World;
@@ -91,16 +91,15 @@ impl Oracles {
             return Ok(());
         };
         let main_chain: BTreeSet<usize> = self.model.coins.chain_of(tip).collect();
-        if self.plan.chain.about().is_final() {
-            return match self.confirmed.difference(&main_chain).next() {
-                Some(index) => {
-                    let id = self.model.at(*index).block.id().0;
-                    let reason =
-                        format!("block {id:?} was decided, but is not in the chain at the end");
-                    Err(Verdict::Unsafe(Oracle::Finality, reason))
-                }
-                None => Ok(()),
-            };
+        let abandoned = self.confirmed.difference(&main_chain);
+        let (decided, abandoned): (Vec<&Block>, Vec<&Block>) = abandoned
+            .map(|index| &self.model.at(*index).block)
+            .partition(|block| self.model.is_final_at_once(block.header()));
+        // A switch may drop a decided block that was on no honest disk, and has its own check.
+        if let Some(block) = decided.iter().find(|it| !self.plan.chain.is_past(it.header())) {
+            let id = block.id().0;
+            let reason = format!("block {id:?} was decided, but is not in the chain at the end");
+            return Err(Verdict::Unsafe(Oracle::Finality, reason));
         }
         if self.plan.actions.iter().any(|action| matches!(action, Action::Wipe { .. })) {
             return Ok(()); // The nodes that had the transaction may have lost their disks.
@@ -108,10 +107,7 @@ impl Oracles {
         if !world.experiment().twins.is_empty() {
             return Ok(()); // The node that took it may be a twin, which promises nothing.
         }
-        let abandoned = self
-            .confirmed
-            .difference(&main_chain)
-            .flat_map(|index| self.model.at(*index).block.payments());
+        let abandoned = abandoned.into_iter().flat_map(Block::payments);
         let abandoned: BTreeMap<TxId, &Tx> = abandoned.map(|tx| (tx.id(), tx)).collect();
         // After a deep reorganisation, a mempool may have no room for all transactions that return.
         // Their nodes have forgotten them by then.

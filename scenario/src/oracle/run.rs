@@ -14,6 +14,8 @@
 //! number of views. If too few live leaders follow each other for the engine to commit, only safety
 //! is checked.
 //!
+//! Safety is also checked just before each switch. The second phase is that of the last engine.
+//!
 //! If the plan has searches, the overlays are checked last.
 
 mod network;
@@ -36,6 +38,7 @@ use self::network::{
     last_common_block, pending_payments, validators,
 };
 pub(crate) use self::tolerance::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
+use super::eras::is_past_lost;
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
 use crate::chain_experiment::FullPeers;
@@ -210,7 +213,10 @@ type Advance<'a> = &'a mut dyn FnMut(&mut World<Trial>, Time) -> Result<Option<R
 fn run_world(world: &mut World<Trial>, go: Advance<'_>) -> Verdict {
     let plan = Arc::clone(&world.experiment().plan);
     let oracles = Oracles::of(world.experiment());
-    let mut run = OracleRun { world, oracles, plan, advance: go, idle_runs: 0, checks_in_row: 0 };
+    let switches = plan.actions.iter().rev().filter_map(Action::as_switch);
+    let switches = switches.map(|switch| Time(switch.at.nanos())).collect();
+    let mut run =
+        OracleRun { world, switches, oracles, plan, advance: go, idle_runs: 0, checks_in_row: 0 };
     run.run().err().unwrap_or(Verdict::Pass)
 }
 
@@ -219,6 +225,8 @@ struct OracleRun<'a> {
     world: &'a mut World<Trial>,
     oracles: Oracles,
     plan: Arc<ScenarioPlan>,
+    /// The times of the switches to come, the next one last.
+    switches: Vec<Time>,
     advance: Advance<'a>,
     /// How often in a row the simulation was run without an event.
     idle_runs: u32,
@@ -282,6 +290,11 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     if !tolerance::has_enough_leaders_after_healing(trial.scenario_plan()) {
         met.insert("too few leaders for liveness", 1);
     }
+    for era in observed.eras() {
+        *met.entry("switches").or_default() += 1;
+        *met.entry("blocks dropped").or_default() += era.dropped as u64;
+    }
+    met.extend(trial.refused_switch().map(|_| ("switches refused", 1)));
     met.extend(&trial.engine_log.counts);
     met.extend(overlays::counts(world));
     met
@@ -329,7 +342,7 @@ impl OracleRun<'_> {
     /// Runs the second phase.
     fn check_healed_chain(&mut self, healed_at: Time) -> CheckResult {
         let chain = Arc::clone(&self.plan.chain);
-        if !tolerance::has_enough_leaders_after_healing(&self.plan) {
+        if !tolerance::has_enough_leaders_after_healing(&self.plan) || is_past_lost(self.world) {
             return self.check_safety(self.plan.stop.time).map(drop);
         }
         if chain.about().is_final() {
@@ -599,8 +612,24 @@ impl OracleRun<'_> {
         replicas.map(|replica| replica.tree().best().height().0).max().unwrap_or_default()
     }
 
-    /// Runs the simulation up to a time, without checks.
+    /// Runs the simulation up to a time. It is checked only at the end of each era, while the
+    /// nodes still have that engine's state.
     fn run_to(&mut self, until: Time) -> Result<RunStatus, Verdict> {
+        while let Some(at) = self.switches.pop_if(|at| *at <= until) {
+            if at > self.now() {
+                self.run_unchecked(Time(at.0 - 1))?;
+                self.check_all()?;
+            }
+        }
+        let status = self.run_unchecked(until);
+        let trial = self.world.experiment();
+        if !Arc::ptr_eq(trial.chain(), &self.plan.chain) {
+            self.plan = Arc::clone(&trial.plan);
+        }
+        status
+    }
+
+    fn run_unchecked(&mut self, until: Time) -> Result<RunStatus, Verdict> {
         let events = self.world.net().stats().events;
         let result = (self.advance)(self.world, until);
         self.idle_runs =

@@ -25,7 +25,8 @@ pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
         let headers = replica.tree().ancestry(&replica.tip());
         headers.map(|header| header.time).max().unwrap_or_default()
     };
-    clocks.chain(replicas.map(newest_block)).fold(net.now(), Time::max)
+    let era_time = world.experiment().chain().era_block().header().time;
+    clocks.chain(replicas.map(newest_block)).fold(net.now().max(era_time), Time::max)
 }
 
 /// Whether the chain has reached the height at which the plan stops.
@@ -61,7 +62,7 @@ pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica>
     validators.filter_map(|peer| world.net().full_peer(peer)).map(Peer::replica)
 }
 
-/// All full nodes except the validators that are faulty during the whole run.
+/// All full nodes except the validators that are faulty during the whole era.
 pub(super) fn honest(world: &World<Trial>) -> impl Iterator<Item = PeerId> + '_ {
     let plan = world.experiment().scenario_plan();
     world.net().peers().filter(|peer| plan.is_full(*peer) && !plan.adversaries.contains_key(peer))
@@ -97,8 +98,9 @@ pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
             .last_signed()
             .is_some_and(|last_signed| replica.state().height() >= last_signed.height)
     };
-    let has_slashed =
-        |replica: &Replica| replica.state().stake_total() < replica.chain().state().stake_total();
+    let created = world.experiment().chain().genesis().created_stakes();
+    let created = Amount(created.values().map(|stake| stake.0).sum());
+    let has_slashed = |replica: &Replica| replica.state().stake_total() < created;
     let was_dishonest = |peer: PeerId| {
         let mut actions = world.experiment().plan.actions.iter();
         actions.any(|it| matches!(it, Action::Turn { .. }) && it.peers().contains(&peer))

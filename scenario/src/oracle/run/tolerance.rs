@@ -36,6 +36,10 @@ impl OracleRun<'_> {
         if self.check_safety(middle)? == RunStatus::Stopped {
             return Ok(());
         }
+        // A fast clock can date the terminal block, and so the era, in the future.
+        if self.plan.chain.era_block().header().time > start + STRETCH_TIMEOUT_MIN {
+            return Ok(());
+        }
         let Some(healthy) = healthy_validators(self.world) else { return Ok(()) };
         let note = |peer: &PeerId| {
             let replica = replica_of(self.world, *peer).expect("a healthy node is up");
@@ -67,7 +71,7 @@ fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
 
 /// When the last faults before the healing begin, if they stay long enough to demand progress.
 fn stretch_start(plan: &ScenarioPlan, healed_at: Time) -> Option<Time> {
-    let chain = &plan.chain;
+    let chain = plan.later_eras().last().map_or(&plan.chain, |era| &era.chain);
     let pace = (!chain.about().is_final()).then(|| chain.block_time());
     let timeout = chain.rule().leader_timeout().max(pace)?.max(STRETCH_TIMEOUT_MIN);
     let start = Time(plan.actions.iter().rev().nth(1).map_or(0, |action| action.at().nanos()));
@@ -86,7 +90,12 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
         validators.nodes().partition(|peer| faulty.contains(peer));
     // An engine may have fewer members than the chain has validators.
     let votes = |replica: &Replica| replica.engine_state().role != Role::Follower;
-    healthy.retain(|peer| replica_of(world, *peer).is_some_and(votes));
+    let is_behind = |replica: &Replica| !replica.has_reached_era();
+    healthy.retain(|peer| replica_of(world, *peer).is_some_and(|it| votes(it) || is_behind(it)));
+    // The blocks of earlier eras may be on faulty nodes only.
+    if healthy.iter().filter_map(|peer| replica_of(world, *peer)).all(is_behind) {
+        return None;
+    }
     let about = plan.chain.about();
     let are_linked = |one: &PeerId| {
         healthy.iter().all(|other| one == other || plan.graph.has_link(one.0, other.0))
@@ -111,9 +120,10 @@ fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> 
 }
 
 /// Whether the engine has enough leaders in the healed network. Adversaries stay, and validators
-/// that have lost their disks retire.
+/// that have lost their disks in the current era retire.
 pub(crate) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
     let wipes = plan.actions.iter().filter(|action| matches!(action, Action::Wipe { .. }));
+    let wipes = wipes.filter(|action| Time(action.at().nanos()) >= plan.era_start());
     let wiped: BTreeSet<PeerId> = wipes.flat_map(Action::peers).collect_set();
     has_enough_leaders(plan, |peer| !plan.adversaries.contains_key(&peer) && !wiped.contains(&peer))
 }

@@ -1,0 +1,117 @@
+//! The simulator's switch. As on real nodes, all nodes stop, their disks decide the terminal block,
+//! and they start again with the next era's chain. Here that takes no time.
+
+use std::sync::Arc;
+
+use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
+use synod_machine::PeerId;
+use synod_peer::{Behaviour, Record};
+use synod_sim::model::Span;
+use synod_sim::{NetOf, UnsyncedWrites};
+
+use super::{Trial, body, mining_pace};
+use crate::config::{Action, Boundary, PeerSelection, PlannedEra, Switch};
+
+impl Trial {
+    /// Begins a new era now. After an error, the nodes go on in the old one.
+    #[doc(hidden)]
+    pub fn switch(&mut self, net: &mut NetOf<Self>, switch: &Switch) -> Result<(), String> {
+        let switch = Switch { at: Span::from_nanos(net.now().0), ..switch.clone() };
+        let checked = self.plan.next_era(&switch, Boundary::placeholder(self.chain()));
+        checked.map_err(|error| error.to_string())?;
+
+        let running = Vec::from_iter(net.peers().filter(|peer| net.is_up(*peer)));
+        let paused = running.iter().copied().filter(|peer| self.starts.paused.contains(peer));
+        let pause = Action::Pause { at: switch.at, peers: PeerSelection::of(paused) };
+        for peer in &running {
+            self.stop_peer(net, *peer, UnsyncedWrites::Kept);
+        }
+        // A start is only scheduled here, so the node gets the chain and the disk from below.
+        self.start(net, &running);
+        self.execute(net, &pause);
+
+        let terminal = self.terminal(net)?;
+        let time = terminal.time.max(net.now());
+        let boundary = Boundary { terminal: terminal.id, height: terminal.height, time };
+        let era = self.plan.next_era(&switch, boundary).map_err(|error| error.to_string())?;
+        // A wiped validator has cast no vote in the new era.
+        let wiped = era.validators.nodes().filter(|peer| self.starts.wiped.contains_key(peer));
+        let wiped = Vec::from_iter(wiped);
+        self.start(net, &wiped);
+        self.copy_blocks(net, &terminal);
+        self.enter(net, era, terminal.dropped.len());
+        Ok(())
+    }
+
+    /// Why an action could not switch, for the first one that could not.
+    #[doc(hidden)]
+    pub fn refused_switch(&self) -> Option<&str> {
+        self.refused_switch.as_deref()
+    }
+
+    pub(super) fn execute_switch(&mut self, net: &mut NetOf<Self>, switch: &Switch) {
+        if let Err(reason) = self.switch(net, switch) {
+            let at = Span::from_nanos(net.now().0);
+            self.refused_switch.get_or_insert(format!("the switch at {at} was refused: {reason}"));
+        }
+    }
+
+    /// Chooses the terminal block from the disks of the honest nodes, or of all if no full node is
+    /// honest.
+    fn terminal(&self, net: &NetOf<Self>) -> Result<Terminal, String> {
+        // A node that has turned may have a private branch, but cannot make it final.
+        let may_withhold = |peer: &PeerId| {
+            let has_turned = self.dishonest.get(peer).is_some_and(|it| *it != Behaviour::Honest);
+            has_turned && !self.chain().has_finality()
+        };
+        let is_honest = |it: &PeerId| !self.plan.adversaries.contains_key(it) && !may_withhold(it);
+        let has_honest = net.peers().filter(is_honest).any(|peer| self.plan.is_full(peer));
+        let peers = net.peers().filter(|peer| is_honest(peer) || !has_honest);
+        let stores = Vec::from_iter(peers.map(|peer| self.summary(net, peer)));
+        choose_terminal(self.chain(), &stores, None).map_err(|error| error.to_string())
+    }
+
+    fn summary(&self, net: &NetOf<Self>, peer: PeerId) -> StoreSummary {
+        let records = net.disk(peer).records().filter_map(|(key, record)| match record {
+            Record::Replica(record) => Some((key, record.clone())),
+            Record::Discovery(_) | Record::Neighbours(_) => None,
+        });
+        StoreSummary::read(self.chain(), !self.plan.is_full(peer), records)
+            .expect("a disk is of one of the run's eras")
+    }
+
+    /// Gives the nodes that start the chain up to the terminal block, whose holders may be down or
+    /// cut off. The other nodes download it when they start.
+    fn copy_blocks(&self, net: &mut NetOf<Self>, terminal: &Terminal) {
+        for peer in net.peers() {
+            if !self.starts.is_ahead(net, peer) {
+                continue;
+            }
+            let mut store = self.summary(net, peer);
+            for id in store.missing(terminal) {
+                let block = net.peers().find_map(|holder| body(net, holder, id));
+                for (key, record) in store.copy(block.expect("a disk has the terminal's chain")) {
+                    net.put(peer, key, Record::Replica(record));
+                }
+            }
+        }
+    }
+
+    /// Renews all that belongs to one engine.
+    fn enter(&mut self, net: &mut NetOf<Self>, era: PlannedEra, dropped: usize) {
+        self.switch_log.pause(net, &self.plan.chain);
+        self.switch_log.resume(net, &era.chain);
+        for peer in self.plan.adversaries.keys() {
+            self.dishonest.entry(*peer).or_default();
+        }
+        Arc::make_mut(&mut self.plan).enter(era);
+        self.released_plan = Default::default();
+        self.observed.on_switch(net, &self.plan, dropped);
+        self.engine_log.on_switch(&self.plan.chain);
+        self.limits.has_derived_blocks = false;
+        let (rate, target) = mining_pace(&self.plan);
+        self.race.set_pace(rate, target);
+        self.restart_schedule(net);
+        self.restart_seal_timer(net);
+    }
+}
