@@ -30,7 +30,8 @@ impl BlockTemplate {
         evidence: Vec<Evidence>,
         seal: Seal,
     ) -> Self {
-        let Coinbase { chain, height, .. } = coinbase;
+        let chain = parent.chain;
+        let height = coinbase.height;
         let root = Block::root_with_evidence(&coinbase, &payments, &evidence);
         let header = Header { chain, parent: parent.id(), height, time, root, seal };
         Self { header, coinbase, payments, evidence }

@@ -1,13 +1,16 @@
 //! A chain's genesis with everything derived from it. All replicas of a process share one
 //! [`Chain`].
 
+mod eras;
+
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, Bundling, GenesisError, PublicKey, Rules, State, U256,
-    VersionedGenesis,
+    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, PublicKey, Rules, State,
+    U256, VersionedGenesis,
 };
 use synod_machine::Time;
 
@@ -17,12 +20,15 @@ use crate::other::Selections;
 use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
 
-/// The genesis, rules and initial state of a chain.
+/// The genesis, rules and initial state of a chain. If the chain has several eras, its engine and
+/// its validators are those of the last one.
 #[derive(Clone, Debug)]
 pub struct Chain {
     genesis: VersionedGenesis,
     rules: Rules,
     block: Block,
+    era_id: ChainId,
+    era_blocks: Vec<Block>,
     state: State,
     rule: Rule,
     relay: BlockRelay,
@@ -150,11 +156,17 @@ impl Chain {
             genesis.lottery(),
             genesis.further_params(),
         )?;
+        let rule = match (rule, genesis.era()) {
+            (Rule::Pos(pos), Some(era)) => Rule::Pos(pos.beginning_at(era.block().shared_header())),
+            (rule, _) => rule,
+        };
         let block = genesis.block();
         let first = block.shared_header();
         Ok(Self {
             state: State::after_genesis_block(&genesis, &block),
             rules: genesis.rules(),
+            era_id: genesis.era().map_or(first.chain, |era| era.id()),
+            era_blocks: genesis.eras().iter().map(|era| era.block().clone()).collect(),
             payment_route: match rule.request_interval() {
                 Some(_) => PaymentRoute::Leader,
                 None => PaymentRoute::Gossip,
@@ -211,8 +223,9 @@ impl Chain {
         }
     }
 
-    pub(crate) const fn trusted_block(&self) -> Option<BlockId> {
-        self.trusted_block
+    /// The blocks that every followed branch must have: the era block, and the user's choice.
+    pub(crate) fn trusted_blocks(&self) -> impl Iterator<Item = BlockId> + use<> {
+        self.era_blocks.last().map(Block::id).into_iter().chain(self.trusted_block)
     }
 
     /// How transactions reach those who make blocks.
@@ -226,15 +239,16 @@ impl Chain {
         self.bundling
     }
 
-    /// Whether blocks become final, at once or later.
+    /// Whether the engine makes blocks final, at once or later.
     pub const fn has_finality(&self) -> bool {
         self.has_finality
     }
 
     /// The last final block of the chain that ends with `tip`, which must be in a peer's `tree`.
-    /// `None` if the engine makes no block final.
+    /// `None` if no block is final: the engine makes none, and the chain is in its first era.
     pub fn last_final<'a>(&self, tree: &'a BlockTree, tip: &BlockId) -> Option<&'a BlockNode> {
-        self.has_finality.then(|| tree.common_ancestor(&tree.last_final().id(), tip))
+        let has_final_blocks = self.has_finality || !self.era_blocks.is_empty();
+        has_final_blocks.then(|| tree.common_ancestor(&tree.last_final().id(), tip))
     }
 
     /// The behaviour of a validator that is the adversary with this name, if the engine has it.
@@ -257,8 +271,12 @@ impl Chain {
         validators.iter().position(|known| known.key == *key).map(|index| ValidatorId(index as u8))
     }
 
-    /// The validator that has made a block, as its reward shows. `None` if it has no reward.
+    /// The validator that has made a block, as its reward shows. `None` if it has no reward, or
+    /// is from before the current engine.
     pub fn maker(&self, block: &Block) -> Option<ValidatorId> {
+        if self.is_inherited(block.shared_header()) {
+            return None;
+        }
         let to = block.coinbase().outputs.first()?.to;
         let validators = self.genesis.engine.validators();
         let index = validators.iter().position(|validator| validator.key.address() == to)?;
@@ -337,10 +355,13 @@ impl Chain {
     }
 
     /// What the signatures of validators are checked against, if the chain has validators.
-    pub(crate) fn voting_rules(&self) -> Option<pbft::VotingRules> {
+    #[doc(hidden)]
+    pub fn voting_rules(&self) -> Option<pbft::VotingRules> {
         let validators = Validators::new(self.pbft()?.validators());
         let validators = validators.expect("a valid genesis has a valid set of validators");
-        Some(pbft::VotingRules { chain: self.rules.chain, genesis: self.id(), validators })
+        let first = self.era_block();
+        let validators = validators.beginning_at(first.height());
+        Some(pbft::VotingRules { chain: self.era_id, genesis: first.id(), validators })
     }
 
     /// The proof-of-stake rule, if the chain uses it.

@@ -44,6 +44,7 @@ pub use crate::other::{
 #[doc(hidden)]
 pub use crate::other::{Variant, register_variant};
 pub use crate::pbft::ValidatorId;
+pub use crate::rule::era_ancestry;
 pub use crate::{HeaderError, Params, PaymentRoute};
 use crate::{Message, Solution, Timer};
 
@@ -111,7 +112,8 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Creates a replica's engine from the records that it has saved. `tree` has all headers that
-    /// the replica knows.
+    /// the replica knows. In each era, an engine begins without records, and
+    /// [`Chain::era_block`](crate::Chain::era_block) stands for the genesis.
     fn restore(
         rule: &Self::Rule,
         params: &Params,

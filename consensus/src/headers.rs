@@ -6,7 +6,8 @@ use alloc::vec::Vec;
 
 use synod_collections::SharedSort;
 use synod_ledger::{
-    BlockId, BlockNode, BlockStatus, BlockTree, Height, NodeIndex, SharedHeader, U256,
+    BlockId, BlockNode, BlockStatus, BlockTree, Certificate, Era, Header, Height, NodeIndex, Seal,
+    SharedHeader, U256,
 };
 use synod_machine::{Out, Reject, Time};
 
@@ -20,8 +21,8 @@ use crate::{Chain, Record, StoredHeader};
 /// those that make them final, which are a proof for everybody who knows the genesis, and reports
 /// them to its host. From then on it accepts neither
 /// blocks nor transactions, and does not vote. It still answers requests, so that its neighbours
-/// see the violation too. It stops again after each restart. The only remedy is a new chain with
-/// another genesis.
+/// see the violation too. It stops again after each restart. The remedy is a new era, for which the
+/// owner of the network chooses one side.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SafetyViolation {
     /// The height of both blocks.
@@ -36,7 +37,7 @@ impl SafetyViolation {
     pub fn proofs<'a>(&self, chain: &Chain, tree: &'a BlockTree) -> [Option<&'a SharedHeader>; 2] {
         self.headers.each_ref().map(|block| {
             tree.iter().map(BlockNode::shared_header).find(|header| {
-                let last = chain.rule().finalized(tree, header);
+                let last = chain.finalized(tree, header);
                 last.is_some_and(|last| tree.is_on_chain(&block.id(), &last))
             })
         })
@@ -56,20 +57,27 @@ pub(crate) struct Headers {
 }
 
 impl Headers {
-    /// Restores the headers from disk. Those whose status `is_followed` make blocks final.
+    /// Restores the headers from disk. Those whose status `is_followed` make blocks final. `kept`
+    /// is a final block of an earlier era that the peer does not give up.
     pub(crate) fn restore(
         chain: Arc<Chain>,
         stored: Vec<StoredHeader>,
+        kept: Option<BlockId>,
         is_followed: fn(BlockStatus) -> bool,
     ) -> Self {
         let tree = restore_tree(&chain, stored);
-        let with_finality = tree.iter().filter(|_| chain.has_finality());
+        let with_finality = tree
+            .iter()
+            .filter(|node| chain.has_finality() || chain.begins_era(node.shared_header()));
         let indices: Vec<NodeIndex> =
             with_finality.filter_map(|node| tree.index_of(&node.id())).collect();
-        let mut headers = Self { chain, tree, violation: None, proved_final: NodeIndex::ROOT };
+        let proved_final = kept.and_then(|id| tree.index_of(&id)).unwrap_or(NodeIndex::ROOT);
+        let mut headers = Self { chain, tree, violation: None, proved_final };
         for index in indices {
             headers.halt_if_violated(index);
-            if is_followed(headers.tree.at(index).status()) {
+            let node = headers.tree.at(index);
+            let is_refused = headers.is_halted() && headers.chain.begins_era(node.shared_header());
+            if is_followed(node.status()) && !is_refused {
                 headers.follow(index);
             }
         }
@@ -80,30 +88,40 @@ impl Headers {
         self.violation.is_some()
     }
 
-    /// The trusted block, while it is unknown. Until then, no branch is stored that lacks it.
-    pub(crate) fn awaited_block(&self) -> Option<BlockId> {
-        self.chain.trusted_block().filter(|id| !self.tree.contains(id))
+    pub(crate) fn knows_era_block(&self) -> bool {
+        self.tree.contains(&self.chain.era_block().id())
     }
 
-    /// Whether a new header begins a branch that lacks the trusted block, which is known.
+    /// The trusted blocks that are unknown. No branch is stored that lacks one of them.
+    pub(crate) fn awaited_blocks(&self) -> impl Iterator<Item = BlockId> {
+        self.chain.trusted_blocks().filter(|id| !self.tree.contains(id))
+    }
+
+    pub(crate) fn awaits_block(&self) -> bool {
+        self.awaited_blocks().next().is_some()
+    }
+
+    /// Whether a new header begins a branch that lacks a trusted block, which is known.
     pub(crate) fn forsakes_trusted_block(&self, header: &SharedHeader) -> bool {
-        self.chain.trusted_block().is_some_and(|trusted| {
+        self.chain.trusted_blocks().any(|trusted| {
             self.tree.contains(&trusted)
                 && !self.tree.contains(&header.id())
                 && !self.tree.is_on_chain(&trusted, &header.parent)
         })
     }
 
-    /// Whether the trusted block allows a header that a peer has sent on its own.
+    /// Whether the trusted blocks allow a header that a peer has sent on its own.
     pub(crate) fn is_vouched_for(&self, header: &SharedHeader) -> bool {
-        match self.awaited_block() {
-            Some(_) => self.tree.contains(&header.id()),
-            None => !self.forsakes_trusted_block(header),
+        if self.awaits_block() {
+            self.tree.contains(&header.id())
+        } else {
+            !self.forsakes_trusted_block(header)
         }
     }
 
     /// Checks a header by the engine's rule. Its parent must be known. Returns the header's index
-    /// if it is known, too.
+    /// if it is known, too. An inherited header meets no rule, so the caller must have seen that it
+    /// leads to the era block.
     pub(crate) fn check(
         &self,
         now: Time,
@@ -117,6 +135,13 @@ impl Headers {
         if parent.status() == BlockStatus::Invalid {
             return Err(Reject::BlockParent);
         }
+        if self.chain.is_inherited(header) {
+            if self.knows_era_block() {
+                return Err(Reject::BlockForeignChain);
+            }
+            let is_next = header.height == parent.height().next();
+            return if is_next { Ok(None) } else { Err(Reject::BlockHeight) };
+        }
         let now = self.chain.block_clock(now);
         self.chain.rule().check(&self.tree, header, now).map_err(|error| error.reason())?;
         Ok(None)
@@ -128,11 +153,36 @@ impl Headers {
         header: &SharedHeader,
         out: &mut Out<P>,
     ) -> NodeIndex {
-        let inserted = self.tree.insert(header.clone(), self.chain.rule().weight(header));
+        let stored =
+            if self.chain.is_past(header) { without_votes(header) } else { header.clone() };
+        let inserted = self.tree.insert(stored, self.chain.weight(header));
         let index =
             inserted.expect("the header is new, and its parent is known and not invalid").place;
         self.persist(index, out);
         index
+    }
+
+    /// Adds the headers of the era blocks whose terminal blocks are known. Returns the new ones.
+    pub(crate) fn derive_era_headers(&mut self) -> Vec<NodeIndex> {
+        let mut derived = Vec::new();
+        for block in self.chain.clone().era_blocks() {
+            let header = block.shared_header();
+            if let Ok(inserted) = self.tree.insert(header.clone(), Era::WEIGHT) {
+                self.halt_if_violated(inserted.place);
+                derived.push(inserted.place);
+            }
+        }
+        derived
+    }
+
+    /// Orders connected blocks by when they were the tip. Each tip is heavier than the one before,
+    /// but the weights of past eras are unknown. There, it has become complete later.
+    pub(crate) fn recency(&self, node: &BlockNode) -> U256 {
+        if !self.chain.is_past(node.header()) {
+            return node.weight();
+        }
+        let eras = node.weight() & !(Era::WEIGHT - U256::from(1));
+        eras + U256::from(node.completed().unwrap_or(0))
     }
 
     /// Makes the block final that a header proves to be, because the peer follows that header.
@@ -176,8 +226,20 @@ impl Headers {
     }
 
     fn finalized_by(&self, index: NodeIndex) -> Option<BlockId> {
-        self.chain.rule().finalized(&self.tree, self.tree.at(index).shared_header())
+        self.chain.finalized(&self.tree, self.tree.at(index).shared_header())
     }
+}
+
+/// A block's id does not cover its certificate, and only the engine of its era could check that.
+fn without_votes(header: &SharedHeader) -> SharedHeader {
+    if header.seal.certificate().is_none_or(|votes| *votes == Certificate::none()) {
+        return header.clone();
+    }
+    let mut header = Header::clone(header);
+    if let Seal::Agreed { certificate } | Seal::Other { certificate, .. } = &mut header.seal {
+        *certificate = Certificate::none();
+    }
+    header.into()
 }
 
 /// Restores the block tree from stored headers. The headers arrive, and the chains become complete,
@@ -188,7 +250,7 @@ fn restore_tree(chain: &Chain, mut headers: Vec<StoredHeader>) -> BlockTree {
     let mut restored: Vec<(BlockId, StoredHeader)> = Vec::new();
     for stored in headers {
         let id = stored.header.id();
-        let weight = chain.rule().weight(&stored.header);
+        let weight = chain.weight(&stored.header);
         // A parent is written before its children, so a header without a parent belongs to a write
         // that a crash interrupted.
         if tree.insert_with_arrival(stored.header.clone(), weight, stored.arrival).is_ok() {
@@ -209,8 +271,11 @@ fn restore_tree(chain: &Chain, mut headers: Vec<StoredHeader>) -> BlockTree {
             BlockStatus::Invalid => {}
         }
     }
-    for (id, _) in restored.iter().filter(|(_, stored)| stored.status == BlockStatus::Invalid) {
-        tree.invalidate(id);
+    for (id, stored) in &restored {
+        // The era block may follow a branch that this peer has given up under an earlier engine.
+        if stored.status == BlockStatus::Invalid && !chain.is_past(&stored.header) {
+            tree.invalidate(id);
+        }
     }
     tree
 }

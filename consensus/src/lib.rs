@@ -25,6 +25,8 @@ mod committee;
 mod compat;
 mod costs;
 pub mod engine;
+#[doc(hidden)]
+pub mod eras;
 mod headers;
 pub mod light;
 pub mod message;

@@ -32,6 +32,7 @@ pub use self::proofs::{HeaderInfo, Inclusion, LightError};
 use self::tx_relay::TxRelay;
 pub use crate::compat::light::*;
 use crate::engine::Makers;
+use crate::eras::{DiskEra, Entrance};
 use crate::headers::Headers;
 use crate::message::INVENTORY_MAX;
 use crate::pool::send_payments;
@@ -180,6 +181,8 @@ pub struct Light {
     tx_relay: TxRelay,
     /// The best header that was reported to the host.
     reported_tip: NodeIndex,
+    /// Until the start, if the disk is from an earlier era.
+    entrance: Option<Box<Entrance>>,
 }
 
 impl Light {
@@ -295,10 +298,10 @@ impl Light {
         {
             return Ok(());
         }
-        if header.chain != rules.chain {
+        if self.chain().is_foreign(header) {
             return Err(Reject::BlockForeignChain);
         }
-        if self.tree().contains(&header.id()) {
+        if self.tree().contains(&header.id()) || self.chain().is_inherited(header) {
             return Ok(());
         }
         // A peer that sends a header with another block's body is faulty, even if the header is
@@ -311,6 +314,16 @@ impl Light {
             self.catch_up(now, out).request_headers(from);
         }
         Ok(())
+    }
+
+    /// Stores the headers of the era blocks whose terminal blocks are known.
+    fn derive_era_headers(&mut self, out: &mut Out<Self>) {
+        for index in self.headers.derive_era_headers() {
+            self.headers.persist(index, out);
+            if !self.headers.is_halted() {
+                self.headers.follow(index);
+            }
+        }
     }
 
     /// Reports the best header to the host, if it has changed.
@@ -353,7 +366,10 @@ impl Syncing for Light {
             return Ok(index);
         }
         let index = self.headers.insert(header, out);
-        if self.headers.halt_if_violated(index) {
+        if self.chain().era_block_after(&header.id()).is_some() {
+            self.derive_era_headers(out);
+            self.report_violation(out);
+        } else if self.headers.halt_if_violated(index) {
             self.report_violation(out);
         } else {
             self.headers.follow(index);
@@ -370,24 +386,33 @@ impl Protocol for Light {
     type Event = Event;
     type Record = Record;
 
-    /// Restores the block tree. All other records of a replica are left on disk unchanged.
+    /// Restores the block tree. All other records of a replica are left on disk unchanged, except
+    /// those of a past era's engine.
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
         let Params { chain, limits } = params;
-        let headers =
-            disk.filter_map(
-                |(_, record)| if let Record::Header(stored) = record { Some(stored) } else { None },
-            );
+        let mut headers = Vec::new();
+        let mut era = DiskEra::default();
+        for (key, record) in disk {
+            era.read(&key, &record);
+            if let Record::Header(stored) = record {
+                headers.push(stored);
+            }
+        }
+        let is_followed = |status| status != BlockStatus::Invalid;
         Self {
             tx_relay: TxRelay::new(limits),
-            headers: Headers::restore(chain, headers.collect(), |status| {
-                status != BlockStatus::Invalid
-            }),
+            headers: Headers::restore(chain.clone(), headers, era.kept, is_followed),
+            entrance: era.entrance(&chain),
             downloader: Downloader::default(),
             reported_tip: NodeIndex::ROOT,
         }
     }
 
     fn start(&mut self, _: Time, out: &mut Out<Self>) {
+        if let Some(entrance) = self.entrance.take() {
+            entrance.persist(out);
+        }
+        self.derive_era_headers(out);
         self.report_tip(out);
         self.report_violation(out);
     }

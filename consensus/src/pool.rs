@@ -313,7 +313,8 @@ impl PaymentPool {
         if self.local.len() == 0 {
             return;
         }
-        let is_certified = store.headers.chain.rule().proof() == HeaderProof::Finality;
+        let is_certified =
+            store.headers.chain.rule().proof() == HeaderProof::Finality && store.has_reached_era();
         let final_depth = if is_certified { FINAL_DEPTH_CERTIFIED } else { FINAL_DEPTH };
         if let Some(height) = store.state().height().0.checked_sub(final_depth) {
             for id in self.local.remove_decided(Height(height)) {

@@ -46,7 +46,7 @@ use core::ops::Range;
 use core::time::Duration;
 
 use synod_ledger::{
-    Address, Amount, BlockId, BlockTree, Header, Height, Lottery, PosParams, Retarget,
+    Address, Amount, BlockId, BlockTree, ChainId, Header, Height, Lottery, PosParams, Retarget,
     RulesVersion, Seal, SecretKey, SharedHeader, Signature, U256, digest, stake_draw,
     stake_threshold,
 };
@@ -57,7 +57,7 @@ pub use self::offences::{PENDING_EVIDENCE_MAX, PendingEvidence, SEARCHED_BRANCHE
 pub(crate) use self::parameters::PosParameters;
 use crate::HeaderError;
 use crate::retarget::Intervals;
-use crate::rule::check_successor;
+use crate::rule::{check_successor, era_ancestry};
 
 /// The proof-of-stake rule, with the parameters of a chain.
 #[derive(Clone, Debug)]
@@ -65,6 +65,16 @@ pub struct PosRule {
     params: PosParams,
     version: RulesVersion,
     lottery: Lottery,
+    /// `None` in the first era.
+    era: Option<EraStart>,
+}
+
+/// The first block of a later era.
+#[derive(Clone, Copy, Debug)]
+struct EraStart {
+    chain: ChainId,
+    id: BlockId,
+    height: Height,
 }
 
 impl PosRule {
@@ -75,12 +85,23 @@ impl PosRule {
 
     /// The rule for a valid genesis.
     pub const fn with_version(params: PosParams, version: RulesVersion) -> Self {
-        Self { params, version, lottery: version.lottery() }
+        Self { params, version, lottery: version.lottery(), era: None }
     }
 
     /// The same rule with another lottery.
     pub const fn with_lottery(self, lottery: Lottery) -> Self {
         Self { lottery, ..self }
+    }
+
+    /// The same rule for the era that begins with this header.
+    pub(crate) fn beginning_at(self, first: &SharedHeader) -> Self {
+        let era = EraStart { chain: first.chain, id: first.id(), height: first.height };
+        Self { era: Some(era), ..self }
+    }
+
+    /// A height as epochs count it: from the first block of the era.
+    pub(crate) fn height_in_era(&self, height: Height) -> u64 {
+        height.0.saturating_sub(self.era.map_or(0, |era| era.height.0))
     }
 
     /// The chain's parameters.
@@ -153,7 +174,7 @@ impl PosRule {
     /// The mean difficulty of the last `window` blocks, divided by the factor by which they were
     /// too slow.
     fn lwma(&self, tree: &BlockTree, parent: &BlockId, window: u32) -> u64 {
-        let headers = tree.ancestry(parent).take(window as usize + 1);
+        let headers = era_ancestry(tree, parent).take(window as usize + 1);
         let (times, difficulties): (Vec<Time>, Vec<u64>) = headers
             .map(|header| (header.time, difficulty_of(header).unwrap_or(self.params.difficulty)))
             .unzip();
@@ -190,13 +211,14 @@ impl PosRule {
             return parent.0;
         }
         let blocks = self.epoch_blocks();
-        let height = tree.get(parent).expect("the parent is in the tree").height().0;
+        let height =
+            self.height_in_era(tree.get(parent).expect("the parent is in the tree").height());
         // The first epoch has the heights 1 to `blocks`. The first two epochs have no epoch before
         // their last one.
         let Some(last) =
             (height / blocks).checked_sub(1).map(|epochs| epochs * blocks).filter(|last| *last > 0)
         else {
-            return digest("first epochs", &tree.genesis().id());
+            return digest("first epochs", &self.era.map_or(tree.genesis().id(), |era| era.id));
         };
         let last = tree
             .ancestry(parent)

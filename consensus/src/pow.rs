@@ -21,8 +21,8 @@ pub(crate) use self::mining::PowEngine;
 pub use self::mining::{MiningJob, Solution};
 pub use crate::compat::pow::*;
 use crate::retarget::Intervals;
-use crate::rule::check_successor;
 pub use crate::rule::{FUTURE_MIN, HeaderError};
+use crate::rule::{check_successor, era_ancestry};
 
 /// A block must be later than the median time of this many blocks before it, as in Bitcoin.
 pub const MEDIAN_BLOCKS: usize = 11;
@@ -136,12 +136,11 @@ impl PowRule {
     /// The mean target of the last `window` blocks, multiplied by the factor by which they were too
     /// slow.
     ///
-    /// If the branch has fewer blocks, the missing ones count as on time, with the target of the
-    /// genesis.
+    /// If the era has fewer blocks, the missing ones count as on time, with its initial target.
     fn lwma(&self, tree: &BlockTree, parent: &BlockId, window: u32) -> CompactTarget {
         let window = u64::from(window);
         let initial_target = target_value(self.params.target);
-        let headers = tree.ancestry(parent).take(window as usize + 1);
+        let headers = era_ancestry(tree, parent).take(window as usize + 1);
         let (times, targets): (Vec<Time>, Vec<U256>) = headers
             .map(|header| (header.time, header.seal.target().map_or(initial_target, target_value)))
             .unzip();
@@ -211,7 +210,7 @@ fn target_value(target: CompactTarget) -> U256 {
 
 fn median_time(tree: &BlockTree, tip: &BlockId) -> Time {
     let mut times: Vec<Time> =
-        tree.ancestry(tip).take(MEDIAN_BLOCKS).map(|header| header.time).collect();
+        era_ancestry(tree, tip).take(MEDIAN_BLOCKS).map(|header| header.time).collect();
     times.sort_unstable();
     times[times.len() / 2]
 }

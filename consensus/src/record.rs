@@ -23,6 +23,7 @@ const KEYSPACE_SNAPSHOT: u8 = 0x0e;
 const KEYSPACE_SIGNED: u8 = 0x0f;
 const KEYSPACE_PLAY_TIME: u8 = 0x10;
 const KEYSPACE_OTHER: u8 = 0x11;
+pub(crate) const KEYSPACE_ERA: u8 = 0x12;
 const KEYSPACE_BODY: u8 = Key::COLD;
 const KEYSPACE_UNDO: u8 = Key::COLD + 1;
 const KEYSPACE_COIN: u8 = Key::COLD + 2;
@@ -94,7 +95,8 @@ pub enum Record {
     StakeHistory(Box<StoredStakeHistory>),
     /// The earliest time of the next block, on a devnet.
     PlayTime(Time),
-    /// The encoded record of a plugin engine.
+    /// The encoded record of a plugin engine or, in a keyspace of its own, the id of the disk's
+    /// era.
     Other(#[serde(with = "serde_bytes")] Vec<u8>),
 }
 
@@ -166,7 +168,8 @@ impl Record {
 
     /// The first record of a new disk that replaces a lost one. It prevents a validator from voting
     /// before everything that the validator may have voted for is decided, and a staker from making
-    /// blocks for a while.
+    /// blocks for a while. It holds for the disk's era only, which is the first unless the disk
+    /// names another.
     pub fn disk_loss_marker() -> (Key, Self) {
         (
             Self::agreement_key(pbft::Record::<Block>::REJOINING),

@@ -22,8 +22,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Block, BlockId, BlockNode, BlockTree, Evidence, Mempool, NodeIndex, SecretKey,
-    SharedHeader, State, Tx, TxId,
+    Address, Block, BlockId, BlockNode, BlockStatus, BlockTree, Evidence, Mempool, NodeIndex,
+    SecretKey, SharedHeader, State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
@@ -36,6 +36,8 @@ pub use self::waiting::{Waiting, WaitingFor};
 use crate::committee::Committee;
 use crate::costs::Costs;
 use crate::engine::{ChainEvent, Context, Description, EngineState, Request, Role};
+use crate::eras::{DiskEra, Entrance, is_engine_record};
+use crate::headers::Headers;
 use crate::message::HEADERS_MAX;
 use crate::pbft::{AcceptedReply, Agreement, ValidatorId, View};
 use crate::pool::{LocalTxs, PaymentPool, TxStatus, send_payments};
@@ -74,6 +76,8 @@ pub struct Replica {
     delayed: VecDeque<Input<Self>>,
     /// Blocks of the engine that wait for UTXOs. It learns the result once they are connected.
     added: VecDeque<Block>,
+    /// Until the start, if the disk is from an earlier era.
+    entrance: Option<Box<Entrance>>,
 }
 
 impl Replica {
@@ -102,16 +106,16 @@ impl Replica {
         self.state().tip()
     }
 
-    /// The last final block of the chain that ends with the [`tip`](Self::tip). `None` if the
-    /// engine makes no block final. It only rises, except while the replica connects its blocks
-    /// again after a restart.
+    /// The last final block of the chain that ends with the [`tip`](Self::tip). `None` if
+    /// [no block is final](Chain::last_final). It only rises, except while the replica connects its
+    /// blocks again after a restart, or has not [reached a new era](Self::has_reached_era).
     pub fn last_final(&self) -> Option<&BlockNode> {
         self.chain().last_final(self.tree(), &self.tip())
     }
 
     /// The round, its leader and this replica's part in making blocks.
     pub fn engine_state(&self) -> EngineState {
-        let state = self.engine.state(self.store.tip().shared_header());
+        let state = self.engine.state(self.store.engine_tip());
         let has_stake = |signer: &SecretKey| self.state().eligible_stake(&signer.address()).0 > 0;
         match &self.engine {
             AnyEngine::Pos(_) if self.signer().is_some_and(has_stake) => {
@@ -127,7 +131,10 @@ impl Replica {
         let mut description = Description::default();
         self.engine.describe(&mut description);
         if self.committee.is_none() {
-            description.value("chain's weight", self.store.tip().weight());
+            let first = self.tree().get(&self.chain().era_block().id());
+            let since =
+                |first: &BlockNode| self.store.tip().weight().saturating_sub(first.weight());
+            description.value("chain's weight", first.map(since).unwrap_or_default());
         }
         if let (AnyEngine::Pos(_), Some(signer)) = (&self.engine, self.signer()) {
             description.value("stake", self.state().eligible_stake(&signer.address()));
@@ -144,6 +151,12 @@ impl Replica {
     /// reorganises or reads blocks from disk.
     pub fn is_settled(&self) -> bool {
         self.store.is_settled()
+    }
+
+    /// Whether the first block of the current era is connected. Until then, the replica neither
+    /// votes nor makes blocks.
+    pub fn has_reached_era(&self) -> bool {
+        self.store.has_reached_era()
     }
 
     /// The violation at which this replica stopped, if any.
@@ -227,9 +240,7 @@ impl Replica {
     /// The current view: the one in which the tip was decided, or a later one that this validator
     /// has entered.
     pub fn view(&self) -> View {
-        self.engine
-            .pbft()
-            .map_or(View::FIRST, |engine| engine.view(self.store.tip().shared_header()))
+        self.engine.pbft().map_or(View::FIRST, |engine| engine.view(self.store.engine_tip()))
     }
 
     /// The other validators that this replica reaches: its neighbours, or all if its messages are
@@ -295,9 +306,19 @@ impl Replica {
         Announcer { state, store: &self.store, neighbours, now, out }
     }
 
-    /// Tells the engine about an event, and carries out what it asks for.
+    /// Tells the engine about an event, and carries out what it asks for. It learns nothing of the
+    /// blocks of past eras.
     fn tell(&mut self, now: Time, event: ChainEvent<'_>, out: &mut Out<Self>) {
-        self.consult(now, event, out);
+        let is_about_past = match event {
+            ChainEvent::Build
+            | ChainEvent::Connected(_)
+            | ChainEvent::Disconnected(_)
+            | ChainEvent::Tip => !self.has_reached_era(),
+            _ => false,
+        };
+        if !is_about_past {
+            self.consult(now, event, out);
+        }
     }
 
     /// As [`tell`](Self::tell). Returns whether the engine asked for anything.
@@ -596,6 +617,14 @@ impl Syncing for Replica {
         if let Some(index) = self.store.headers.check(now, header)? {
             return Ok(index);
         }
+        if self.chain().is_inherited(header) {
+            let index = self.store.headers.insert(header, out);
+            if self.chain().era_block_after(&header.id()).is_some() {
+                self.store.derive_era_blocks(out);
+                self.report_violation(out);
+            }
+            return Ok(index);
+        }
         self.costs.add_certificate(self.store.headers.chain.rule().signatures_in(header));
         let (engine, mut cx) = self.engine(now, out);
         engine.check_new_header(header, &mut cx)?;
@@ -628,12 +657,18 @@ impl Protocol for Replica {
         let mut stakes = None;
         let mut decided = Vec::new();
         let mut play_time = Time::ZERO;
+        let mut era = DiskEra::default();
         for (key, record) in disk {
+            era.read(&key, &record);
             match record {
                 Record::Agreement(_)
                 | Record::Other(_)
                 | Record::Signed(_)
-                | Record::StakeHistory(_) => engine_records.push((key, record)),
+                | Record::StakeHistory(_) => {
+                    if is_engine_record(&key, &record) {
+                        engine_records.push((key, record));
+                    }
+                }
                 Record::Header(stored) => headers.push(stored),
                 Record::Decided(stored) => decided = stored,
                 Record::Payment(tx) => local_txs.insert(tx),
@@ -645,8 +680,13 @@ impl Protocol for Replica {
         }
         local_txs.restore_decided(decided);
         let snapshot = snapshot.map(|snapshot| (snapshot, stakes));
-        let mut store =
-            ChainStore::restore(params.chain.clone(), &params.limits, headers, snapshot);
+        let is_followed = |status| status == BlockStatus::Valid;
+        let headers = Headers::restore(params.chain.clone(), headers, era.kept, is_followed);
+        let entrance = era.entrance(&params.chain);
+        if entrance.is_some() {
+            engine_records.clear();
+        }
+        let mut store = ChainStore::restore(headers, &params.limits, snapshot);
         store.play_time = play_time;
         let mempool = Mempool::new(params.limits.mempool).with_bundling(params.chain.bundling());
         let mut pool = PaymentPool::restore(mempool, local_txs);
@@ -668,10 +708,15 @@ impl Protocol for Replica {
             has_invalidated_header: false,
             delayed: VecDeque::new(),
             added: VecDeque::new(),
+            entrance,
         }
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
+        if let Some(entrance) = self.entrance.take() {
+            entrance.persist(out);
+        }
+        self.store.derive_era_blocks(out);
         self.tell(now, ChainEvent::Start, out);
         self.activate_best_chain(now, out);
         self.pool.set_offer_timer(now, &self.store, out);

@@ -6,8 +6,8 @@
 use core::time::Duration;
 
 use synod_ledger::{
-    BlockId, BlockTree, Engine as EngineParams, EngineFields, Header, Lottery, RulesVersion,
-    SharedHeader, U256,
+    BlockId, BlockNode, BlockTree, Engine as EngineParams, EngineFields, Header, Height, Lottery,
+    RulesVersion, SharedHeader, U256,
 };
 use synod_machine::{Bytes, Reject, Time};
 
@@ -102,6 +102,20 @@ pub(crate) fn check_successor(parent: &Header, header: &Header) -> Result<(), He
         return Err(HeaderError::Height { expected: parent.height.next().0, got: header.height.0 });
     }
     Ok(())
+}
+
+/// The headers from `tip` down to the first block of its era, which is the genesis in the first
+/// era. An engine must not look further back, because earlier headers have another engine's seals.
+pub fn era_ancestry<'a>(
+    tree: &'a BlockTree,
+    tip: &BlockId,
+) -> impl Iterator<Item = &'a SharedHeader> + use<'a> {
+    let parent = |node: &&'a BlockNode| {
+        let parent = tree.at(node.parent());
+        let is_in_era = parent.header().chain == node.header().chain;
+        (node.height() > Height::GENESIS && is_in_era).then_some(parent)
+    };
+    core::iter::successors(tree.get(tip), parent).map(BlockNode::shared_header)
 }
 
 /// The header rule of a consensus engine, with the parameters of a chain.

@@ -5,12 +5,12 @@
 
 mod block_cache;
 mod disk_coins;
+mod eras;
 mod reorg;
 #[cfg(test)]
 mod tests;
 
 use alloc::collections::BTreeSet;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
@@ -25,7 +25,7 @@ pub(crate) use self::disk_coins::{fits, unloaded_coins_of};
 pub(crate) use self::reorg::Change;
 use self::reorg::Reorg;
 use crate::headers::Headers;
-use crate::{Chain, Limits, Record, Replica, StoredHeader};
+use crate::{Limits, Record, Replica};
 
 /// The chain as a replica stores it.
 ///
@@ -58,25 +58,24 @@ pub(crate) struct ChainStore {
 }
 
 impl ChainStore {
-    /// Restores the headers, and the UTXOs of the snapshot or else of the genesis.
+    /// Restores the UTXOs of the snapshot or else of the genesis.
     /// [`next_change`](Self::next_change) connects the later blocks on disk again, one by one.
     pub(crate) fn restore(
-        chain: Arc<Chain>,
+        headers: Headers,
         limits: &Limits,
-        headers: Vec<StoredHeader>,
         snapshot: Option<(Snapshot, Option<StoredStakes>)>,
     ) -> Self {
+        let chain = &headers.chain;
+        let tip = snapshot.as_ref().map_or(chain.id(), |(snapshot, _)| snapshot.tip());
+        let tip_index = headers.tree.index_of(&tip).expect("headers are never removed from disk");
+        let era = headers.tree.at(tip_index).header().chain;
         let state = match snapshot {
-            Some((snapshot, stakes)) => State::on_disk(chain.rules(), snapshot, stakes),
+            Some((snapshot, stakes)) => State::on_disk_in(chain.genesis(), era, snapshot, stakes),
             None => chain.state().clone(),
         };
-        let headers = Headers::restore(chain, headers, |status| status == BlockStatus::Valid);
         Self {
-            reorg: Reorg::new(&state, &headers.tree),
-            tip_index: headers
-                .tree
-                .index_of(&state.tip())
-                .expect("headers are never removed from disk"),
+            reorg: Reorg::new(&state, &headers),
+            tip_index,
             state,
             headers,
             cache: BlockCache::new(limits.bodies_max, limits.bodies_bytes_max),
@@ -179,13 +178,15 @@ impl ChainStore {
         }
     }
 
-    /// Asserts that the money supply never exceeds that of the genesis plus the subsidies since.
+    /// Asserts that the money supply never exceeds that of the genesis, plus the subsidies since
+    /// and the stakes of era blocks.
     ///
     /// All other invariants are asserted where the data changes: most steps change nothing, and in
     /// a simulation of ten thousand replicas each additional read misses the CPU cache.
     pub(crate) fn check(&self) {
         let issued = self.rules().issued(self.state.height());
         let supply_max = self.headers.chain.state().supply().checked_add(issued);
+        let supply_max = supply_max.and_then(|sum| sum.checked_add(self.state.stake_from_eras()));
         let supply_max = supply_max.expect("a valid genesis limits all subsidies");
         assert!(
             self.state.supply() <= supply_max,

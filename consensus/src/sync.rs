@@ -106,7 +106,7 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
             if headers.is_halted() {
                 break;
             }
-            let accepted = if header.chain != headers.chain.rules().chain {
+            let accepted = if headers.chain.is_foreign(&header) {
                 Err(Reject::BlockForeignChain)
             } else if !headers.tree.contains(&header.parent) {
                 if last.is_none() {
@@ -188,12 +188,17 @@ impl<P: Syncing> CatchUp<'_, P> {
         // If blocks become final, the headers of another chain may prove a safety violation,
         // however light it is.
         // The chain with the trusted block may be the lighter one, too.
-        let takes_any = self.headers.chain.has_finality() || self.headers.awaited_block().is_some();
+        let takes_any = self.headers.chain.has_finality() || self.headers.awaits_block();
         let best_weight =
             || self.state.withheld.best_available(&self.headers.tree).weight().to_be_bytes::<32>();
         let is_relevant = |claim: &&ChainTip| takes_any || claim.work.0 > best_weight();
+        // A peer that has not reached the era block cannot show that its headers lead there.
+        let is_in_era = |claim: &&ChainTip| {
+            U256::from_be_bytes(claim.work.0) >= self.headers.chain.era_weight_min()
+        };
         neighbour
             .unknown_tip()
+            .filter(is_in_era)
             .filter(is_relevant)
             .is_some_and(|claim| !self.headers.tree.contains(&claim.tip))
     }
@@ -248,14 +253,14 @@ impl<P: Syncing> CatchUp<'_, P> {
         mut answer: Vec<SharedHeader>,
     ) -> Option<Vec<SharedHeader>> {
         let headers = self.headers;
-        let rule = headers.chain.rule();
         let tree = &headers.tree;
         let presync = self.state.neighbours.get_mut(from)?.rare_mut().presync.take();
         let Some(first) = answer.first() else { return Some(answer) };
-        let awaited = headers.awaited_block();
-        let weight_min = match awaited {
-            Some(_) => U256::MAX,
-            None => weight_min(&headers.chain, self.state.withheld.best_available(tree)),
+        let awaits_block = headers.awaits_block();
+        let weight_min = if awaits_block {
+            U256::MAX
+        } else {
+            weight_min(&headers.chain, self.state.withheld.best_available(tree))
         };
         let (mut presync, new) = match presync {
             Some(mut presync) if presync.has_enough_work && presync.start == first.parent => {
@@ -263,7 +268,7 @@ impl<P: Syncing> CatchUp<'_, P> {
                     self.out.reject(from, Reject::Malformed);
                     return Some(Vec::new());
                 }
-                if awaited.is_some() {
+                if awaits_block {
                     // Headers after the repeated ones are not known to lead to the trusted block.
                     let repeated = answer.iter().take_while(|it| it.id() != presync.start).count();
                     answer.truncate(repeated + 1);
@@ -289,12 +294,15 @@ impl<P: Syncing> CatchUp<'_, P> {
                 }
             }
         };
-        if let Err(reason) = presync.add(rule, new, weight_min) {
+        if let Err(reason) = presync.add(&headers.chain, new, weight_min) {
             self.out.reject(from, reason);
             return Some(Vec::new());
         }
-        // The trusted block vouches for its branch in place of work.
-        presync.has_enough_work |= new.iter().any(|header| Some(header.id()) == awaited);
+        if awaits_block {
+            // The trusted blocks vouch for their branch in place of work.
+            presync.has_enough_work =
+                headers.awaited_blocks().all(|id| presync.trusted.contains(&id));
+        }
         let mut locator = tree.locator(&presync.start);
         if !presync.has_enough_work {
             if answer.len() < HEADERS_MAX {

@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{
-    Address, Amount, Balance, Block, Certificate, Coin, Coinbase, CompactTarget, Engine, Genesis,
-    Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey,
-    Signatures, State, Tx, U256,
+    Address, Amount, Balance, Block, Certificate, Coin, Coinbase, CompactTarget, Engine, EraEntry,
+    EraStake, Genesis, Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget,
+    Seal, SecretKey, Signatures, State, Tx, U256,
 };
 use synod_machine::{Bytes, Time};
 
@@ -151,7 +151,7 @@ impl Branch {
             Rule::Pos(pos) => pos.unsigned_seal(&minter, pos.params().difficulty),
             Rule::Pow(pow) => Seal::Declared { target: pow.params().target, draw: self.draw },
         };
-        let mut header = Header { chain: rules.chain, parent, height, time, root, seal };
+        let mut header = Header { chain: self.chain.era_id(), parent, height, time, root, seal };
         change(&mut header, &mut coinbase);
         if header.root == root {
             header.root = Block::root_of(&coinbase, payments);
@@ -173,6 +173,26 @@ impl Branch {
         let connected = self.state.connect(self.chain.rules(), &block, Signatures::Check);
         self.state = connected.expect("the block is valid").0;
         self.time = block.header().time;
+        block
+    }
+
+    /// Ends the era with the last block, and extends the branch by the era block, which it returns.
+    /// The new era has the engine of `like`. With proof of stake, the first three users get stakes.
+    pub(crate) fn switch(&mut self, like: &Chain) -> Block {
+        let engine = like.genesis().engine.clone();
+        let time_ms = self.time.as_secs() * 1_000;
+        let mut entry = EraEntry::new(self.state.tip(), self.state.height(), time_ms, engine);
+        if like.pos().is_some() {
+            let stake = |user: u8| EraStake::new(user.to_string(), address(user), Amount(1_000));
+            entry.stakes = (1..=3).map(stake).collect();
+        }
+        let genesis = self.chain.genesis().clone().with_era(entry).expect("the era is valid");
+        self.chain = Chain::simulated(&genesis).expect("the genesis is valid");
+        let block = self.chain.era_block().clone();
+        let rules = self.chain.rules();
+        let connected =
+            self.state.connect_in(&genesis, rules, &block, Signatures::Check, &Bytes::ZERO);
+        self.state = connected.expect("the era block is valid").0;
         block
     }
 

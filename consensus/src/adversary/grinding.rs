@@ -36,6 +36,7 @@ impl GrindingMinter {
         let second = now.as_secs();
         let height = tip.height().next();
         if !replica.is_settled()
+            || !replica.has_reached_era()
             || second <= tip.header().time.as_secs()
             || !self.last_signed.allows(height, second)
         {
@@ -52,7 +53,7 @@ impl GrindingMinter {
             |extra| empty_block(replica, tip.header(), secret, Win { difficulty, second }, extra);
         if pos.lottery() == Lottery::Epoch {
             let epoch_blocks = pos.epoch_blocks();
-            if !height.0.is_multiple_of(epoch_blocks) {
+            if !pos.height_in_era(height).is_multiple_of(epoch_blocks) {
                 return Some(variant(0));
             }
             let epoch_secs = epoch_blocks * pos.block_time().as_secs();

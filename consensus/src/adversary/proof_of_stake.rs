@@ -14,6 +14,7 @@ use synod_ledger::{
 use synod_machine::Time;
 
 use crate::Replica;
+use crate::rule::era_ancestry;
 use crate::store::unloaded_coins_of;
 
 /// A wallet that exploits that nothing is at stake: it makes a block on each recent block as soon
@@ -49,7 +50,9 @@ impl NothingAtStakeMinter {
         let mut blocks = Vec::new();
         for parent in parents.filter(|node| node.status() != BlockStatus::Invalid) {
             let id = parent.id();
-            if tree.children(&id).any(|child| is_by(child.header(), secret.public())) {
+            if replica.chain().is_past(parent.header())
+                || tree.children(&id).any(|child| is_by(child.header(), secret.public()))
+            {
                 continue;
             }
             let from =
@@ -108,7 +111,7 @@ pub(super) fn empty_block(
         subsidy.map(|subsidy| Output::plain(subsidy, secret.address())).into_iter().collect();
     let coinbase = Coinbase { chain: rules.chain, height, extra, outputs };
     let header = Header {
-        chain: rules.chain,
+        chain: parent.chain,
         parent: parent.id(),
         height,
         time: Time::from_secs(second),
@@ -131,6 +134,9 @@ fn state_after(replica: &Replica, id: BlockId, blocks_max: usize) -> Option<Stat
     if let Some(outcome) = block.connected() {
         return Some(outcome.state.clone());
     }
+    if replica.chain().is_inherited(block.shared_header()) {
+        return None;
+    }
     let parent_state = state_after(replica, block.header().parent, blocks_max.checked_sub(1)?)?;
     if !unloaded_coins_of(&parent_state, &block).is_empty() {
         return None; // They are on disk. The wallet gives up this branch.
@@ -149,7 +155,7 @@ fn state_after(replica: &Replica, id: BlockId, blocks_max: usize) -> Option<Stat
 /// signature. No piece is valid, because slashing must not punish anybody who follows the protocol
 /// (Buterin, "Minimal Slashing Conditions", 2017).
 pub fn forge_evidence(replica: &Replica) -> Vec<Evidence> {
-    let mut headers = replica.tree().ancestry(&replica.tip()).map(|header| &**header);
+    let mut headers = era_ancestry(replica.tree(), &replica.tip()).map(|header| &**header);
     let Some(last) = headers.next() else { return Vec::new() };
     let Seal::Stake { key, .. } = last.seal else { return Vec::new() };
     let earlier = headers.take(BRANCH_BLOCKS_MAX).find(|header| is_by(header, key));

@@ -53,7 +53,7 @@ impl Envelope {
 
 impl Content {
     fn digest(&self, chain: &Chain) -> Bytes<32> {
-        digest("relayed", &(chain.rules().chain, self))
+        digest("relayed", &(chain.era_id(), self))
     }
 }
 

@@ -98,6 +98,17 @@ fn an_envelope_with_a_false_signature_is_rejected() {
 }
 
 #[test]
+fn an_envelope_of_an_old_era_is_rejected() {
+    let old = chain();
+    let mut branch = Branch::new(&old);
+    branch.switch(&old);
+    let mut node = replica(&branch.chain, None, &[(P1, None), (P2, None)]);
+    node.receive(P2, advert(&[0], false));
+    assert_eq!(node.receive(P1, relayed_proposal(&old)), ["reject p1 vote_signature"]);
+    assert_eq!(node.receive(P1, relayed_proposal(&branch.chain)), ["to [p2]: pre_prepare"]);
+}
+
+#[test]
 fn a_decided_block_goes_to_the_follower_that_asked_and_its_id_to_the_others() {
     let chain = chain();
     let neighbours = [(P1, Some(0)), (P2, Some(2)), (P3, None), (P4, None)];

@@ -73,10 +73,10 @@ impl<'a> Context<'a> {
         self.store.state()
     }
 
-    /// Whether the tip is the best block that could be connected. Only then may the engine build on
-    /// it.
+    /// Whether the tip is the best block that could be connected, and belongs to the current era.
+    /// Only then may the engine build on it.
     pub fn is_settled(&self) -> bool {
-        self.store.is_settled()
+        self.store.is_settled() && self.store.has_reached_era()
     }
 
     /// Whether a block waits for UTXOs on disk, which takes some milliseconds.

@@ -119,6 +119,10 @@ impl Light {
 
     /// The header and position of a block of the best chain.
     fn locate(&self, id: &BlockId) -> Result<(&SharedHeader, Inclusion), LightError> {
+        if !self.headers.knows_era_block() {
+            // Any of the known headers may be on a branch that the era drops.
+            return Err(LightError::Unknown { id: self.chain().era_block().id() });
+        }
         let HeaderInfo { header, confirmations } =
             self.header(id).ok_or(LightError::Unknown { id: *id })?;
         let height = header.height;

@@ -155,7 +155,8 @@ impl Context<'_> {
         self.validator_mut().leader = leader;
     }
 
-    /// Signs a [`digest`](synod_ledger::digest), which should cover the chain's id.
+    /// Signs a [`digest`](synod_ledger::digest), which should cover the
+    /// [era's id](crate::Chain::era_id).
     ///
     /// # Panics
     ///

@@ -179,7 +179,7 @@ impl Engine for PbftEngine {
             clients: Clients::default(),
             replies: Replies::default(),
             reported_requests: None,
-            reported_tip: params.chain.id(),
+            reported_tip: params.chain.era_block().id(),
         }
     }
 

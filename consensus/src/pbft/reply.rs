@@ -221,7 +221,7 @@ impl PbftEngine {
     ) {
         let Some(identity) = &self.identity else { return };
         cx.costs.made += 1;
-        let reply = Reply { view: self.view(cx.tip().shared_header()), height, block, payments };
+        let reply = Reply { view: self.view(cx.store.engine_tip()), height, block, payments };
         cx.out.send(to, Message::Reply(Signed::new(self.agreement.rules(), identity, reply)));
     }
 

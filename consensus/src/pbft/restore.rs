@@ -21,7 +21,8 @@ impl<P: Proposal> Agreement<P> {
     pub(super) fn from_disk(params: Params, disk: impl Iterator<Item = (Key, Record<P>)>) -> Self {
         let Params { rules, settings, secret, salt } = params;
         assert!(settings.is_valid(), "invalid settings: {settings:?}");
-        let genesis = Decision::genesis(rules.genesis);
+        let genesis = Decision::first(&rules);
+        let first_height = genesis.height;
         let mut replica = Self {
             identity: secret
                 .and_then(|secret| ValidatorIdentity::from_secret(&secret, &rules.validators)),
@@ -31,8 +32,8 @@ impl<P: Proposal> Agreement<P> {
             view_changes: BTreeMap::new(),
             log: Log::new(),
             costs: crate::costs::Costs::default(),
-            stable_checkpoint: (Height::GENESIS, genesis.id),
-            executed: Height::GENESIS,
+            stable_checkpoint: (first_height, genesis.id),
+            executed: first_height,
             decided: genesis,
             checkpoints: BTreeMap::new(),
             decided_elsewhere: None,
@@ -41,7 +42,7 @@ impl<P: Proposal> Agreement<P> {
             early_pre_prepares: BTreeMap::new(),
             connections: BTreeMap::new(),
             batching: Batching::default(),
-            timeouts: Timeouts::new(View::FIRST, Height::GENESIS),
+            timeouts: Timeouts::new(View::FIRST, first_height),
             rules,
             settings,
             salt,
@@ -171,7 +172,7 @@ impl<P: Proposal> Agreement<P> {
         let announced = announced
             .filter_map(|(height, slot)| slot.decided.as_ref().map(|(id, _)| (height, *id)));
         let mut announced: Vec<_> = announced.collect();
-        if self.stable_checkpoint.0 > Height::GENESIS {
+        if self.stable_checkpoint.0 > self.rules.validators.first_height() {
             announced.push(self.stable_checkpoint);
         }
         for (height, id) in announced {

@@ -74,7 +74,12 @@ pub const VALIDATORS_MAX: usize = VOTES_MAX;
 
 /// The public keys of a chain's validators, in the order of the genesis.
 #[derive(Clone, Debug)]
-pub struct Validators(Arc<[PublicKey]>);
+pub struct Validators {
+    keys: Arc<[PublicKey]>,
+    /// The height of the block that begins their era. It belongs to [`VotingRules::genesis`], but
+    /// that struct cannot grow.
+    first_height: Height,
+}
 
 /// Why a list of keys is not a valid set of validators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -107,12 +112,21 @@ impl Validators {
                 return Err(ValidatorsError::Twice { first, second });
             }
         }
-        Ok(Self(keys.into()))
+        Ok(Self { keys: keys.into(), first_height: Height::GENESIS })
+    }
+
+    /// The same validators for an era whose first block has this height.
+    pub(crate) fn beginning_at(self, first_height: Height) -> Self {
+        Self { first_height, ..self }
+    }
+
+    pub(super) const fn first_height(&self) -> Height {
+        self.first_height
     }
 
     /// The number of validators: the paper's |R|.
     pub fn count(&self) -> usize {
-        self.0.len()
+        self.keys.len()
     }
 
     /// The maximum number of validators that may be faulty: f.
@@ -132,29 +146,30 @@ impl Validators {
 
     /// The primary of a view: p = v mod |R| (section 4).
     pub fn primary(&self, view: View) -> ValidatorId {
-        ValidatorId((view.0 % self.0.len() as u64) as u8)
+        ValidatorId((view.0 % self.keys.len() as u64) as u8)
     }
 
     /// The public key of a validator, or `None` if the id is out of range.
     pub fn key(&self, id: ValidatorId) -> Option<PublicKey> {
-        self.0.get(usize::from(id.0)).copied()
+        self.keys.get(usize::from(id.0)).copied()
     }
 
     /// All public keys, in the order of the genesis.
     pub fn keys(&self) -> &[PublicKey] {
-        &self.0
+        &self.keys
     }
 
     /// The validator with this public key.
     pub fn find(&self, key: &PublicKey) -> Option<ValidatorId> {
-        self.0.iter().position(|other| other == key).map(|position| ValidatorId(position as u8))
+        self.keys.iter().position(|other| other == key).map(|position| ValidatorId(position as u8))
     }
 }
 
 /// What signatures and certificates are checked against: the chain's id, its genesis block and its
 /// validators.
 ///
-/// Signed digests include the chain's id, so that a signature is valid on one chain only.
+/// Signed digests include the chain's id, so that a signature is valid on one chain only. In a
+/// later era, the era's id and first block take the place of the chain's.
 #[derive(Clone, Debug)]
 pub struct VotingRules {
     /// The chain's id, a digest of the genesis.
@@ -192,10 +207,19 @@ impl Decision {
         Self { height: Height::GENESIS, id, certificate: Certificate::none() }
     }
 
+    /// The decision for the block with which the validators begin.
+    #[doc(hidden)]
+    pub fn first(rules: &VotingRules) -> Self {
+        Self { height: rules.validators.first_height, ..Self::genesis(rules.genesis) }
+    }
+
     /// Whether the certificate proves the decision.
     pub fn verify(&self, rules: &VotingRules) -> bool {
-        if self.height == Height::GENESIS {
-            return self.id == rules.genesis && self.certificate.is_empty();
+        let first_height = rules.validators.first_height;
+        if self.height <= first_height {
+            return self.height == first_height
+                && self.id == rules.genesis
+                && self.certificate.is_empty();
         }
         rules.is_certified(self.height, self.id, &self.certificate)
     }

@@ -79,8 +79,12 @@ impl Engine for PosEngine {
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         match event {
-            ChainEvent::Connected(_) => {
-                self.stakes.set_tip(cx.state());
+            ChainEvent::Connected(block) => {
+                if cx.chain().begins_era(block.shared_header()) {
+                    self.stakes = StakeHistory::new(cx.state());
+                } else {
+                    self.stakes.set_tip(cx.state());
+                }
                 self.check_stakes_of_children(cx);
             }
             ChainEvent::Disconnected(block) => {
@@ -152,7 +156,8 @@ impl PosEngine {
         // After a restart, the tip is lower than this block until all blocks are connected again.
         let best = cx.tree().best();
         let height = cx.tree().common_ancestor(&best.id(), &header.parent).height();
-        if best.height().0 - height.0 < STAKE_HISTORY_BLOCKS as u64 {
+        let is_recent = best.height().0 - height.0 < STAKE_HISTORY_BLOCKS as u64;
+        if is_recent || cx.chain().is_past(best.header()) {
             return Ok(());
         }
         if !core::mem::replace(&mut self.has_reported_deep_branch, true) {
@@ -169,6 +174,9 @@ impl PosEngine {
     /// further headers can be checked only when its blocks are connected.
     fn check_stake(&self, header: &Header, cx: &Context<'_>) -> Result<bool, Reject> {
         let Seal::Stake { key, difficulty, .. } = header.seal else { return Ok(true) };
+        if !cx.store.has_reached_era() {
+            return Ok(false);
+        }
         let owner = key.address();
         let fork_height = cx.tree().common_ancestor(&cx.tip().id(), &header.parent).height();
         let parent =

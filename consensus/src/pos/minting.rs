@@ -82,7 +82,8 @@ impl Minting {
             has_lost_disk: false,
             is_suspended: chain.genesis().is_play(),
         };
-        tree.iter().for_each(|node| minting.note_if_own(node.header()));
+        let in_era = tree.iter().filter(|node| !chain.is_past(node.header()));
+        in_era.for_each(|node| minting.note_if_own(node.header()));
         for (key, record) in disk {
             if let Record::Signed(block) = record {
                 minting.note_if_own(block.header());

@@ -58,11 +58,12 @@ impl PosRule {
     /// Searches the whole tree for offences that can still be punished. Returns at most one for
     /// each key.
     pub fn find_all_offences(&self, tree: &BlockTree) -> Vec<Evidence> {
-        let newest = tree.iter().map(BlockNode::height).max().unwrap_or_default();
+        let is_in_era = |header: &&Header| self.era.is_none_or(|era| era.chain == header.chain);
+        let headers = || tree.iter().map(BlockNode::header).filter(is_in_era);
+        let newest = headers().map(|header| header.height).max().unwrap_or_default();
         let oldest = newest.0.saturating_sub(self.params.unbonding);
         let mut signed: BTreeMap<PublicKey, Vec<&Header>> = BTreeMap::new();
-        for header in tree.iter().map(BlockNode::header).filter(|header| header.height.0 >= oldest)
-        {
+        for header in headers().filter(|header| header.height.0 >= oldest) {
             if let Seal::Stake { key, .. } = header.seal {
                 signed.entry(key).or_default().push(header);
             }
@@ -71,14 +72,18 @@ impl PosRule {
     }
 }
 
-/// Whether two headers have the same signer, and the same height or time, but different content.
+/// Whether two headers have the same signer and era, and the same height or time, but different
+/// content.
 fn are_conflicting(one: &Header, other: &Header) -> bool {
     let (Seal::Stake { key, .. }, Seal::Stake { key: other_key, .. }) = (&one.seal, &other.seal)
     else {
         return false;
     };
     let have_same_height_or_time = one.height == other.height || one.time == other.time;
-    key == other_key && have_same_height_or_time && one.stake_digest() != other.stake_digest()
+    key == other_key
+        && one.chain == other.chain
+        && have_same_height_or_time
+        && one.stake_digest() != other.stake_digest()
 }
 
 /// Finds two conflicting headers among those of one signer.

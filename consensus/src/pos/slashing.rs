@@ -82,6 +82,13 @@ impl Slashing {
         evidence: Evidence,
         cx: &mut Context<'_>,
     ) -> Result<(), EvidenceError> {
+        if !cx.store.has_reached_era() {
+            // The offence lies above the tip, whose state knows nothing of this era.
+            if from.is_none() {
+                self.defer(evidence);
+            }
+            return Ok(());
+        }
         match self.pending.insert(cx.state(), cx.chain().rules(), evidence.clone()) {
             Ok(true) => {
                 let evidence = Box::new(evidence);

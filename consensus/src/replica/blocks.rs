@@ -62,7 +62,7 @@ impl Replica {
         out: &mut Out<Self>,
     ) -> Result<bool, Reject> {
         let id = block.id();
-        if block.header().chain != self.store.rules().chain {
+        if self.chain().is_foreign(block.header()) {
             return Err(Reject::BlockForeignChain);
         }
         if self.store.headers.is_halted() {
@@ -80,6 +80,8 @@ impl Replica {
             }
             Some((_, BlockStatus::Invalid)) => return Err(Reject::BlockParent),
             Some((_, BlockStatus::Header)) => {}
+            // Only a chain of headers up to the era block can vouch for it.
+            None if self.chain().is_inherited(block.shared_header()) => return Ok(false),
             None if !self.tree().contains(&block.header().parent) => {
                 check_size_and_root(&block, self.store.rules())?;
                 self.store.add_orphan(block);
@@ -116,6 +118,9 @@ impl Replica {
     }
 
     fn is_worth_taking(&mut self, now: Time, block: &Block, out: &mut Out<Self>) -> bool {
+        if self.chain().is_inherited(block.shared_header()) {
+            return true;
+        }
         let (engine, mut cx) = self.engine(now, out);
         engine.is_worth_taking(block.shared_header(), &mut cx)
     }
@@ -144,6 +149,8 @@ impl Replica {
     fn accept_orphans_of(&mut self, now: Time, parent: BlockId, out: &mut Out<Self>) {
         let mut parents = alloc::vec![parent];
         while let Some(parent) = parents.pop() {
+            let era_block = self.chain().era_block_after(&parent).map(Block::id);
+            parents.extend(era_block.filter(|id| self.tree().contains(id)));
             for child in self.store.take_orphans(&parent) {
                 let id = child.id();
                 if self.tree().get(&id).is_some_and(|node| node.status() != BlockStatus::Header)

@@ -61,7 +61,7 @@ pub enum DraftError {
     /// The chain is not a devnet.
     #[error("blocks are made on demand only on a devnet whose genesis says `play`")]
     NoPlay,
-    /// The peer does not know the parent.
+    /// The peer does not know the parent, or the parent belongs to a past era.
     #[error("this node does not know the parent")]
     Parent,
     /// This node's wallet has signed another block, and would lose its stake.
@@ -92,6 +92,9 @@ impl Replica {
             return Err(DraftError::NoPlay);
         }
         let parent = self.tree().get(&draft.parent).ok_or(DraftError::Parent)?.header();
+        if chain.is_past(parent) {
+            return Err(DraftError::Parent);
+        }
         let rules = chain.rules();
         let height = parent.height.next();
         let fees = draft.payments.iter().filter_map(|tx| self.mempool().fee(&tx.id()));
@@ -105,7 +108,7 @@ impl Replica {
         let root = Block::root_of(&coinbase, &draft.payments);
         let time = next_time(parent, self.store.play_time);
         let header = Header {
-            chain: rules.chain,
+            chain: parent.chain,
             parent: parent.id(),
             height,
             time,
@@ -188,7 +191,9 @@ fn check_unsigned(tree: &BlockTree, header: &Header, signer: &SecretKey) -> Resu
     let key = signer.public();
     let is_own =
         |seal: &Seal| matches!(seal, Seal::Stake { key: other, .. } if PublicKey::eq(other, &key));
-    let contradicts = |other: &Header| other.height == header.height || other.time == header.time;
+    let contradicts = |other: &Header| {
+        other.chain == header.chain && (other.height == header.height || other.time == header.time)
+    };
     let is_signed =
         tree.iter().any(|node| is_own(&node.header().seal) && contradicts(node.header()));
     if is_signed { Err(DraftError::Signed { height: header.height }) } else { Ok(()) }

@@ -28,6 +28,7 @@ impl Replica {
         let Some(index) = self.tree().index_of(&block.id()) else { return false };
         let known = self.tree().at(index);
         if !matches!(known.status(), BlockStatus::Body | BlockStatus::Valid)
+            || self.chain().is_inherited(block.shared_header())
             || crate::sync::is_stale(block.height(), self.state().height())
             || check_size_and_root(block, self.store.rules()).is_err()
         {
@@ -55,6 +56,7 @@ impl Replica {
             && block.coinbase().extra == self.extra
             && self.tree().best_header().id() == block.id()
             && !self.store.is_starting()
+            && !self.chain().is_inherited(block.shared_header())
         {
             out.emit(Event::Publish(GossipItem::Block(block.clone())));
         }

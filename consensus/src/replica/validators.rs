@@ -166,7 +166,7 @@ impl Replica {
             links: &self.committee.as_ref()?.links,
             neighbours: &self.downloader.neighbours,
             pool: &self.pool,
-            leader: self.engine.payee(self.store.tip().shared_header()),
+            leader: self.engine.payee(self.store.engine_tip()),
         })
     }
 

@@ -65,19 +65,28 @@ impl Replica {
         if self.violation().is_some() || !self.is_settled() {
             return None;
         }
+        if !self.has_reached_era() {
+            let era = self.chain().genesis().era_number();
+            let height = self.chain().era_block().height();
+            let message = format!(
+                "era {era} begins at height {height}; this node waits for the blocks before it \
+                 from its peers"
+            );
+            return Some(Waiting::new(WaitingFor::Others, message));
+        }
         let role = self.engine_state().role;
         match (&self.engine, role) {
             (_, Role::Retired) => Some(Waiting::new(
                 WaitingFor::Disk,
                 "this validator has lost its disk and signs nothing, because it could contradict \
                  its earlier votes; put back the store that it had last, or go on without it. If \
-                 too few validators are left, create a new network",
+                 too few validators are left, begin a new era",
             )),
             (_, Role::Recovering) => Some(Waiting::new(
                 WaitingFor::Disk,
                 "this validator has lost its disk, and does not vote until the others have \
                  decided all that it may have voted for; keep them running and send transactions. \
-                 If too few validators are left, create a new network",
+                 If too few validators are left, begin a new era",
             )),
             (AnyEngine::Other(_), _) if !self.chain().about().is_final() => {
                 // Blocks come anyway, so what can fail is that they become final.

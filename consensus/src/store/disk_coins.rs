@@ -21,6 +21,7 @@ use synod_ledger::{
 use synod_machine::{Key, Out, Wire, wire};
 
 use super::ChainStore;
+use crate::engine::Makers;
 use crate::pool::PaymentPool;
 use crate::{Event, Record, Replica, StoredCoin, TxStatus};
 
@@ -175,8 +176,8 @@ impl ChainStore {
             return false;
         }
         // A wallet that mints on every branch needs the states of all of them.
-        if let Some(height) =
-            self.state.height().0.checked_sub(STATES_KEPT).filter(|_| self.rules().stake.is_none())
+        if self.headers.chain.about().makers() != Makers::Stakers
+            && let Some(height) = self.state.height().0.checked_sub(STATES_KEPT)
         {
             self.cache.forget_states_at(Height(height));
         }

@@ -9,12 +9,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Block, BlockError, BlockId, BlockNode, BlockStatus, BlockTree, Height, Mempool, NodeIndex,
-    Signatures, State,
+    Block, BlockError, BlockId, BlockNode, BlockStatus, Height, Mempool, NodeIndex, Signatures,
+    State,
 };
-use synod_machine::{Key, Out};
+use synod_machine::{Bytes, Key, Out};
 
 use super::ChainStore;
+use crate::headers::Headers;
 use crate::{Event, Record, Replica};
 
 /// The steps from the current tip to the best one.
@@ -37,11 +38,11 @@ pub(super) struct Reorg {
 }
 
 impl Reorg {
-    pub(super) fn new(state: &State, tree: &BlockTree) -> Self {
+    pub(super) fn new(state: &State, headers: &Headers) -> Self {
         Self {
             settled_tip: None,
             target: state.tip(),
-            previous_tips: find_previous_tips(tree, &state.tip()).collect(),
+            previous_tips: find_previous_tips(headers, &state.tip()).collect(),
             disconnect: VecDeque::new(),
             connect: VecDeque::new(),
             has_disconnected: false,
@@ -58,19 +59,25 @@ impl Reorg {
     }
 }
 
-/// The heaviest blocks that were once connected: one on the best chain, and one on another branch.
-/// If a crash interrupted a reorganisation, the latter was the tip, because each new tip is heavier
-/// than the one before. For the same reason, it is heavier than the block of the snapshot, `first`.
-fn find_previous_tips(tree: &BlockTree, first: &BlockId) -> impl Iterator<Item = BlockId> {
-    let best = tree.best().id();
-    let weight_min = tree.get(first).map(BlockNode::weight);
+/// The [latest](Headers::recency) blocks that were once connected: one on the best chain, and one
+/// on another branch. If a crash interrupted a reorganisation, or a new era drops blocks, the
+/// latter was the tip. Both are later than the block of the snapshot, `first`.
+fn find_previous_tips(headers: &Headers, first: &BlockId) -> impl Iterator<Item = BlockId> {
+    let tree = &headers.tree;
+    let recency = move |node: &&BlockNode| headers.recency(node);
+    let recency_min = tree.get(first).as_ref().map(recency);
+    let is_later = |node: &&BlockNode| Some(recency(node)) > recency_min;
+    let valid = tree.iter().filter(|node| node.status() == BlockStatus::Valid);
+    let connected: Vec<&BlockNode> = valid.filter(is_later).collect();
+    let best = if headers.chain.is_past(tree.best().header()) {
+        connected.iter().copied().max_by_key(recency).map_or(*first, BlockNode::id)
+    } else {
+        tree.best().id()
+    };
     [true, false].into_iter().filter_map(move |is_on_best_chain| {
-        let connected = tree
-            .iter()
-            .filter(|node| node.status() == BlockStatus::Valid && Some(node.weight()) > weight_min);
-        let candidates =
-            connected.filter(|node| tree.is_on_chain(&node.id(), &best) == is_on_best_chain);
-        candidates.max_by_key(|node| node.weight()).map(BlockNode::id)
+        let is_candidate =
+            |node: &&BlockNode| tree.is_on_chain(&node.id(), &best) == is_on_best_chain;
+        connected.iter().copied().filter(is_candidate).max_by_key(recency).map(BlockNode::id)
     })
 }
 
@@ -101,7 +108,7 @@ impl ChainStore {
     /// connected or read from disk.
     pub(crate) fn is_settled(&self) -> bool {
         let is_waiting = self.coin_reads.is_chain_waiting();
-        !is_waiting && self.reorg.is_done() && self.tree().best().id() == self.state.tip()
+        !is_waiting && self.reorg.is_done() && self.best().id() == self.state.tip()
     }
 
     /// Whether the blocks on disk are still being connected after a restart.
@@ -145,9 +152,7 @@ impl ChainStore {
     fn target(&self) -> &BlockNode {
         let mut previous =
             self.reorg.previous_tips.iter().rev().filter_map(|id| self.tree().get(id));
-        previous
-            .find(|node| node.status() != BlockStatus::Invalid)
-            .unwrap_or_else(|| self.tree().best())
+        previous.find(|node| node.status() != BlockStatus::Invalid).unwrap_or_else(|| self.best())
     }
 
     fn connect(&mut self, id: BlockId, mempool: &Mempool, out: &mut Out<Replica>) -> Change {
@@ -170,9 +175,15 @@ impl ChainStore {
             return Change::Waiting;
         }
         let signatures = if was_valid { Signatures::Trust } else { Signatures::Check };
-        let seed = self.headers.chain.rule().seed_after(self.tree(), &block.header().parent);
-        let connected = match block.connect_with_seed(&self.state, self.rules(), signatures, &seed)
-        {
+        let chain = &self.headers.chain;
+        let seed = if chain.is_inherited(block.shared_header()) {
+            Bytes::ZERO // Its draw is not checked.
+        } else {
+            chain.rule().seed_after(self.tree(), &block.header().parent)
+        };
+        let result =
+            block.connect_in(chain.genesis(), &self.state, chain.rules(), signatures, &seed);
+        let connected = match result {
             Err(error) => {
                 self.invalidate(&id, out);
                 return Change::Invalid(id, error);

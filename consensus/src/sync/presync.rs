@@ -8,12 +8,13 @@
 //! second time only the same headers are accepted.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
 use synod_ledger::{BlockId, BlockNode, SharedHeader, U256};
 use synod_machine::Reject;
 
+use crate::Chain;
 use crate::engine::HeaderProof;
-use crate::{Chain, Rule};
 
 /// A branch may have less work than our chain by this many blocks at the difficulty of the tip. The
 /// value is that of Bitcoin Core (`GetAntiDoSWorkThreshold`).
@@ -35,6 +36,9 @@ pub(super) fn weight_min(chain: &Chain, best: &BlockNode) -> U256 {
         HeaderProof::Nothing => return best.weight().saturating_add(U256::from(1)),
         HeaderProof::Work => {}
     }
+    if chain.is_inherited(best.shared_header()) {
+        return best.weight();
+    }
     let behind_max =
         rule.weight(best.shared_header()).saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
     best.weight().saturating_sub(behind_max)
@@ -52,12 +56,14 @@ pub(super) struct Presync {
     /// Whether the branch has shown enough work, so that its headers are requested for the second
     /// time.
     pub(super) has_enough_work: bool,
+    /// The trusted blocks among the headers so far.
+    pub(super) trusted: Vec<BlockId>,
 }
 
 impl Presync {
     /// A branch after `start`, the last block of a chain with `work` in total.
     pub(super) const fn new(start: BlockId, work: U256) -> Self {
-        Self { start, work, ends: VecDeque::new(), has_enough_work: false }
+        Self { start, work, ends: VecDeque::new(), has_enough_work: false, trusted: Vec::new() }
     }
 
     /// The last header that has arrived.
@@ -68,7 +74,7 @@ impl Presync {
     /// Adds the work of the next headers, until the branch has at least `weight_min`.
     pub(super) fn add(
         &mut self,
-        rule: &Rule,
+        chain: &Chain,
         headers: &[SharedHeader],
         weight_min: U256,
     ) -> Result<(), Reject> {
@@ -77,11 +83,15 @@ impl Presync {
             if header.parent != last {
                 return Err(Reject::Malformed);
             }
-            if !rule.shows_weight(header) {
+            if !chain.is_inherited(header) && !chain.rule().shows_weight(header) {
                 return Err(Reject::BlockSeal);
             }
             last = header.id();
-            self.work = self.work.saturating_add(rule.weight(header));
+            // Inherited headers cost nothing to make, so they show no work.
+            if !chain.is_inherited(header) {
+                self.work = self.work.saturating_add(chain.rule().weight(header));
+            }
+            self.trusted.extend(chain.trusted_blocks().filter(|id| *id == last));
         }
         if self.ends.len() == ANSWERS_MAX {
             return Err(Reject::TooMany);
@@ -127,12 +137,11 @@ mod tests {
     fn the_number_of_answers_is_limited() {
         let chain = chain();
         let header = Branch::new(&chain).append(&[]).shared_header().clone();
-        let rule = chain.rule();
         for (answers, result) in [(ANSWERS_MAX - 1, Ok(())), (ANSWERS_MAX, Err(Reject::TooMany))] {
             let mut presync = Presync::new(chain.id(), U256::ZERO);
             presync.ends = (0..answers).map(|_| chain.id()).collect();
             assert_eq!(
-                presync.add(rule, core::slice::from_ref(&header), U256::MAX),
+                presync.add(&chain, core::slice::from_ref(&header), U256::MAX),
                 result,
                 "{answers} answers"
             );
@@ -143,19 +152,18 @@ mod tests {
     fn headers_without_their_work_or_their_parent_count_for_nothing() {
         let chain = chain();
         let blocks = Branch::new(&chain).append_empty(2);
-        let rule = chain.rule();
         let mut presync = Presync::new(chain.id(), U256::ZERO);
         assert_eq!(
-            presync.add(rule, &[blocks[1].shared_header().clone()], U256::MAX),
+            presync.add(&chain, &[blocks[1].shared_header().clone()], U256::MAX),
             Err(Reject::Malformed)
         );
         assert_eq!(
-            presync.add(rule, &[chain.block().shared_header().clone()], U256::MAX),
+            presync.add(&chain, &[chain.block().shared_header().clone()], U256::MAX),
             Err(Reject::Malformed)
         );
         let mut header = blocks[0].header().clone();
         header.seal = synod_ledger::Seal::Genesis;
-        assert_eq!(presync.add(rule, &[header.into()], U256::MAX), Err(Reject::BlockSeal));
+        assert_eq!(presync.add(&chain, &[header.into()], U256::MAX), Err(Reject::BlockSeal));
         assert!(!presync.has_enough_work);
     }
 }

@@ -199,7 +199,7 @@ impl Engine for Raft {
     fn restore(
         config: &Self::Rule,
         params: &Params,
-        tree: &BlockTree,
+        _: &BlockTree,
         disk: Vec<(Key, Record)>,
     ) -> Self {
         let mut ballot = Ballot::default();
@@ -210,7 +210,7 @@ impl Engine for Raft {
                 Record::Entry(block) => entries.push(block),
             }
         }
-        let genesis = tree.genesis().shared_header();
+        let genesis = params.chain.era_block().shared_header();
         Self {
             config: config.clone(),
             rng: Rng::new(u64::from_le_bytes(genesis.chain.0.0), params.extra, "raft"),

@@ -9,7 +9,8 @@ use core::cmp::Reverse;
 use serde::{Deserialize, Serialize};
 use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::{
-    BlockId, BlockTree, Bytes, Header, SharedHeader, Signature, ValidatorId, digest, seal_of,
+    BlockId, BlockTree, Bytes, Header, SharedHeader, Signature, ValidatorId, digest, era_ancestry,
+    seal_of,
 };
 
 use crate::{Rule, slot_at, stake_of, total_stake};
@@ -51,10 +52,11 @@ pub(crate) struct Seal {
 type Votes = Vec<(ValidatorId, Signature)>;
 
 impl Seal {
-    /// The seal of a header in the tree. The genesis is justified and final.
-    pub(crate) fn of(header: &Header, tree: &BlockTree) -> Self {
-        let genesis = Checkpoint { epoch: 0, id: tree.genesis().id() };
-        seal_of(header).unwrap_or(Self { justified: genesis, finalized: genesis, link: None })
+    /// The seal of a header in the tree. The first block of the era has none, and is justified and
+    /// final.
+    pub(crate) fn of(header: &SharedHeader) -> Self {
+        let first = Checkpoint { epoch: 0, id: header.id() };
+        seal_of(header).unwrap_or(Self { justified: first, finalized: first, link: None })
     }
 
     pub(crate) fn epochs_justified(&self) -> u64 {
@@ -74,7 +76,7 @@ impl Seal {
         parent: &SharedHeader,
         slot: u64,
     ) -> bool {
-        let before = Self::of(parent, tree);
+        let before = Self::of(parent);
         let Some((link, votes)) = &self.link else { return *self == Self { link: None, ..before } };
         if !open_links(config, tree, parent, slot).any(|open| open == *link) {
             return false;
@@ -114,7 +116,7 @@ pub(crate) fn seal_after(
     slot: u64,
     votes: &BTreeMap<ValidatorId, (Link, Signature)>,
 ) -> Seal {
-    let before = Seal::of(parent, tree);
+    let before = Seal::of(parent);
     let with_votes = |link: Link| {
         let mut voters = earlier_voters(config, tree, parent, link);
         let new = votes.iter().filter(|(by, vote)| vote.0 == link && !voters.contains(by));
@@ -141,9 +143,9 @@ fn earlier_voters(
     link: Link,
 ) -> BTreeSet<ValidatorId> {
     let first_slot = link.target.epoch * config.params.epoch_slots;
-    let headers = tree.ancestry(&tip.id());
+    let headers = era_ancestry(tree, &tip.id());
     let since_target = headers.take_while(|header| slot_at(config, header.time) > first_slot);
-    let links = since_target.filter_map(|header| Seal::of(header, tree).link);
+    let links = since_target.filter_map(|header| Seal::of(header).link);
     links
         .filter(|(other, _)| *other == link)
         .flat_map(|(_, votes)| votes)
@@ -159,8 +161,11 @@ pub(crate) fn checkpoint(
     epoch: u64,
 ) -> Checkpoint {
     let first_slot = epoch * config.params.epoch_slots;
-    let block = tree.ancestry(&tip.id()).find(|header| slot_at(config, header.time) <= first_slot);
-    Checkpoint { epoch, id: block.map_or(tree.genesis().id(), |header| header.id()) }
+    let headers = || era_ancestry(tree, &tip.id());
+    let block = headers().find(|header| slot_at(config, header.time) <= first_slot);
+    // An era may begin in the middle of an epoch.
+    let block = block.or_else(|| headers().last()).expect("the tip is in the tree");
+    Checkpoint { epoch, id: block.id() }
 }
 
 /// The links that a child of `parent` in this slot may add: to the last checkpoint before it, or to
@@ -171,7 +176,7 @@ fn open_links(
     parent: &SharedHeader,
     slot: u64,
 ) -> impl Iterator<Item = Link> {
-    let source = Seal::of(parent, tree).justified;
+    let source = Seal::of(parent).justified;
     let last = (slot - 1) / config.params.epoch_slots;
     let epochs = (last.saturating_sub(1).max(source.epoch + 1)..=last).rev();
     epochs.map(move |epoch| Link { source, target: checkpoint(config, tree, parent, epoch) })

@@ -160,8 +160,8 @@ impl Engine for Slots {
             + U256::from(1)
     }
 
-    fn finalized(_: &Rule, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
-        Some(Seal::of(header, tree).finalized.id)
+    fn finalized(_: &Rule, _: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
+        Some(Seal::of(header).finalized.id)
     }
 
     /// The leader's, and the votes.
@@ -169,9 +169,14 @@ impl Engine for Slots {
         1 + seal_of(header).map_or(0, |seal: Seal| seal.vote_count())
     }
 
-    fn restore(config: &Rule, _: &Params, tree: &BlockTree, disk: Vec<(Key, LastSigned)>) -> Self {
+    fn restore(
+        config: &Rule,
+        params: &Params,
+        _: &BlockTree,
+        disk: Vec<(Key, LastSigned)>,
+    ) -> Self {
         let signed = disk.first().map(|(_, signed)| *signed).unwrap_or_default();
-        let finalized = tree.genesis().shared_header().clone();
+        let finalized = params.chain.era_block().shared_header().clone();
         Self { config: config.clone(), signed, votes: BTreeMap::new(), finalized, slot: None }
     }
 
@@ -274,7 +279,7 @@ impl Slots {
     fn vote(&mut self, me: ValidatorId, slot: u64, cx: &mut Context<'_>) {
         let epoch = slot / self.config.params.epoch_slots;
         let tip = cx.tip().shared_header();
-        let source = Seal::of(tip, cx.tree()).justified;
+        let source = Seal::of(tip).justified;
         let is_due = !slot.is_multiple_of(self.config.params.epoch_slots) && source.epoch < epoch;
         // Casper's two commandments: no two votes for one epoch, and no vote that surrounds
         // another.
@@ -309,7 +314,7 @@ impl Slots {
 
     /// Notes the last block that the new tip makes final.
     fn finalize(&mut self, cx: &mut Context<'_>) {
-        let last = cx.tree().get(&Seal::of(cx.tip().header(), cx.tree()).finalized.id);
+        let last = cx.tree().get(&Seal::of(cx.tip().shared_header()).finalized.id);
         if let Some(last) = last.filter(|last| last.height() > self.finalized.height) {
             self.finalized = last.shared_header().clone();
             cx.count("final checkpoints");

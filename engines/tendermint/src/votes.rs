@@ -28,7 +28,7 @@ pub struct Vote {
 impl Vote {
     /// What is signed. Precommits for a block are the votes of its certificate.
     pub(crate) fn digest(&self, cx: &Context<'_>) -> Bytes<32> {
-        let chain = cx.chain().rules().chain;
+        let chain = cx.chain().era_id();
         let Self { kind, height, round, id, .. } = *self;
         match (kind, id) {
             (Kind::Precommit, Some(id)) => commit_digest(chain, round, height, id),

@@ -5,6 +5,7 @@ mod adversaries;
 mod bundles;
 mod costs;
 mod dissemination;
+mod eras;
 mod faults;
 mod leaders;
 mod published;
