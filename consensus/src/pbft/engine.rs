@@ -365,6 +365,11 @@ impl PbftEngine {
     fn validate_proposal(&mut self, cx: &mut Context<'_>) -> Option<Command<Block>> {
         let block = self.unvalidated.as_ref()?;
         let parent = block.header().parent;
+        // Blocks that were decided before this replica reached the era may still be on their way.
+        let is_behind = self.agreement.decided().height > cx.tip().height();
+        if is_behind && self.parent_header(&parent, cx).is_none() {
+            return None;
+        }
         let now = cx.chain().block_clock(cx.now);
         let is_early = |parent: &SharedHeader| {
             matches!(
