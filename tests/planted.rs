@@ -6,7 +6,8 @@
 //! proof-of-work swarm all others. The seed that fails with the bug must pass without it. If a
 //! patch contains a line `Test: NAME`, the unit test of that name in `consensus` must fail instead,
 //! or in the patched crate of `engines/`. If it contains a line `Search: ENGINE`, the search for
-//! attacks must also find a fork of that engine, without any hint.
+//! attacks must also find a fork of that engine, without any hint. The swarm's runs switch the
+//! consensus as often as a line `Switches: N` says, and otherwise never.
 //!
 //! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
 //! swarm there until a seed fails. `scripts/stress/planted` runs it, and selects patches by
@@ -54,6 +55,8 @@ struct Patch {
     test: Option<String>,
     /// The engine that the search for attacks must fork.
     search: Option<String>,
+    /// The number of switches in each run of the swarm.
+    switches: u8,
 }
 
 #[test]
@@ -118,7 +121,8 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
         .next()
         .filter(|engine| ["pbft", "pos"].contains(engine))
         .unwrap_or("pow");
-    let found = run_swarm(&program, engine, &[0, SEEDS, jobs as u64]);
+    let switches = patch.switches;
+    let found = run_swarm(&program, engine, switches, &[0, SEEDS, jobs as u64]);
     let lines =
         first_failure(&found).ok_or_else(|| format!("{SEEDS} seeds did not find the bug"))?;
     let (failed, replay) = lines.split_once('\n').expect("a failure has two lines");
@@ -126,20 +130,23 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     if failed.contains(": broken: ") {
         return Err(format!("an assertion failed before an oracle found the bug: {failed}"));
     }
-    let seed = replay.rsplit(' ').next().and_then(|seed| seed.parse().ok());
+    let seed = replay.split(' ').skip_while(|word| *word != "--seed").nth(1);
+    let seed = seed.and_then(|seed| seed.parse().ok());
     let seed: u64 = seed.ok_or_else(|| format!("the replay line has no seed: {replay}"))?;
-    if replay != format!("replay: synod sim replay --swarm {engine} --seed {seed}") {
+    let options = format!("--swarm {engine} --seed {seed} --switches {switches}");
+    if replay != format!("replay: synod sim replay {options}") {
         return Err(format!("unexpected replay line: {replay}"));
     }
     // The `synod` program does not contain the bug, so the patched example runs the same seed.
-    match first_failure(&run_swarm(&program, engine, &[seed])) {
+    match first_failure(&run_swarm(&program, engine, switches, &[seed])) {
         Some(again) if again == lines => {}
         again => return Err(format!("replaying seed {seed}: expected {lines}, got {again:?}")),
     }
     // The seed must pass without the bug. The library that this test links is not patched.
     let unpatched =
         Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("a swarm of that name");
-    let verdict = SwarmTest::of_engine(unpatched).run_seed(seed).report.verdict;
+    let verdict =
+        SwarmTest::of_engine(unpatched).with_switches(switches).run_seed(seed).report.verdict;
     if verdict.is_pass() {
         Ok(())
     } else {
@@ -210,8 +217,9 @@ fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String
 
 /// Runs the patched example `swarm`. The numbers are a single seed, or the range of seeds and the
 /// number of threads.
-fn run_swarm(program: &Path, engine: &str, numbers: &[u64]) -> Output {
+fn run_swarm(program: &Path, engine: &str, switches: u8, numbers: &[u64]) -> Output {
     Command::new(program)
+        .env("SWARM_SWITCHES", switches.to_string())
         .arg(engine)
         .args(numbers.iter().map(u64::to_string))
         .output()
@@ -246,7 +254,16 @@ impl Patch {
                 }
             }
         }
-        Self { name, file, before, after, test: field("Test: "), search: field("Search: ") }
+        let switches = field("Switches: ").map_or(0, |count| count.parse().expect("a number"));
+        Self {
+            name,
+            file,
+            before,
+            after,
+            test: field("Test: "),
+            search: field("Search: "),
+            switches,
+        }
     }
 
     fn apply(&self, text: &str) -> String {

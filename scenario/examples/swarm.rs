@@ -5,6 +5,8 @@
 //!   environment variable `SWARM_ALL` is set.
 //! - `swarm ENGINE SEED` runs one seed and prints its report or its failure.
 //!
+//! `SWARM_SWITCHES` sets the number of switches in each run.
+//!
 //! The exit code is 5 after a failure. `synod swarm` has more options; this example needs no
 //! network code and builds faster.
 
@@ -20,7 +22,10 @@ fn main() -> ExitCode {
         .into_iter()
         .find(|swarm| swarm.name() == engine)
         .expect("expected pbft, pos or pow");
-    let test = SwarmTest::of_engine(engine);
+    let mut test = SwarmTest::of_engine(engine);
+    if let Ok(count) = std::env::var("SWARM_SWITCHES") {
+        test = test.with_switches(count.parse().expect("SWARM_SWITCHES must be a number"));
+    }
     let numbers: Vec<u64> =
         arguments.map(|text| text.parse().expect("expected a number")).collect();
     std::panic::set_hook(Box::new(|_| ()));

@@ -20,13 +20,15 @@ use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 /// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
 /// `SYNOD_SEEDS` says. Returns what happened in at least one run, and in how many.
 ///
+/// These runs never switch the consensus; `synod swarm --switches 2` tests that.
+///
 /// # Panics
 ///
 /// If a run fails, with the command that replays it.
 pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, u64> {
     let budget = if std::env::var_os("SYNOD_SEEDS").is_some() { u64::MAX } else { EVENT_BUDGET };
     let test = SwarmTest::of_engine(Swarm::Other(engine.about().name));
-    assert_passes(test.with_budget(budget), seeds)
+    assert_passes(test.with_switches(0).with_budget(budget), seeds)
 }
 
 /// Runs `validators` of equal stake, of which the first `twins` run twice with one key, under

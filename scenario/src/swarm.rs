@@ -10,6 +10,7 @@ mod pbft;
 mod pos;
 mod pow;
 mod runner;
+mod switches;
 mod trees;
 pub(crate) mod validators;
 
@@ -65,9 +66,13 @@ impl Swarm {
     }
 
     /// Generates the scenario that the swarm runs for a seed: that of [`scenario`](Self::scenario),
-    /// for some seeds with a light client or with real signatures, and with this kind of gossip or
-    /// else a random one.
+    /// for some seeds with a light client, real signatures or switches of the consensus, and with
+    /// this kind of gossip or else a random one.
     pub fn varied_scenario(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
+        switches::add(self.with_one_era(seed, gossip), None)
+    }
+
+    fn with_one_era(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
         let mut scenario = self.scenario(seed);
         let is_small = scenario.peers <= REAL_SIGNATURES_PEERS_MAX && !scenario.codec;
         scenario.real_signatures = is_small && seed.is_multiple_of(SEEDS_PER_REAL_SIGNATURES);

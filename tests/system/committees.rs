@@ -182,7 +182,8 @@ fn tolerated_twins_never_fork(seeds: u64) {
 #[test]
 fn the_swarm_names_the_seeds_that_it_cuts_short() {
     let args = ["swarm", "--engine", "pbft", "--first-seed", "46", "--seeds", "2", "--json"];
-    let report = json(&args, &Command::new(program()).args(args).output().expect("it runs"));
+    let args = [&args[..], &["--switches", "0"]].concat();
+    let report = json(&args, &Command::new(program()).args(&args).output().expect("it runs"));
     assert_eq!(report["cut_short"], serde_json::json!([47]), "{report}");
     assert_eq!(report["verdicts"]["pass"], 2, "{report}");
 }

@@ -16,7 +16,7 @@ fn the_swarm_finds_no_failure() {
 #[test]
 fn nobody_waits_for_the_payments_of_a_retired_validator() {
     let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
-    assert!(swarm.run_seed(1_226_000_557).report.verdict.is_pass());
+    assert!(swarm.with_switches(0).run_seed(1_226_000_557).report.verdict.is_pass());
 }
 
 #[test]
@@ -48,5 +48,5 @@ fn two_silent_validators_of_seven_cost_rounds_and_three_stop_the_chain() {
 #[test]
 fn a_proposal_that_was_lost_comes_again_before_the_round_fails() {
     let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
-    assert!(swarm.run_seed(812_271_711).report.verdict.is_pass());
+    assert!(swarm.with_switches(0).run_seed(812_271_711).report.verdict.is_pass());
 }

@@ -28,6 +28,7 @@ Example:
   synod swarm --consensus pbft --gossip plumtree
   synod swarm --consensus mysticeti --seeds 50 --whole
   synod swarm --consensus jolteon --twins 1 --seeds 200
+  synod swarm --consensus pos --switches 2 --seeds 200
   synod swarm --overlay chord --seeds 500
 
 This is deterministic simulation testing. Each seed determines a random network of a few nodes, with
@@ -55,6 +56,10 @@ pub(super) struct SwarmArgs {
     /// more validators
     #[arg(long, value_name = "N", conflicts_with_all = ["overlay", "gossip"])]
     twins: Option<u32>,
+    /// Switch the consensus N times in every run: to other validators, or to another engine and
+    /// back [default: up to three times, in one run of five]
+    #[arg(long, value_name = "N", conflicts_with_all = ["overlay", "twins"])]
+    switches: Option<u8>,
     /// Run every seed to its end. Otherwise the few longest runs are cut short
     #[arg(long, conflicts_with = "overlay")]
     whole: bool,
@@ -166,7 +171,7 @@ impl SwarmArgs {
         if let Some(overlay) = self.overlay {
             return Ok(SwarmTest::of_overlay(overlay));
         }
-        let test = test_of(self.consensus, self.gossip.as_deref(), self.twins)?;
+        let test = test_of(self.consensus, self.gossip.as_deref(), self.twins, self.switches)?;
         Ok(if self.whole { test } else { test.with_budget(EVENT_BUDGET) })
     }
 
@@ -181,8 +186,10 @@ pub(super) fn test_of(
     engine: Swarm,
     gossip: Option<&str>,
     twins: Option<u32>,
+    switches: Option<u8>,
 ) -> Result<SwarmTest, CommandError> {
     let test = SwarmTest::of_engine(engine).with_gossip(gossip);
+    let test = switches.map_or(test, |count| test.with_switches(count));
     let Some(twins) = twins else { return Ok(test) };
     test.with_twins(twins).ok_or_else(|| {
         CommandError::usage(format!(

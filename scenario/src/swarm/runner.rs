@@ -9,7 +9,7 @@ use synod_consensus::engine::{self, Makers};
 use synod_parallel::ParallelMap;
 
 use super::validators::with_twins;
-use super::{Swarm, plan_of};
+use super::{Swarm, plan_of, switches};
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
 use crate::overlay::Overlay;
@@ -23,6 +23,8 @@ pub struct SwarmTest {
     gossip: Option<&'static str>,
     /// The number of twins, if all runs of an engine are those of Twins.
     twins: Option<u32>,
+    /// The number of switches in all runs of an engine.
+    switches: Option<u8>,
     budget: u64,
 }
 
@@ -36,12 +38,24 @@ enum Subject {
 impl SwarmTest {
     /// Tests a consensus engine, with a random kind of gossip for each seed.
     pub const fn of_engine(engine: Swarm) -> Self {
-        Self { subject: Subject::Engine(engine), gossip: None, twins: None, budget: u64::MAX }
+        Self {
+            subject: Subject::Engine(engine),
+            gossip: None,
+            twins: None,
+            switches: None,
+            budget: u64::MAX,
+        }
     }
 
     /// Tests an overlay or a search protocol, in networks without a chain.
     pub const fn of_overlay(overlay: Overlay) -> Self {
-        Self { subject: Subject::Overlay(overlay), gossip: None, twins: None, budget: u64::MAX }
+        Self {
+            subject: Subject::Overlay(overlay),
+            gossip: None,
+            twins: None,
+            switches: None,
+            budget: u64::MAX,
+        }
     }
 
     /// Gives all runs of an engine this kind of gossip, if it is one of [`GossipConfig::KINDS`].
@@ -60,10 +74,19 @@ impl SwarmTest {
         (has_validators && is_in_range).then_some(Self { twins: Some(twins), ..self })
     }
 
-    /// The options that choose its gossip and twins, each after a space.
+    /// Gives all runs of an engine this many switches of the consensus. Otherwise one run in five
+    /// has some. Runs [with twins](Self::with_twins) have none.
+    #[must_use]
+    pub const fn with_switches(self, count: u8) -> Self {
+        Self { switches: Some(count), ..self }
+    }
+
+    /// The options that choose its gossip, twins and switches, each after a space.
     pub fn options(self) -> String {
         let gossip = self.gossip.map(|kind| format!(" --gossip {kind}"));
-        gossip.into_iter().chain(self.twins.map(|count| format!(" --twins {count}"))).collect()
+        let twins = self.twins.map(|count| format!(" --twins {count}"));
+        let switches = self.switches.map(|count| format!(" --switches {count}"));
+        gossip.into_iter().chain(twins.or(switches)).collect()
     }
 
     /// [Cuts a run short](SeedRun::is_cut_short) once it has had this many events, such as
@@ -80,7 +103,8 @@ impl SwarmTest {
                 with_twins(engine.name(), small_committee(engine.name()), twins, seed)
             }
             (Subject::Engine(engine), None) => {
-                engine.varied_scenario(seed, self.gossip.and_then(GossipConfig::named).as_ref())
+                let gossip = self.gossip.and_then(GossipConfig::named);
+                switches::add(engine.with_one_era(seed, gossip.as_ref()), self.switches)
             }
             (Subject::Overlay(overlay), _) => overlay.scenario(seed),
         }

@@ -1,6 +1,6 @@
 //! Fixed seeds of all engines, and properties of generated scenarios.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use synod_consensus::adversary::Behaviour;
@@ -35,13 +35,18 @@ const POS_REGRESSIONS: [u64; 8] =
 /// forwards it once, and the message is lost.
 const PBFT_REGRESSIONS: [u64; 7] = [12, 235, 415, 456, 2_059, 2_074, 2_938];
 
+/// Runs seeds without switches, so that those above stay the runs that once failed.
+fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
+    run_test(SwarmTest::of_engine(engine).with_switches(0), seeds)
+}
+
 /// Runs seeds, none of which may fail. Returns the number of runs in which each notable event
 /// occurred.
-fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
+fn run_test(test: SwarmTest, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
     let mut failures = Vec::new();
     let mut occurrences = BTreeMap::new();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    SwarmTest::of_engine(engine).run_seeds(seeds, cores, |run| {
+    test.run_seeds(seeds, cores, |run| {
         if !run.report.verdict.is_pass() {
             failures.push(run.failure("unknown"));
         }
@@ -51,7 +56,7 @@ fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
         true
     });
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    println!("runs of {engine} with {occurrences:?}");
+    println!("runs of {test} with {occurrences:?}");
     occurrences
 }
 
@@ -96,6 +101,38 @@ fn pbft_passes_all_oracles_despite_random_faults_and_adversaries() {
         .into_iter()
         .filter(|seed| !PBFT_SEEDS.contains(seed))
         .for_each(|seed| drop(run_all(Swarm::Pbft, seed..seed + 1)));
+}
+
+#[test]
+fn switches_pass_all_oracles_despite_random_faults() {
+    for engine in Swarm::ALL {
+        let test = SwarmTest::of_engine(engine).with_switches(2).with_budget(EVENT_BUDGET);
+        assert!(run_test(test, 0..8)["switches"] > 4, "{engine}");
+    }
+}
+
+/// In this run, a validator that was down during the switch learns decisions before the era block.
+#[test]
+fn a_validator_that_enters_an_era_late_does_not_blame_the_primary() {
+    run_test(SwarmTest::of_engine(Swarm::Pbft).with_switches(2), 44..45);
+}
+
+#[test]
+fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
+    let test = SwarmTest::of_engine(Swarm::Pbft);
+    let mut engines = BTreeSet::new();
+    let mut switched = 0;
+    for seed in 0..100 {
+        let plain = test.with_switches(0).scenario(seed);
+        let mut scenario = test.scenario(seed);
+        assert_eq!(scenario.check(), Ok(()), "{seed}");
+        engines.extend(scenario.engines().iter().map(|about| about.name));
+        switched += u32::from(scenario != plain);
+        scenario.actions.drain(..scenario.actions.len() - plain.actions.len());
+        assert_eq!(scenario, plain, "{seed}");
+    }
+    assert!((10..=30).contains(&switched), "{switched}");
+    assert_eq!(engines, ["pbft", "pos", "pow"].into());
 }
 
 #[test]

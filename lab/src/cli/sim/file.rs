@@ -41,6 +41,10 @@ pub(super) struct SeededScenario {
     /// With --swarm: the number of twins that `synod swarm` was given
     #[arg(long, value_name = "N", requires = "swarm", conflicts_with = "gossip")]
     twins: Option<u32>,
+    /// With --swarm: the number of switches that `synod swarm` was given
+    #[arg(long, value_name = "N", requires = "swarm")]
+    #[arg(conflicts_with_all = ["file", "overlay", "twins"])]
+    switches: Option<u8>,
     /// Use the scenario that `synod swarm` generates from the seed for this overlay
     #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
     overlay: Option<Overlay>,
@@ -61,7 +65,7 @@ impl SeededScenario {
             (overlay.name(), format!("--overlay {overlay}"), overlay.scenario(self.seed))
         } else {
             let swarm = self.swarm.unwrap_or(Swarm::Pow);
-            let test = swarm::test_of(swarm, self.gossip.as_deref(), self.twins)?;
+            let test = swarm::test_of(swarm, self.gossip.as_deref(), self.twins, self.switches)?;
             (swarm.name(), format!("--swarm {swarm}{}", test.options()), test.scenario(self.seed))
         };
         let path = Path::new("swarm").join(name);
