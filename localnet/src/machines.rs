@@ -43,6 +43,7 @@ pub(crate) use self::collect::{Keep, collect};
 pub use self::deadline::Deadline;
 pub use self::hosts::Host;
 pub use self::placement::Placement;
+pub(crate) use self::placement::check_engine_travels;
 pub(crate) use self::request::{Request, Session};
 use self::roster::Roster;
 pub(crate) use self::share::local_folder;

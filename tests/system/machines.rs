@@ -26,10 +26,10 @@ SSH_CONNECTION="127.0.0.1 1 $address 22" SYNOD_MACHINE_DIR="$PWD/$2" sh -c "$3"
 const OWN_ADDRESSES: bool = cfg!(target_os = "linux");
 
 /// A folder with the machines rack1 and rack2.
-struct Racks(TempDir);
+pub(crate) struct Racks(TempDir);
 
 impl Racks {
-    fn new(hosts: &str) -> Self {
+    pub(crate) fn new(hosts: &str) -> Self {
         let racks = Self(tempfile::tempdir().expect("a folder"));
         fs::write(racks.0.path().join("hosts.txt"), hosts).expect("a writable folder");
         racks.write_script("ssh", SSH);
@@ -67,18 +67,18 @@ impl Racks {
         command
     }
 
-    fn run(&self, line: &str) -> Value {
+    pub(crate) fn run(&self, line: &str) -> Value {
         json(&[line], &self.command(line).output().expect("the program starts"))
     }
 
-    fn assert_fails(&self, line: &str, exit: i32, message: &str) {
+    pub(crate) fn assert_fails(&self, line: &str, exit: i32, message: &str) {
         let output = self.command(line).output().expect("the program starts");
         let text = String::from_utf8_lossy(&output.stdout);
         assert!(output.status.code() == Some(exit) && text.contains(message), "{line}: {output:?}");
     }
 
     /// A field of each peer's status.
-    fn peers(&self, pointer: &str) -> Vec<Value> {
+    pub(crate) fn peers(&self, pointer: &str) -> Vec<Value> {
         let status = self.run("status");
         let peers = status["peers"].as_array().expect("a list").iter();
         peers.map(|peer| peer.pointer(pointer).cloned().unwrap_or_default()).collect()
@@ -95,22 +95,22 @@ impl Racks {
         own.map(|it| Pid::from_raw(it.pid().as_u32().cast_signed())).collect()
     }
 
-    fn kill(&self, rack: &str) {
+    pub(crate) fn kill(&self, rack: &str) {
         self.processes(rack).into_iter().for_each(|pid| _ = kill(pid, Signal::SIGKILL));
     }
 
-    async fn wait_empty(&self, rack: &str) {
+    pub(crate) async fn wait_empty(&self, rack: &str) {
         wait("all processes to end", async || self.processes(rack).is_empty()).await;
     }
 
     /// The files of this name, in the network's directory and on all machines.
-    fn find(&self, name: &str) -> Vec<PathBuf> {
+    pub(crate) fn find(&self, name: &str) -> Vec<PathBuf> {
         let found = Command::new("find").args([".", "-name", name]).current_dir(&self.0).output();
         let found = String::from_utf8(found.expect("find starts").stdout).expect("plain names");
         found.lines().map(PathBuf::from).collect()
     }
 
-    fn rename(&self, from: &str, to: &str) {
+    pub(crate) fn rename(&self, from: &str, to: &str) {
         fs::rename(self.0.path().join(from), self.0.path().join(to)).expect("a writable folder");
     }
 }
@@ -123,7 +123,7 @@ impl Drop for Racks {
     }
 }
 
-const PAY: &str = "tx send --from alice --to bob --amount 1 --wait 1";
+pub(crate) const PAY: &str = "tx send --from alice --to bob --amount 1 --wait 1";
 
 #[tokio::test]
 async fn a_network_on_two_machines_takes_load_and_faults_and_goes_on_at_home() {

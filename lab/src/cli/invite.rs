@@ -19,8 +19,9 @@ Example:
   synod join invitation.toml --out carl --light
 
 The node keeps its key and its chain in its directory. The same command continues there, also with
-a newer invitation to the same network. Its API listens on loopback. It is ready when it has
-reached a peer. If it reaches none, it says why, and keeps trying.")]
+a newer invitation to the same network, which it needs after each switch of the consensus. Its API
+listens on loopback. It is ready when it has reached a peer. If it reaches none, it says why, and
+keeps trying.")]
 pub(super) struct JoinArgs {
     /// The file that `synod invite` has printed
     #[arg(value_name = "FILE")]

@@ -124,12 +124,7 @@ impl Placement {
         if self.is_here() {
             return check_memory(description.nodes.count());
         }
-        if Fingerprint::of(description.chain.consensus.about().name).is_some() {
-            return refuse(
-                "a protocol of `--protocol` is not copied to other machines; run the network on \
-                 this one",
-            );
-        }
+        check_engine_travels(description.chain.consensus.about().name)?;
         if description.is_play() {
             return refuse(
                 "a devnet with blocks on demand stays on loopback, because anybody may know its \
@@ -194,6 +189,16 @@ impl Placement {
         let short = (!short.is_empty()).then(|| short.join(", "))?;
         Some(format!("the hosts ask for more nodes than the network's {nodes}: {short}"))
     }
+}
+
+/// Checks that other machines have the code of an engine.
+pub(crate) fn check_engine_travels(engine: &str) -> Result<(), LocalnetError> {
+    if Fingerprint::of(engine).is_none() {
+        return Ok(());
+    }
+    let message =
+        "a protocol of `--protocol` is not copied to other machines; run the network on this one";
+    Err(LocalnetError::InvalidRequest { message: message.to_owned() })
 }
 
 /// Checks that this many nodes fit into this machine's memory.

@@ -14,6 +14,7 @@ use super::Keep;
 use super::channel::{Channel, Key, SILENCE_MAX};
 use crate::error::LocalnetError;
 use crate::load::LoadPart;
+use crate::switch::stores::StoreTask;
 
 /// A request. Numbers are the indices of nodes, and texts their names.
 #[derive(Serialize, Deserialize)]
@@ -55,6 +56,8 @@ pub(crate) enum Request {
     States,
     /// Stop all nodes, and start none again.
     Stop,
+    /// Do a task of a switch in a node's data folder.
+    Store(usize, StoreTask),
     /// The size of a node's store.
     StoreBytes(usize),
     /// The machine's time, in milliseconds since the Unix epoch.

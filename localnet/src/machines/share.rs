@@ -129,6 +129,9 @@ impl Share {
             })),
             Request::States => channel.answer(io::Result::Ok(self.states())),
             Request::Stop => channel.answer(self.runtime.block_on(self.stop())),
+            Request::Store(peer, task) => {
+                channel.answer(self.with(&[peer]).and_then(|it| it.do_store_task(peer, &task)))
+            }
             Request::StoreBytes(peer) => {
                 channel.answer(self.with(&[peer]).map(|it| it.store_bytes(peer)))
             }

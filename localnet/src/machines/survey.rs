@@ -89,6 +89,17 @@ impl Network {
         self.by_machine(&self.indices()).into_keys().filter(|it| !self.answers(it)).collect()
     }
 
+    /// Fails if the network runs, and a machine's nodes could not be stopped with the others.
+    pub(crate) fn check_machines_answer(&self) -> Result<(), LocalnetError> {
+        match self.silent_machines().first() {
+            Some(machine) if self.is_up() => Err(LocalnetError::machine(
+                machine,
+                "it does not answer, so its nodes cannot be stopped; run `synod down` first",
+            )),
+            Some(_) | None => Ok(()),
+        }
+    }
+
     /// The states of all machines. There are none unless the network spans machines.
     pub fn machine_statuses(&self) -> Vec<MachineStatus> {
         in_parallel(self.by_machine(&self.indices()), |(name, indices)| {

@@ -26,6 +26,9 @@ use crate::setup::settings::Gossip;
 pub struct Invitation {
     /// The chain's id, by which a changed genesis is noticed.
     pub chain_id: String,
+    /// The id of the current era, unless that is the first. The chain's id covers no later one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    era_id: Option<String>,
     /// The addresses of some nodes.
     pub bootstrap: Vec<Multiaddr>,
     gossip: Gossip,
@@ -56,9 +59,10 @@ impl Invitation {
         target.check()?;
         let JoinTarget { genesis, bootstrap, gossip, payments, overlays, .. } = target;
         let chain_id = genesis.chain_id().to_string();
+        let era_id = genesis.era().map(|era| era.id().to_string());
         let genesis = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
         let protocol = Description::load(dir)?.and_then(|description| description.chain.protocol);
-        Ok(Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays })
+        Ok(Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
 
     /// Whether only nodes on this machine can follow it.
@@ -81,7 +85,7 @@ impl Invitation {
         input::check_nesting(&text).map_err(|error| invalid(error.to_string()))?;
         let unreadable =
             |error: &str| invalid(format!("{}\n{}", diagnose(&text), error.trim_end()));
-        let Self { chain_id, bootstrap, gossip, payments, protocol, genesis, overlays } =
+        let Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays } =
             parse(&text).map_err(|error| unreadable(&error))?;
         if let Some(protocol) = protocol {
             protocol.check_unchanged("the invitation")?;
@@ -90,6 +94,10 @@ impl Invitation {
             .map_err(|error| unreadable(&error.to_string()))?;
         if genesis.chain_id().to_string() != chain_id {
             let reason = "its genesis was changed, or its `chain_id`; ask for a new invitation";
+            return Err(invalid(reason.to_owned()));
+        }
+        if genesis.era().map(|era| era.id().to_string()) != era_id {
+            let reason = "its eras were changed, or its `era_id`; ask for a new invitation";
             return Err(invalid(reason.to_owned()));
         }
         check_addresses(&bootstrap, &overlays).map_err(invalid)?;

@@ -1,6 +1,7 @@
 //! Creates the files of a new node that joins an existing network.
 
 mod contact;
+mod era;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -19,7 +20,7 @@ use crate::machines::own_address_towards;
 use crate::nodes::network::Network;
 use crate::setup::create::{
     CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, read_config,
-    save_config,
+    save_config, save_genesis,
 };
 use crate::setup::miner::{Miner, remove_other_keys};
 use crate::setup::settings::{Gossip, Transport};
@@ -140,7 +141,7 @@ impl JoinTarget {
 }
 
 /// Like [`create_peer`], but a node of the same chain that is in `dir` gets the present addresses
-/// and the given options. Returns the path of its configuration.
+/// and eras, and the given options. Returns the path of its configuration.
 pub fn create_or_update_peer(
     dir: &Path,
     target: JoinTarget,
@@ -150,7 +151,9 @@ pub fn create_or_update_peer(
     if !path.exists() {
         return Ok(create_peer(dir, target, peer)?.path);
     }
-    if load_genesis(&Config::load(&path)?.genesis)?.chain_id() != target.genesis.chain_id() {
+    let old_config = Config::load(&path)?;
+    let old_genesis = load_genesis(&old_config.genesis)?;
+    if old_genesis.chain_id() != target.genesis.chain_id() {
         let message = format!(
             "{} has a node of another chain; use another `--out`, or remove that folder if the \
              network was reset",
@@ -172,6 +175,12 @@ pub fn create_or_update_peer(
     config.network.payments = target.payments;
     config.overlays = target.overlays;
     check_config(&config, &target.genesis)?;
+    if old_genesis.era_digest() != target.genesis.era_digest() {
+        era::prepare(dir, &old_config, &old_genesis, &target.genesis)?;
+        save_genesis(dir, &target.genesis)?;
+        // A file elsewhere may belong to other nodes too.
+        config.genesis = GENESIS.into();
+    }
     let data = dir.join(&config.data);
     if let Some(mining) = &peer.mining {
         mining.miner.give_to_guest(&data, &target.genesis.chain_id().to_string())?;
@@ -196,12 +205,11 @@ pub fn create_peer(
     }
     target.check()?;
     let chain_id = target.genesis.chain_id();
-    let genesis =
-        synod_formats::to_toml(&target.genesis).expect("a genesis can be written as TOML");
     let genesis_path = dir.join(GENESIS);
-    if genesis_path.exists()
-        && !load_genesis(&genesis_path).is_ok_and(|it| it.chain_id() == chain_id)
-    {
+    let old = load_genesis(&genesis_path).ok().filter(|old| old.chain_id() == chain_id);
+    if let Some(old) = &old {
+        era::check_order(dir, old, &target.genesis)?;
+    } else if genesis_path.exists() {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }
     let ports = ports::free(2, &target.reserved_ports)?;
@@ -233,8 +241,8 @@ pub fn create_peer(
         mining.miner.give_to_guest(&data, &chain_id.to_string())?;
     }
     files::create_dir(&data)?;
-    if !genesis_path.exists() {
-        files::write(&genesis_path, genesis.as_bytes())?;
+    if old.is_none_or(|old| old.era_digest() != target.genesis.era_digest()) {
+        save_genesis(dir, &target.genesis)?;
     }
     let peer_id = load_identity(&data)?.peer().to_string();
     save_config(&path, &config)?;

@@ -89,7 +89,7 @@ async fn report_contact(shell: Shell, run: RunFile, bootstrap: Vec<Multiaddr>, o
     let advice = match origin {
         Origin::File => "Check that these peers run, and `bootstrap` in the configuration.",
         Origin::Invitation => {
-            "If the network was created anew or has moved, ask for a new invitation."
+            "If the network was switched, created anew or moved, ask for a new invitation."
         }
     };
     let warn = |reasons: Vec<String>| {

@@ -90,7 +90,7 @@ mod tests {
         let line = explain(&address, &[]).await;
         assert!(line.starts_with(&format!("{socket}: something listens there")), "{line}");
         let reason = "it is on another chain".to_owned();
-        let refused = RefusedPeer { peer_id: "12D3".to_owned(), reason, count: 1 };
+        let refused = RefusedPeer { peer_id: "12D3".to_owned(), reason, count: 1, era: None };
         assert_eq!(
             explain(&address, &[refused]).await,
             format!("{socket}: it is on another chain")
