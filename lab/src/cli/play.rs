@@ -228,9 +228,14 @@ fn report<T: Serialize>(context: &Context, side: &Side, result: &T, text: impl F
 }
 
 fn list_text(context: &Context, list: &SnapshotList) -> String {
-    let mut table = context.shell.table(&["NAME", "#HEIGHT", "TIP"]);
+    let has_eras = list.snapshots.iter().any(|snapshot| snapshot.era.is_some());
+    let mut header = vec!["NAME", "#HEIGHT", "TIP"];
+    header.extend(has_eras.then_some("#ERA"));
+    let mut table = context.shell.table(&header);
     for snapshot in &list.snapshots {
-        table.add_row([snapshot.name.clone(), snapshot.height.to_string(), short(snapshot.tip)]);
+        let mut row = vec![snapshot.name.clone(), snapshot.height.to_string(), short(snapshot.tip)];
+        row.extend(has_eras.then(|| snapshot.era.unwrap_or(1).to_string()));
+        table.add_row(row);
     }
     list.damaged.iter().fold(render(&table), |text, snapshot| {
         format!("{text}\n{} is damaged: {}", snapshot.name, snapshot.error)
@@ -258,6 +263,15 @@ fn describe(snapshot: &Snapshot) -> String {
 
 fn returned_text(returned: &Returned) -> String {
     let mut text = format!("back at {}", describe(&returned.snapshot));
+    if let Some(era) = &returned.entered_era {
+        text += &format!("\nthe chain is in era {} again, with {}", era.number, era.engine);
+        if !era.missing_validators.is_empty() {
+            text += &format!(
+                "\nvalidators without a node: {}; they count as crashed until `synod switch`",
+                era.missing_validators.join(", ")
+            );
+        }
+    }
     if !returned.added_since.is_empty() {
         text +=
             &format!("\nadded since, and given that chain: {}", returned.added_since.join(", "));

@@ -27,7 +27,8 @@ Example:
 
 It deletes all blocks, transactions, shared files, faults and snapshots. Each wallet keeps its key,
 and has its first balance again. Under proof of stake, the stakes follow the present nodes: removed
-ones have none, and added ones get one. A network that was running runs again afterwards.")]
+ones have none, and added ones get one. After a switch, the new chain has the last engine and its
+validators. A network that was running runs again afterwards.")]
 pub(super) struct ResetArgs {
     /// Do not ask for a confirmation
     #[arg(long, short)]

@@ -11,14 +11,14 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::protocols::Fingerprint;
-use synod_ledger::Height;
+use synod_ledger::{Amount, Height};
 
+use crate::description::Validators;
 use crate::error::LocalnetError;
 use crate::nodes::lifecycle::{StartProgress, stop_processes};
 use crate::nodes::network::{ChangeLock, Network};
-use crate::setup::create::GENESIS;
-use crate::setup::files;
-use crate::setup::lock::{self, NetworkLock};
+use crate::setup::create::{GENESIS, save_genesis};
+use crate::setup::lock::NetworkLock;
 
 /// What a reset deletes.
 #[derive(Clone, Debug, Serialize)]
@@ -55,14 +55,8 @@ impl Network {
     /// Ends all nodes, and replaces the chain. What can be refused is refused before a node ends.
     pub async fn reset(&mut self, changes: &ChangeLock) -> Result<Reset, LocalnetError> {
         let _faults = self.lock_faults().await?;
-        let was_running = self.running_count() > 0
-            || lock::supervisor(self.dir()).is_some()
-            || self.scenario_player().is_some();
-        if was_running && let Some(machine) = self.silent_machines().first() {
-            let reason = "it does not answer, so its nodes cannot be stopped; run `synod down` \
-                          first";
-            return Err(LocalnetError::machine(machine, reason));
-        }
+        let was_running = self.is_up();
+        self.check_machines_answer()?;
         let repairs = self.find_repairs()?;
         let mut repaired = Vec::from_iter(repairs.iter().map(|repair| repair.name.clone()));
         let old = match self.intact_genesis() {
@@ -76,10 +70,22 @@ impl Network {
         new.chain.resets = new.chain.resets.wrapping_add(1).max(1);
         let genesis = genesis::successor(&old, &new)?;
         new.chain.id = genesis.chain_id().to_string();
+        new.chain.era = 1;
         // No block of the new chain was made by an earlier version of a user's protocol.
         new.chain.protocol = Fingerprint::of(new.chain.consensus.about().name);
-        let text = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
-        files::write(&changes.staging()?.join(GENESIS), text.as_bytes())?;
+        let mut stakes = genesis.balances.iter().map(|balance| balance.stake);
+        if let Some(stake) = stakes.find(|stake| *stake > Amount::ZERO && !new.has_scenario) {
+            new.chain.stake = stake;
+        }
+        new.validators = Validators::by_keys(genesis.engine.validators(), &new.nodes);
+        if let Some(name) = new.validators.missing(genesis.engine.validators()).first() {
+            let message = format!(
+                "{name} is a validator, but its node was removed; first run `synod switch`, which \
+                 leaves it out"
+            );
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+        save_genesis(&changes.staging()?, &genesis)?;
 
         // A `synod up` in the foreground holds this lock, and watches the nodes itself.
         let mut start = if was_running { self.lock().ok() } else { None };

@@ -5,6 +5,7 @@
 //! written is what a crash would leave, and a store opens after any crash.
 
 mod copy;
+mod era;
 mod folder;
 mod membership;
 mod revert;
@@ -24,12 +25,12 @@ use synod_node::net::Identity;
 use synod_node::store::log_paths;
 
 use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, store_name};
-pub use self::revert::Returned;
+pub use self::revert::{Returned, ReturnedEra};
 use crate::error::LocalnetError;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::wallets;
-use crate::setup::create::{IDENTITY_FILE, STORE};
+use crate::setup::create::{GENESIS, IDENTITY_FILE, STORE};
 use crate::setup::files::{self, remove};
 
 /// The folder of the snapshots in a network's directory.
@@ -44,6 +45,9 @@ pub struct Snapshot {
     pub height: Height,
     /// The last block.
     pub tip: BlockId,
+    /// The number of its era, unless that is the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub era: Option<u32>,
 }
 
 /// The result of [`Network::snapshots`], by name.
@@ -74,8 +78,10 @@ impl Network {
         for name in self.snapshot_names()? {
             let folder = self.dir().join(FOLDER).join(&name);
             let whole = About::read(&folder).and_then(|about| {
-                for index in self.saved_nodes(&about) {
-                    let path = folder.join(store_name(&self.nodes()[index]));
+                let stores =
+                    self.saved_nodes(&about).into_iter().map(|it| store_name(&self.nodes()[it]));
+                for file in stores.chain(about.snapshot.era.map(|_| GENESIS.to_owned())) {
+                    let path = folder.join(file);
                     fs::metadata(&path).map_err(|error| LocalnetError::io(&path, error))?;
                 }
                 Ok(about)
@@ -118,8 +124,10 @@ impl Network {
             let contents = self.copy_state(draft.path()).await?;
             let (tip, height) = last_among(&peer, &self.verify_stores(draft.path())?).await?;
             if height >= height_min {
-                let snapshot = Snapshot { name: name.to_owned(), height, tip };
-                About::write(draft.path(), snapshot.clone(), contents)?;
+                let chain = &self.description().chain;
+                let era = Some(chain.era).filter(|era| *era > 1);
+                let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
+                About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
                 draft.rename(&path)?;
                 return Ok(snapshot);
             }
@@ -193,10 +201,13 @@ impl Network {
         !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
     }
 
-    /// Copies the stores and the faults of all nodes into a folder.
+    /// Copies the stores and the faults of all nodes into a folder, and a genesis with eras.
     async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
         let mut contents = Contents::default();
         let mut sources = Vec::new();
+        if self.description().chain.era > 1 {
+            sources.push((self.genesis_path(), GENESIS.to_owned()));
+        }
         let mut logs = Vec::new();
         for (index, entry) in self.nodes().iter() {
             let data = self.data_path(index);

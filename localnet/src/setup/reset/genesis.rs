@@ -2,7 +2,9 @@
 //!
 //! It is the stored one with another time, so a network of an earlier release keeps its rules and
 //! parameters. The stakes and the first difficulty follow the nodes that the network has now.
+//! After a switch, the engine and the validators are those of the last era.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_consensus::pow;
@@ -29,10 +31,22 @@ impl Network {
         let mut founded = self.description().clone();
         let founders = self.nodes().ever().filter(|(_, node)| !node.is_added);
         founded.nodes = founders.map(|(_, node)| node.clone()).collect();
-        let chain = if founded.has_scenario {
-            scenario::stored(self.dir())?.chain
-        } else {
-            founded.chain_config()?
+        let stored = founded.has_scenario.then(|| scenario::stored(self.dir())).transpose()?;
+        let engine = founded.chain.consensus.about().name;
+        let validators = founded.validators.nodes().into_iter();
+        // An earlier reset may have kept what a switch had changed.
+        let is_switched = founded.chain.era > 1
+            || validators.filter(|it| founded.nodes.contains(*it)).count()
+                < founded.validators.count()
+            || stored.as_ref().is_some_and(|it| it.chain.engine.about().name != engine);
+        if is_switched {
+            // Only the lost file knew which nodes were the validators.
+            let full = self.nodes().values().filter(|node| !node.light);
+            founded.nodes = full.map(|node| Node { is_added: false, ..node.clone() }).collect();
+        }
+        let chain = match stored {
+            Some(stored) if !is_switched => stored.chain,
+            Some(_) | None => founded.chain_config()?,
         };
         let mut balances = Vec::new();
         for wallet in &founded.chain.wallets {
@@ -53,7 +67,7 @@ pub(super) fn successor(
     old: &VersionedGenesis,
     network: &Description,
 ) -> Result<VersionedGenesis, LocalnetError> {
-    let mut genesis = Genesis::clone(old);
+    let mut genesis = Genesis { engine: old.engine.clone(), ..Genesis::clone(&old.until_era(1)) };
     genesis.time_unix_ms = if old.is_play() {
         // No clock enters, so a seed still determines all ids.
         PLAY_START_UNIX_MS + 1_000 * u64::from(network.chain.resets)
@@ -63,8 +77,8 @@ pub(super) fn successor(
     if genesis.time_unix_ms == old.time_unix_ms {
         genesis.time_unix_ms += 1;
     }
+    genesis.balances.retain(|balance| balance.stake == Amount::ZERO);
     if old.engine.stake_rules().is_some() {
-        genesis.balances.retain(|balance| balance.stake == Amount::ZERO);
         genesis.balances.extend(stakes(old, network));
     }
     // With blocks on demand, every attempt makes a block.
@@ -81,12 +95,18 @@ pub(super) fn successor(
 
 /// The stakes of the present nodes, each owned by the address for which its node mints. A node that
 /// has none in a scenario gets none, unless nobody could make a block then.
-fn stakes(old: &Genesis, network: &Description) -> Vec<Balance> {
-    let old_stakes = || old.balances.iter().filter(|balance| balance.stake > Amount::ZERO);
-    let smallest = old_stakes().map(|balance| balance.stake).min();
+fn stakes(old: &VersionedGenesis, network: &Description) -> Vec<Balance> {
+    let first = old.balances.iter().map(|balance| (&balance.name, balance.stake));
+    let later = old.eras().iter().flat_map(|era| &era.stakes).map(|it| (&it.name, it.amount));
+    let mut old_stakes: BTreeMap<&String, Amount> = BTreeMap::new();
+    for (name, stake) in first.chain(later).filter(|(_, stake)| *stake > Amount::ZERO) {
+        // The ledger has checked that the supply does not overflow.
+        old_stakes.entry(name).or_default().0 += stake.0;
+    }
+    let smallest = old_stakes.values().copied().min();
     let usual_stake = |node: &Node| {
-        let own = old_stakes().find(|balance| balance.name == miner_wallet(&node.name));
-        own.map(|balance| balance.stake).or(smallest.filter(|_| node.is_added))
+        let own = old_stakes.get(&miner_wallet(&node.name)).copied();
+        own.or(smallest.filter(|_| node.is_added))
     };
     let has_staker = network.nodes.values().any(|node| usual_stake(node).is_some());
     let balance = |node: &Node| {

@@ -8,11 +8,11 @@ use synod_node::config::stake_key;
 use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
+use super::era::SavedEra;
 use super::folder::{ABOUT, Draft};
 use super::revert::install;
 use super::{FOLDER, STORE};
 use crate::control::faults;
-use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::machines::Placement;
 use crate::nodes::connectivity::CONNECTIONS_MIN;
@@ -20,7 +20,7 @@ use crate::nodes::network::Network;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets;
 use crate::scenario::{INPUTS, SCENARIO};
-use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config};
+use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config, save_genesis};
 use crate::setup::files::{remove, sync};
 use crate::setup::lock::NetworkLock;
 use crate::setup::manifest::MANIFEST;
@@ -54,15 +54,16 @@ impl Network {
         let _lock = origin.lock_changes().await?;
         origin.check_files(&[])?;
         let state = origin.draft()?;
-        if is_snapshot {
-            origin.copy_checked(from, state.path())?;
+        let era = if is_snapshot {
+            origin.copy_checked(from, state.path())?.1
         } else {
             origin.copy_state(state.path()).await?;
             origin.verify_stores(state.path())?;
-        }
+            None
+        };
         let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
         absolute.parent().map_or(Ok(()), files::create_dir)?;
-        create::create_with(&absolute, |draft| origin.fill_copy(state.path(), draft))
+        create::create_with(&absolute, |draft| origin.fill_copy(state.path(), era, draft))
     }
 
     /// Creates a network in `dir` from the present state of this one, which need not be a devnet.
@@ -77,7 +78,7 @@ impl Network {
         let origin =
             if self.spans_machines() { &self.gather(gathered.path()).await? } else { self };
         origin.copy_state(state.path()).await?;
-        create::create_with(dir, |draft| origin.fill_copy(state.path(), draft)).map(drop)
+        create::create_with(dir, |draft| origin.fill_copy(state.path(), None, draft)).map(drop)
     }
 
     /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
@@ -124,12 +125,22 @@ impl Network {
     }
 
     /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
-    fn fill_copy(&self, state: &Path, draft: &Path) -> Result<(), LocalnetError> {
+    /// `era` is theirs, if that is not the network's.
+    fn fill_copy(
+        &self,
+        state: &Path,
+        era: Option<SavedEra>,
+        draft: &Path,
+    ) -> Result<(), LocalnetError> {
         self.copy_common_files(draft)?;
         // The copy may be on another file system.
         let own_state = draft.join(FOLDER);
         copy(state, &own_state)?;
-        let mut description: Description = self.description().clone();
+        let mut description = self.description().clone();
+        if let Some(era) = era {
+            save_genesis(draft, &era.genesis)?;
+            description = era.description;
+        }
         let ports =
             ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
         for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! snapshot.json        the tip, the peers that did not run, and the digest of each other file
+//! genesis.toml         the genesis with its eras, after a switch
 //! peer1.redb           a peer's store
 //! peer1.faults.json    its injected faults, if it has had any
 //! ```
@@ -13,12 +14,15 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use synod_experiment::protocols::Fingerprint;
 use synod_machine::Bytes;
 
 use super::Snapshot;
+use super::era::SavedEra;
 use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::setup::create::GENESIS;
 use crate::setup::files::{self, remove, sync};
 
 /// The file of a snapshot that describes it.
@@ -31,7 +35,10 @@ pub(super) struct About {
     pub(super) snapshot: Snapshot,
     /// Snapshots of earlier releases have none.
     pub(super) contents: Option<Contents>,
-    /// The digest of the other fields but the name, which is that of the folder.
+    /// The engine's code, if `--protocol` has loaded it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) protocol: Option<Fingerprint>,
+    /// The digest of the height, the tip and the contents.
     digest: Option<Bytes<32>>,
 }
 
@@ -66,8 +73,9 @@ impl About {
         folder: &Path,
         snapshot: Snapshot,
         contents: Contents,
+        protocol: Option<Fingerprint>,
     ) -> Result<(), LocalnetError> {
-        let mut about = Self { snapshot, contents: Some(contents), digest: None };
+        let mut about = Self { snapshot, contents: Some(contents), protocol, digest: None };
         about.digest = about.expected_digest();
         let text =
             synod_formats::to_json_pretty(&about).expect("a snapshot can be written as JSON");
@@ -82,8 +90,13 @@ impl About {
 
 impl Network {
     /// Copies the snapshot in `folder` to the empty folder `to`, and checks that the copy is whole
-    /// and belongs to this network. The copy then has a store for each present node.
-    pub(super) fn copy_checked(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
+    /// and belongs to this network. The copy then has a store for each present node. Also returns
+    /// the snapshot's era, if that is not the network's.
+    pub(super) fn copy_checked(
+        &self,
+        folder: &Path,
+        to: &Path,
+    ) -> Result<(About, Option<SavedEra>), LocalnetError> {
         self.copy_and_check(folder, to).map_err(|error| {
             let name = folder.file_name().unwrap_or_default().to_string_lossy();
             // People know the files by their names in the snapshot.
@@ -94,15 +107,19 @@ impl Network {
         })
     }
 
-    fn copy_and_check(&self, folder: &Path, to: &Path) -> Result<About, LocalnetError> {
+    fn copy_and_check(
+        &self,
+        folder: &Path,
+        to: &Path,
+    ) -> Result<(About, Option<SavedEra>), LocalnetError> {
         let about = About::read(folder)?;
         let saved = self.saved_nodes(&about);
         let nodes = || saved.iter().map(|index| &self.nodes()[*index]);
         let stores: Vec<String> = nodes().map(store_name).collect();
         if let Some(Contents { files, .. }) = &about.contents {
-            let faults: Vec<String> = nodes().map(faults_name).collect();
+            let others = Vec::from_iter(nodes().map(faults_name).chain([GENESIS.to_owned()]));
             if !stores.iter().all(|name| files.contains_key(name))
-                || !files.keys().all(|name| stores.contains(name) || faults.contains(name))
+                || !files.keys().all(|name| stores.contains(name) || others.contains(name))
             {
                 let what = "it belongs to a network with other nodes".to_owned();
                 return Err(LocalnetError::Check { what });
@@ -121,8 +138,10 @@ impl Network {
             let what = format!("none of its stores has the block that {ABOUT} names");
             return Err(LocalnetError::Check { what });
         }
-        self.fit_to_nodes(to, &about)?;
-        Ok(about)
+        let era = self.other_era(to, &about)?;
+        let validators = era.as_ref().map_or(self.validators(), |it| &it.description.validators);
+        self.fit_to_nodes(to, &about, validators)?;
+        Ok((about, era))
     }
 
     /// The nodes of which a snapshot must have a store, including those that were removed since.
@@ -141,6 +160,9 @@ impl Network {
     pub(super) fn discard_snapshot(&self, folder: &Path) -> Result<(), LocalnetError> {
         if folder.is_symlink() {
             return remove(folder);
+        }
+        if About::read(folder).is_ok_and(|about| about.snapshot.era.is_some()) {
+            remove(&folder.join(GENESIS))?;
         }
         remove(&folder.join(ABOUT))?;
         for (_, node) in self.nodes().ever() {

@@ -15,6 +15,7 @@ use synod_node::store::Store;
 
 use super::folder::{About, copy_file, faults_name, store_name};
 use crate::control::faults;
+use crate::description::Validators;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::setup::files::remove;
@@ -31,8 +32,14 @@ impl Network {
         self.saved_nodes(about).into_iter().filter(|it| !self.nodes().contains(*it)).collect()
     }
 
-    /// Makes `folder` hold the stores and faults of exactly the present nodes.
-    pub(super) fn fit_to_nodes(&self, folder: &Path, about: &About) -> Result<(), LocalnetError> {
+    /// Makes `folder` hold the stores and faults of exactly the present nodes. `validators` are
+    /// those of the snapshot's era.
+    pub(super) fn fit_to_nodes(
+        &self,
+        folder: &Path,
+        about: &About,
+        validators: &Validators,
+    ) -> Result<(), LocalnetError> {
         let added = self.added_since(about);
         let removed = self.removed_since(about);
         if added.is_empty() && removed.is_empty() {
@@ -42,7 +49,7 @@ impl Network {
         for index in self.saved_nodes(about) {
             faults.insert(index, faults::read(&folder.join(faults_name(&self.nodes()[index])))?);
         }
-        let holders = self.holders_of_tip(folder, about, &faults)?;
+        let holders = self.holders_of_tip(folder, about, &faults, validators)?;
         let model = *holders.first().expect("a checked snapshot has its tip");
         let mut heirs = Vec::from_iter(holders.iter().chain(&added).copied());
         heirs.retain(|index| self.nodes().contains(*index));
@@ -82,6 +89,7 @@ impl Network {
         folder: &Path,
         about: &About,
         faults: &BTreeMap<usize, Faults>,
+        validators: &Validators,
     ) -> Result<Vec<usize>, LocalnetError> {
         let mut holders = Vec::new();
         for index in self.saved_nodes(about) {
@@ -93,7 +101,7 @@ impl Network {
             }
         }
         holders.shared_sort_by_key(|index| {
-            let cuts = if self.validators().is_empty() { 0 } else { faults[index].cut.len() };
+            let cuts = if validators.is_empty() { 0 } else { faults[index].cut.len() };
             (self.was_down(about, *index), cuts, *index)
         });
         Ok(holders)

@@ -3,6 +3,7 @@
 //! The snapshot is copied, checked and synced while the nodes still run. Once they are killed, the
 //! copy gets the name [`REVERTING`], and its stores move to the nodes. If that is interrupted, the
 //! next command that starts a node completes it, whatever has become of the snapshot.
+//! For another era, the copy gets that name by the change that also replaces the genesis.
 
 use std::fs;
 use std::io;
@@ -16,12 +17,14 @@ use synod_ledger::TxId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::fault_files::RESTORED_FILE;
 
-use super::folder::{faults_name, store_name};
+use super::era::SavedEra;
+use super::folder::{Draft, faults_name, store_name};
 use super::{FOLDER, STORE, Snapshot};
 use crate::description::Node;
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, PeerState};
+use crate::nodes::network::{ChangeLock, Network, PeerState};
 use crate::pay::reservations::Reservations;
+use crate::setup::create::save_genesis;
 use crate::setup::files::{self, remove, sync};
 use crate::setup::lock;
 
@@ -44,10 +47,25 @@ pub struct Returned {
     /// The nodes that were removed since. They do not come back.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed_since: Vec<String>,
+    /// The snapshot's era, if the network was in another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entered_era: Option<ReturnedEra>,
+}
+
+/// An era that a snapshot has brought back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ReturnedEra {
+    /// Its number.
+    pub number: u32,
+    /// The name of its engine.
+    pub engine: String,
+    /// Its validators whose nodes were removed since. They count as crashed.
+    pub missing_validators: Vec<String>,
 }
 
 impl Network {
-    /// Brings all nodes back to a saved state, with the chain's time and the faults. Accepted
+    /// Brings all nodes back to a saved state, with its era, its time and its faults. Accepted
     /// transactions may be lost, and are listed. A network that is stopped stays so.
     pub async fn return_to(
         &mut self,
@@ -55,11 +73,11 @@ impl Network {
         limit: Duration,
     ) -> Result<Returned, LocalnetError> {
         self.check_play()?;
-        let _lock = self.lock_changes().await?;
+        let lock = self.lock_changes().await?;
         let folder = self.find_snapshot(name)?;
         self.check_files(&self.indices())?;
         let draft = self.draft()?;
-        let about = self.copy_checked(&folder, draft.path())?;
+        let (about, era) = self.copy_checked(&folder, draft.path())?;
         let mut running = self.indices();
         running.retain(|index| self.state(*index) != PeerState::Stopped);
         for &index in &running {
@@ -73,7 +91,11 @@ impl Network {
                 return Err(error);
             }
         };
-        draft.rename(&self.dir().join(REVERTING))?;
+        let mut entered_era = None;
+        match era {
+            Some(era) => entered_era = Some(self.commit_era(&lock, era, draft).await?),
+            None => draft.rename(&self.dir().join(REVERTING))?,
+        }
         self.complete_return()?;
         let names = |indices: Vec<usize>| {
             indices.into_iter().map(|index| self.nodes()[index].name.clone()).collect()
@@ -83,6 +105,7 @@ impl Network {
             removed_since: names(self.removed_since(&about)),
             snapshot: about.snapshot,
             dropped,
+            entered_era,
         };
         if running.is_empty() {
             // In the foreground, a network goes on even if all its peers were killed.
@@ -138,6 +161,24 @@ impl Network {
         sync(self.dir())
     }
 
+    /// Replaces the genesis and begins the return in one change, because stores fit only their era.
+    async fn commit_era(
+        &mut self,
+        lock: &ChangeLock,
+        SavedEra { genesis, description }: SavedEra,
+        state: Draft,
+    ) -> Result<ReturnedEra, LocalnetError> {
+        let staging = lock.staging()?;
+        save_genesis(&staging, &genesis)?;
+        state.rename(&staging.join(REVERTING))?;
+        self.commit(lock, description).await?;
+        Ok(ReturnedEra {
+            number: genesis.era_number(),
+            engine: genesis.engine.as_str().to_owned(),
+            missing_validators: self.validators().missing(genesis.engine.validators()),
+        })
+    }
+
     /// Starts nodes with the faults of their snapshot.
     async fn start_again(
         &mut self,
@@ -156,6 +197,14 @@ impl Network {
         }
         self.wait_ready(running, limit, |_| {}).await?;
         self.wait_connected(running, limit, |_| {}).await
+    }
+
+    /// Starts a node so that it can be paused.
+    pub(crate) fn start_to_pause(&mut self, index: usize) -> Result<(), LocalnetError> {
+        if self.is_attached || self.machine_of(index).is_some() {
+            return self.start(index, self.is_attached);
+        }
+        self.start_by_command(index)
     }
 
     /// Has another command start a node. A child of this process could not stay paused: when its

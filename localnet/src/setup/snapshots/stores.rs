@@ -4,22 +4,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use synod_collections::Collect;
 use synod_consensus::Record as ReplicaRecord;
+use synod_consensus::eras::ERA_KEY;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
 use synod_machine::{Bytes, Key};
 use synod_node::api::DROPPED;
 use synod_node::config::load_genesis;
 use synod_node::net::public_key_of;
-use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths};
+use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths, wait_unlocked};
 use synod_peer::{Record, codec};
 
 use super::STORE;
 use super::folder::store_name;
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, POLL};
+use crate::nodes::network::Network;
 use crate::setup::files;
 use crate::setup::manifest::MANIFEST;
 
@@ -121,7 +121,7 @@ impl Network {
     }
 
     /// The key by which a store names its node.
-    pub(super) fn public_key(&self, index: usize) -> Result<Bytes<32>, LocalnetError> {
+    pub(crate) fn public_key(&self, index: usize) -> Result<Bytes<32>, LocalnetError> {
         let node = &self.nodes()[index];
         let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
         key.ok_or_else(|| LocalnetError::Check {
@@ -143,12 +143,9 @@ impl Network {
     fn store_owner(&self, index: usize) -> Result<StoreIdentity, LocalnetError> {
         let genesis = load_genesis(&self.genesis_path())?;
         let peer = self.public_key(index)?;
-        Ok(StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer })
+        Ok(StoreIdentity::new(&genesis, peer))
     }
 }
-
-/// A killed process leaves the list of processes before its last thread has released its files.
-const UNLOCK_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// An open store, and what its hot records name.
 pub(super) struct PeerStore {
@@ -171,15 +168,7 @@ impl PeerStore {
         owner: &StoreIdentity,
         open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
     ) -> Result<Self, StoreError> {
-        let deadline = Instant::now() + UNLOCK_TIME_MAX;
-        loop {
-            match open(path, owner).and_then(|store| Self::read(store, path)) {
-                Err(StoreError::Locked) if Instant::now() < deadline => {
-                    std::thread::sleep(POLL / 10)
-                }
-                opened => return opened,
-            }
-        }
+        Self::read(wait_unlocked(|| open(path, owner))?, path)
     }
 
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
@@ -201,7 +190,7 @@ impl PeerStore {
                 (key, Record::Discovery(_)) => entrusted.push(key),
                 (key, Record::Replica(record)) => {
                     use ReplicaRecord::{Agreement, Other, Signed};
-                    if matches!(record, Agreement(_) | Other(_) | Signed(_)) {
+                    if key != ERA_KEY && matches!(record, Agreement(_) | Other(_) | Signed(_)) {
                         engine.push(key);
                     }
                 }
