@@ -10,6 +10,7 @@ mod real_scenario;
 mod running_scenario;
 mod schedule;
 mod schedule_runner;
+mod switch;
 
 use std::path::Path;
 

@@ -3,9 +3,9 @@
 #[path = "membership/add.rs"]
 mod add;
 #[path = "membership/every_command.rs"]
-mod every_command;
+pub(crate) mod every_command;
 #[path = "membership/export.rs"]
-mod export;
+pub(crate) mod export;
 #[path = "membership/logs.rs"]
 pub(crate) mod logs;
 #[path = "membership/minting.rs"]
@@ -25,7 +25,7 @@ mod set;
 #[path = "membership/snapshots.rs"]
 mod snapshots;
 #[path = "membership/under_load.rs"]
-mod under_load;
+pub(crate) mod under_load;
 #[path = "membership/watchers.rs"]
 mod watchers;
 

@@ -14,14 +14,14 @@ use crate::shell::{warn_once, write_remark};
 /// `synod scenario`.
 #[derive(Debug, Subcommand)]
 pub(super) enum ScenarioCommand {
-    /// Print a scenario of the network, with all faults since `synod up` at their times
+    /// Print a scenario of the network, with all faults and switches since `synod up`
     #[command(after_help = "\
 Example:
   synod scenario export > episode.toml
   synod sim run episode.toml
   synod up --dir again --scenario episode.toml
 
-The scenario ends 30 seconds after its last fault. Transactions are not part of it. An added
+The scenario ends 30 seconds after its last action. Transactions are not part of it. An added
 node starts late, and a removed one crashes for good. Warnings, and comments in the file, name what
 a scenario cannot say, such as a hash rate that changes.")]
     Export,

@@ -1,12 +1,13 @@
 //! The episode of a network: what has happened to it since it was started, and the scenario that
 //! repeats it in either host.
 //!
-//! Actions and changes of the nodes are in `episode.jsonl`. Faults that were set through a node's
-//! API are in that node's own file, and signals that were sent by hand show in the state of its
-//! process.
+//! Actions, eras and changes of the nodes are in `episode.jsonl`. Faults that were set through a
+//! node's API are in that node's own file, and signals that were sent by hand show in the state of
+//! its process.
 
 mod changes;
 mod description;
+mod era;
 mod export;
 mod roster;
 
@@ -17,10 +18,12 @@ use std::time::SystemTime;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use synod_ledger::ChainId;
 use synod_node::fault_files::{CHANGES_FILE, FaultChange};
 use synod_scenario::config::{Action, Tail};
 use synod_sim::model::Span;
 
+use self::era::EraNote;
 pub use self::export::Export;
 use self::roster::Roster;
 use crate::control::faults::selection;
@@ -37,8 +40,12 @@ pub(crate) const EPISODE: &str = "episode.jsonl";
 enum Entry {
     /// An action was executed. Its own time means nothing.
     Action { time_unix_ms: u64, action: Action },
+    /// The user has chosen the block on which this era builds.
+    Chosen { chosen_era: ChainId },
     /// All nodes but these were connected. In a scenario, that is so after `START_SPREAD`.
     Connected { time_unix_ms: u64, absent: Vec<usize> },
+    /// The network is in this era from now on.
+    Era { time_unix_ms: u64, era: EraNote },
     /// A node is about to be removed, and its folder with these traces.
     Leaving { traces: Traces },
     /// The network has these nodes from now on.
@@ -95,22 +102,26 @@ impl Network {
         self.append(&Entry::Roster {
             time_unix_ms: now_unix_ms(),
             roster: Roster::of(self.description()),
-        })
+        })?;
+        self.note_era()
     }
 
-    /// Notes the nodes of a running network, if they differ from the last note. A change calls it
-    /// before and after its commit: an episode of an earlier release begins without such a note.
+    /// Notes the nodes and the era of a running network, if they differ from the last notes. A
+    /// change calls it before and after its commit: an episode of an earlier release has none.
     pub(crate) fn note_nodes(&self) -> Result<(), LocalnetError> {
+        if !self.is_episode_open() {
+            return Ok(());
+        }
         let roster = Roster::of(self.description());
         let last =
             read_lines(&self.episode_path())?.into_iter().rev().find_map(|entry| match entry {
                 Entry::Roster { roster, .. } => Some(roster),
                 _ => None,
             });
-        if last.as_ref() == Some(&roster) || !self.is_episode_open() {
-            return Ok(());
+        if last.as_ref() != Some(&roster) {
+            self.append(&Entry::Roster { time_unix_ms: now_unix_ms(), roster })?;
         }
-        self.append(&Entry::Roster { time_unix_ms: now_unix_ms(), roster })
+        self.note_era()
     }
 
     /// Notes that the added node at `index` has copied the cuts of the node at `beside`.

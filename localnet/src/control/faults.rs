@@ -101,6 +101,9 @@ impl Network {
     /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
     /// down, or to start one that runs. A machine that has failed misses the action.
     pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        if let Action::Switch(switch) = action {
+            return self.switch(&switch.as_ref().into(), &|_| {}).await.map(drop);
+        }
         let lock = self.lock_for_action().await?;
         self.execute_locked(lock, action).await
     }
@@ -115,7 +118,7 @@ impl Network {
         Ok(lock)
     }
 
-    /// Like [`execute`](Self::execute), after [`lock_for_action`](Self::lock_for_action).
+    /// [Executes](Self::execute) a fault, after [`lock_for_action`](Self::lock_for_action).
     pub async fn execute_locked(
         &mut self,
         _lock: File,

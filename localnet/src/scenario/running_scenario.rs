@@ -39,7 +39,6 @@ pub(crate) struct RunningScenario<'a> {
     pub(crate) network: &'a mut Network,
     pub(crate) plan: &'a ScenarioPlan,
     pub(crate) runner: ScheduleRunner,
-    seen: Arc<Mutex<Sightings>>,
     /// They are aborted when this is dropped.
     tasks: JoinSet<()>,
     load: AbortHandle,
@@ -75,7 +74,7 @@ impl<'a> RunningScenario<'a> {
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
         let peers = 0..plan.graph.peer_count() as usize;
         let full_peers = Vec::from_iter(peers.filter(|peer| plan.is_full(PeerId(*peer as u32))));
-        let seen = Arc::new(Mutex::new(Sightings::new(&full_peers, plan.blocks_above())));
+        let seen = Arc::new(Mutex::new(Sightings::new(&full_peers, plan)));
         let mut tasks = JoinSet::new();
         for peer in full_peers {
             tasks.spawn(follow(Arc::clone(&seen), peer, network.client(peer), clock));
@@ -83,9 +82,10 @@ impl<'a> RunningScenario<'a> {
         let users = users(network, plan, Arc::clone(&seen), clock)?;
         let load = tasks.spawn(users.pay());
         let schedule = Schedule::new(plan.actions.clone(), &plan.churn);
-        let runner =
+        let mut runner =
             ScheduleRunner::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
-        Ok(Self { network, plan, runner, seen, tasks, load })
+        runner.seen = seen;
+        Ok(Self { network, plan, runner, tasks, load })
     }
 
     pub(crate) fn now(&self) -> Time {
@@ -93,7 +93,7 @@ impl<'a> RunningScenario<'a> {
     }
 
     pub(crate) fn seen(&self) -> MutexGuard<'_, Sightings> {
-        lock(&self.seen)
+        lock(&self.runner.seen)
     }
 
     /// Goes on until a time.
@@ -162,7 +162,9 @@ pub async fn play(
         // A paused child would be hung up if this process ended before it.
         let network = &mut *running.network;
         network.refresh();
-        let has_ended = network.indices().into_iter().all(|index| network.has_ended(index));
+        // Another command's switch stops all nodes for a moment.
+        let has_ended =
+            network.indices().into_iter().all(|it| network.has_ended(it) && network.is_down(it));
         let is_gone = network.scenario_player().is_none_or(|it| it.pid != std::process::id());
         if is_gone || has_ended && running.runner.is_finished() {
             return Ok(());

@@ -1,13 +1,14 @@
 //! Executes a schedule on a real network, each action at its time.
 
 use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 
 use futures::future::join_all;
 use synod_collections::Collect;
-use synod_load::scenario::Clock;
+use synod_load::scenario::{Clock, Sightings, lock};
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
-use synod_scenario::config::{Action, PeerSelection};
+use synod_scenario::config::{Action, PeerSelection, Switch};
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
@@ -29,13 +30,29 @@ pub(crate) struct ScheduleRunner {
     pub(crate) started: BTreeSet<usize>,
     schedule: Schedule,
     roles: Roles,
+    /// What the users know. They submit nothing during a switch.
+    pub(super) seen: Arc<Mutex<Sightings>>,
+    /// The number of the plan's switches that were due.
+    switches: usize,
+    /// The plan in the era that the last switch has begun.
+    era_plan: Option<ScenarioPlan>,
 }
 
 impl ScheduleRunner {
     /// `started` are the nodes that run.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
         let started = started.iter().copied().collect_set();
-        Self { clock, meter, turned: BTreeSet::new(), started, schedule, roles: Roles::default() }
+        Self {
+            clock,
+            meter,
+            turned: BTreeSet::new(),
+            started,
+            schedule,
+            roles: Roles::default(),
+            seen: Arc::default(),
+            switches: 0,
+            era_plan: None,
+        }
     }
 
     pub(crate) fn is_finished(&mut self) -> bool {
@@ -54,10 +71,15 @@ impl ScheduleRunner {
             let plan = plan.filter(|_| matches!(due, Due::Action(_)));
             let (Due::Action(mut action) | Due::Churn(mut action)) = due;
             self.clock.sleep_until(Time(action.at().nanos())).await;
+            if let (Action::Switch(switch), Some(plan)) = (&action, plan) {
+                self.switch(network, plan, switch).await?;
+                continue;
+            }
             // An action must not start or stop a node that is being added or removed.
             let _changes = Network::hold_off_changes(network.dir()).await;
             network.refresh();
             if let Some(plan) = plan {
+                let plan = self.era_plan.as_ref().unwrap_or(plan);
                 let has_roles = Roles::are_in(&action);
                 let online = if has_roles { standings(network, plan).await } else { Vec::new() };
                 self.roles.assign(&mut action, plan, &online);
@@ -81,6 +103,27 @@ impl ScheduleRunner {
             network.execute(&action).await?;
         }
         self.clock.sleep_until(until).await;
+        Ok(())
+    }
+
+    async fn switch(
+        &mut self,
+        network: &mut Network,
+        plan: &ScenarioPlan,
+        switch: &Switch,
+    ) -> Result<(), LocalnetError> {
+        let era = &plan.later_eras()[self.switches];
+        self.switches += 1;
+        let changes = network.lock_changes().await?;
+        let request = super::switch::request(switch, era, network.nodes());
+        lock(&self.seen).is_switching = true;
+        self.meter.pause(network, self.clock.now()).await;
+        let switched = network.switch_locked(&changes, &request, &|_| {}).await;
+        self.meter.resume(network, self.clock.now()).await;
+        lock(&self.seen).is_switching = false;
+        self.started.extend(switched?.started.iter().filter_map(|it| network.nodes().find(it)));
+        self.turned.extend(era.adversaries.keys().map(|peer| peer.0 as usize));
+        self.era_plan = Some(plan.in_era_of(&era.chain));
         Ok(())
     }
 }
@@ -113,13 +156,14 @@ fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
 async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Standing)> {
     let mut planned = network.indices();
     planned.retain(|index| !network.nodes()[*index].is_added);
+    let stakes = plan.chain.genesis().created_stakes();
     let standings = network.ready(&planned).into_iter().map(async |index| {
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
         let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());
         let peer = PeerId(index as u32);
         let mut standing = Standing::default();
         standing.leader = leader.map(|index| PeerId(index as u32));
-        standing.stake = plan.chain.state().stake_of(&signer(peer).address());
+        standing.stake = stakes.get(&signer(peer).address()).copied().unwrap_or_default();
         Some((peer, standing))
     });
     join_all(standings).await.into_iter().flatten().collect()

@@ -11,7 +11,7 @@ use crate::outside::{NetDir, list, text};
 use crate::support::synod_in;
 
 /// Exports to a file, stops the network, and runs the file. Returns the run and the warnings.
-fn replay(net: &NetDir, options: &str) -> (Value, String) {
+pub(crate) fn replay(net: &NetDir, options: &str) -> (Value, String) {
     let output = synod_in(&net.path, &["scenario", "export"]);
     let file = net.path.with_file_name("episode.toml");
     fs::write(&file, output.stdout).expect("written");

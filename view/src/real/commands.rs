@@ -65,7 +65,9 @@ impl RealNetwork {
         let line = Some((self.command_line)(&arguments));
         let time_ms = self.now_ms();
         let action = actions_text(&command.actions(Span::from_millis(time_ms as u64)));
-        let note = |scenario| {
+        let note = || {
+            // A button must not wait for nodes, which it may just have paused.
+            let scenario = self.network().export_from_files().ok().map(|it| it.to_toml());
             let (text, line, action) = (text.clone(), line.clone(), action.clone());
             Note::Command { text, line, action, scenario }
         };
@@ -73,7 +75,7 @@ impl RealNetwork {
         // worked.
         let takes_long = matches!(command, Command::Attack { .. } | Command::Search { .. });
         if takes_long {
-            self.note(&note(self.scenario().await.ok()));
+            self.note(&note());
         }
         if let Command::Search { node, words } = &command {
             return self
@@ -83,7 +85,7 @@ impl RealNetwork {
         }
         let answer = self.run(&arguments).await?;
         if !takes_long {
-            self.feed.note(time_ms, &note(self.scenario().await.ok()));
+            self.feed.note(time_ms, &note());
         }
         Ok(answer["id"].as_str().and_then(|id| id.parse::<Bytes<32>>().ok()).map(short_id))
     }
@@ -190,7 +192,7 @@ impl RealNetwork {
 }
 
 /// The arguments of `synod` for a command on these nodes. Text from the page is never an argument's
-/// beginning, where it could be taken for an option.
+/// beginning, where it could be taken for an option. An engine's name has been checked.
 fn arguments(
     command: &Command,
     peers: &str,
@@ -234,6 +236,7 @@ fn arguments(
         }
         Command::Restart { .. } => fault("restart", &[]),
         Command::Resume { .. } => fault("resume", &[]),
+        Command::Switch { engine } => vec!["switch".to_owned(), engine.clone()],
         Command::Search { words: text, .. } => {
             [words(&format!("find --peer {peers} --no-fetch --")), vec![text.clone()]].concat()
         }

@@ -9,6 +9,7 @@ use synod_ledger::{BlockId, TxId};
 use synod_machine::Time;
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{ApiEvent, BlockRef};
+use synod_scenario::ScenarioPlan;
 use tokio::sync::oneshot;
 
 use super::Clock;
@@ -19,8 +20,10 @@ const RETRY: Duration = Duration::from_millis(50);
 /// What the nodes and the users have shown of a run.
 #[derive(Debug, Default)]
 pub struct Sightings {
-    /// As [`ScenarioPlan::blocks_above`](synod_scenario::ScenarioPlan::blocks_above).
-    blocks_above: Option<usize>,
+    /// [`ScenarioPlan::blocks_above`] for each engine of the plan, by its name.
+    blocks_above: HashMap<&'static str, Option<usize>>,
+    /// Whether a switch is under way, during which users submit nothing.
+    pub is_switching: bool,
     /// The number of full nodes.
     full_count: usize,
     /// The tip of each full node by its index, while it answers.
@@ -71,7 +74,11 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Sightings {
     /// Nothing has been seen yet of the full nodes with these indices.
-    pub fn new(full_peers: &[usize], blocks_above: Option<usize>) -> Self {
+    pub fn new(full_peers: &[usize], plan: &ScenarioPlan) -> Self {
+        let mut blocks_above = HashMap::new();
+        for chain in plan.later_eras().iter().map(|era| &era.chain).chain([&plan.chain]) {
+            blocks_above.insert(chain.about().name, plan.in_era_of(chain).blocks_above());
+        }
         let tips = vec![None; full_peers.iter().max().map_or(0, |last| last + 1)];
         Self { blocks_above, full_count: full_peers.len(), tips, ..Self::default() }
     }
@@ -94,13 +101,16 @@ impl Sightings {
         std::iter::successors(tip.and_then(entry), move |(_, block)| entry(block.parent))
     }
 
-    /// Notes a node's tip and its last final block. The blocks up to them are known.
-    fn on_tip(&mut self, peer: usize, tip: BlockId, last_final: Option<BlockId>, at: Time) {
+    /// Notes a node's tip, which commits the block that is `above` blocks below it. The blocks up
+    /// to it are known.
+    fn on_tip(&mut self, peer: usize, tip: BlockId, above: Option<usize>, at: Time) {
         self.tips[peer] = Some(tip);
-        let mut next = match self.blocks_above {
-            Some(count) => self.ancestors(Some(tip)).nth(count).map(|(id, _)| id),
-            None => last_final,
-        };
+        let confirmed = above.and_then(|count| self.ancestors(Some(tip)).nth(count));
+        self.commit(peer, confirmed.map(|(id, _)| id), at);
+    }
+
+    /// Notes that a node has committed a block and its ancestors.
+    fn commit(&mut self, peer: usize, mut next: Option<BlockId>, at: Time) {
         while let Some(block) = next.and_then(|id| self.blocks.get_mut(&id)) {
             if block.committed_at.contains_key(&peer) {
                 break;
@@ -145,12 +155,16 @@ struct Follower {
 impl Follower {
     async fn follow_events(&self) -> Result<(), ClientError> {
         let mut events = self.client.events().await?;
-        self.on_tip(None).await?;
+        // A switch restarts the node, so it has one engine for as long as this stream lasts.
+        let engine = self.client.status().await?.chain.engine;
+        // The user may have switched to an engine that the plan lacks.
+        let above = lock(&self.seen).blocks_above.get(engine.as_str()).copied().unwrap_or(Some(0));
+        self.on_tip(None, above).await?;
         while let Some(event) = events.next().await? {
             match event {
-                ApiEvent::Lagged { .. } => self.on_tip(None).await?,
+                ApiEvent::Lagged { .. } => self.on_tip(None, above).await?,
                 ApiEvent::Tip { id, reorg_depth, .. } => {
-                    self.on_tip(Some(id)).await?;
+                    self.on_tip(Some(id), above).await?;
                     let mut seen = lock(&self.seen);
                     seen.reorganisation_depth = seen.reorganisation_depth.max(reorg_depth);
                 }
@@ -161,9 +175,9 @@ impl Follower {
     }
 
     /// Reads what is unknown of a tip, or of the present one.
-    async fn on_tip(&self, tip: Option<BlockId>) -> Result<(), ClientError> {
+    async fn on_tip(&self, tip: Option<BlockId>, above: Option<usize>) -> Result<(), ClientError> {
         let at = self.clock.now();
-        let has_checkpoints = lock(&self.seen).blocks_above.is_none();
+        let has_checkpoints = above.is_none();
         let (tip, last_final) = match tip {
             Some(tip) if !has_checkpoints => (tip, None),
             _ => {
@@ -186,7 +200,9 @@ impl Follower {
         }
         let mut seen = lock(&self.seen);
         new_blocks.into_iter().for_each(|(id, block)| _ = seen.blocks.entry(id).or_insert(block));
-        seen.on_tip(self.peer, tip, last_final, at);
+        seen.on_tip(self.peer, tip, above, at);
+        // Under every engine, the first block of an era is final.
+        seen.commit(self.peer, last_final, at);
         Ok(())
     }
 }
@@ -200,7 +216,7 @@ mod tests {
     #[test]
     fn a_block_is_committed_when_half_of_the_peers_have_its_confirmations() {
         let id = |number: u8| BlockId(Bytes([number; 32]));
-        let mut seen = Sightings::new(&[0, 1, 2, 3], Some(1));
+        let mut seen = Sightings { full_count: 4, tips: vec![None; 4], ..Sightings::default() };
         // The chain 1, 2, 3, 4, and the stale block 5 on top of 2.
         for (number, parent, height) in [(1, 0, 0), (2, 1, 1), (3, 2, 2), (4, 3, 3), (5, 2, 2)] {
             let (payments, committed_at) = (Vec::new(), BTreeMap::new());
@@ -216,7 +232,7 @@ mod tests {
         }
         let tips = [(0, 2), (1, 2), (0, 5), (1, 3), (0, 4), (2, 4)];
         for (second, (peer, tip)) in (1..).zip(tips) {
-            seen.on_tip(peer, id(tip), None, Time::from_secs(second));
+            seen.on_tip(peer, id(tip), Some(1), Time::from_secs(second));
         }
         let times: Vec<Option<Time>> = seen.main_chain().map(|(_, block)| block.half_at).collect();
         assert_eq!(times, [None, Some(6), Some(4), Some(2)].map(|it| it.map(Time::from_secs)));

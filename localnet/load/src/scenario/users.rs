@@ -141,8 +141,11 @@ impl Users {
             // It may be confirmed, so its UTXOs stay reserved.
             Err(error) if error.leaves_result_unknown() => {}
             Err(_) => {
-                lock(&self.seen).refused += 1;
                 lock(&self.payer).on_refused(&tx.id());
+                let mut seen = lock(&self.seen);
+                if !seen.is_switching {
+                    seen.refused += 1;
+                }
             }
         }
         answer.is_ok()
@@ -152,6 +155,9 @@ impl Users {
         let count = self.apis.len() as u64;
         let draws = [(); SUBMISSION_DRAWS].map(|()| lock(&self.rng).below(count) as usize);
         let seen = lock(&self.seen);
+        if seen.is_switching {
+            return None;
+        }
         draws.into_iter().find(|peer| seen.tips.get(*peer).is_some_and(Option::is_some))
     }
 }

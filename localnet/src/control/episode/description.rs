@@ -1,35 +1,92 @@
 //! Describes a network as a scenario, without what has happened to it.
 
 use synod_consensus::engine::params_of;
-use synod_node::config::load_genesis;
-use synod_scenario::config::{EngineConfig, PeerSelection};
+use synod_ledger::VersionedGenesis;
+use synod_scenario::config::{ChainConfig, EngineConfig, PeerSelection};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::Topology;
 
 use super::Export;
+use super::era::EraState;
 use super::roster::Roster;
 use crate::control::faults::selection;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario;
 
-/// The network that has had these rosters.
-pub(super) fn of(network: &Network, rosters: &[&Roster]) -> Result<Export, LocalnetError> {
-    let mut description = network.description().clone();
-    let fewest = rosters.iter().map(|roster| roster.members.len()).min();
-    let topology = description.topology(fewest.unwrap_or(description.nodes.count()));
-    if description.has_scenario {
-        // The episode has the actions and the churn that have taken place.
-        let stored = scenario::stored(network.dir())?;
-        let scenario = Scenario { actions: Vec::new(), churn: None, ..stored };
-        return with_added_nodes(scenario, network, topology).map_err(undescribed);
-    }
+/// The network that has had these rosters and eras, in the first era.
+pub(super) fn of(
+    network: &Network,
+    rosters: &[&Roster],
+    eras: &[EraState],
+) -> Result<Export, LocalnetError> {
+    let mut description = eras[0].description.clone();
     // The defaults of the release that made the genesis may have been others.
-    let genesis = load_genesis(&network.genesis_path())?;
-    description.chain.lottery = genesis.lottery();
-    description.chain.params = params_of(&genesis);
-    let scenario = Scenario { name: "episode".to_owned(), topology, ..description.scenario()? };
+    description.chain.lottery = eras[0].genesis.lottery();
+    description.chain.params = params_of(&eras[0].genesis);
+    for (index, node) in description.nodes.iter_mut() {
+        node.adversary =
+            eras.iter().rev().find_map(|it| it.description.nodes[index].adversary.clone());
+    }
+    for (index, _) in network.nodes().removed() {
+        description.nodes.remove(index);
+    }
+    let fewest = rosters.iter().map(|roster| roster.members.len()).min();
+    let densest = eras.iter().map(|era| &era.description).find(|it| !it.validators.is_empty());
+    let topology =
+        densest.unwrap_or(&description).topology(fewest.unwrap_or(network.nodes().count()));
+    if description.has_scenario {
+        let stored = stored_in_era(network, &description, eras)?;
+        return with_added_nodes(stored, network, topology).map_err(undescribed);
+    }
+    let mut scenario = Scenario { name: "episode".to_owned(), topology, ..description.scenario()? };
+    for era in &eras[1..] {
+        scenario.load = scenario.load.or(era.description.scenario()?.load);
+    }
     Ok(Export { scenario, caveats: Vec::new() })
+}
+
+/// The scenario from which a network was made, with what switches have changed.
+fn stored_in_era(
+    network: &Network,
+    description: &Description,
+    eras: &[EraState],
+) -> Result<Scenario, LocalnetError> {
+    let stored = scenario::stored(network.dir())?;
+    let essence = |genesis: &VersionedGenesis| {
+        let engine = &genesis.engine;
+        let name = engine.as_str().to_owned();
+        (name, engine.block_time_ms(), engine.validators().len(), params_of(genesis))
+    };
+    let mut is_switched = description.chain.era > 1;
+    // A reset keeps the engine of the last era.
+    if description.chain.resets > 0 {
+        let plan = stored.draw_in(stored.seed, network.dir()).map_err(undescribed)?;
+        is_switched |= essence(plan.chain.genesis()) != essence(&eras[0].genesis);
+    }
+    let plans_switch = stored.actions.iter().any(|action| action.as_switch().is_some());
+    // The episode has the actions and the churn that have taken place.
+    let mut scenario = Scenario { actions: Vec::new(), churn: None, ..stored };
+    if is_switched || plans_switch || eras.len() > 1 {
+        let own = description.scenario()?;
+        scenario.adversaries = own.adversaries;
+        scenario.actions = own.actions;
+    }
+    if is_switched {
+        let ChainConfig { engine, params, block_time, retarget, lottery, payments, .. } =
+            description.chain_config()?;
+        scenario.chain = ChainConfig {
+            engine,
+            params,
+            block_time,
+            retarget,
+            lottery,
+            payments,
+            ..scenario.chain
+        };
+    }
+    Ok(scenario)
 }
 
 pub(super) fn undescribed(error: ScenarioError) -> LocalnetError {
@@ -84,7 +141,6 @@ mod tests {
     use synod_node::config::{Defence, DhtKind, SearchKind};
 
     use super::*;
-    use crate::description::Description;
     use crate::scenario::RealScenario;
     use crate::setup::manifest::MANIFEST;
     use crate::setup::settings::{Consensus, Gossip, Settings};
@@ -101,7 +157,7 @@ mod tests {
         assert_ne!(of_first_release, manifest);
         std::fs::write(dir.join(MANIFEST), of_first_release).expect("a writable directory");
         let network = Network::open(&dir, "-".as_ref()).expect("a network");
-        let text = of(&network, &[]).expect("a scenario").to_toml();
+        let text = network.export_from_files().expect("a scenario").to_toml();
         assert!(text.contains("lottery = \"parent\""), "{text}");
         assert!(text.contains("stake-depth = 32"), "{text}");
     }

@@ -4,6 +4,7 @@
 //! becomes a caveat.
 
 mod makers;
+mod switches;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -11,14 +12,17 @@ mod timeline;
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::{Collect, SharedSort};
-use synod_node::config::SearchKind;
+use synod_ledger::{Address, Amount, ChainId};
+use synod_node::config::{SearchKind, load_genesis};
 use synod_scenario::Scenario;
-use synod_scenario::config::Action;
+use synod_scenario::config::{Action, Switch};
 use synod_scenario::real::{PEERS_MAX, START_SPREAD};
 use synod_sim::model::Span;
 use synod_text::escape;
 
+use self::switches::Eras;
 use self::timeline::Timeline;
+use super::era::EraNote;
 use super::roster::Roster;
 use super::{Entry, Traces, changes, description, now_unix_ms, read_lines};
 use crate::control::faults::{indices_in, selection};
@@ -44,6 +48,7 @@ struct History {
     /// When the nodes were connected.
     origin_unix_ms: Option<u64>,
     first: Roster,
+    eras: Eras,
     /// Those of the first nodes that did not start with the others.
     never_started: Vec<usize>,
     /// For an added node, the node whose cuts it has copied.
@@ -54,6 +59,8 @@ struct History {
 
 enum Event {
     Action(Action),
+    /// The era at this position of [`History::eras`] begins.
+    Era(usize),
     Roster(Roster),
 }
 
@@ -66,17 +73,38 @@ impl Export {
 }
 
 impl Network {
-    /// A scenario of this network with all faults and all changes of its nodes since it was last
-    /// started, at their times. Under proof of stake, it asks a running node for the stakes.
+    /// A scenario of this network with all faults, switches and changes of its nodes since it was
+    /// last started, at their times. Under proof of stake, it asks a running node for the stakes.
     pub async fn export(&self) -> Result<Export, LocalnetError> {
         let history = self.history()?;
+        let mut locked = BTreeMap::new();
+        if history.eras.states.iter().any(switches::has_stakers) {
+            locked = makers::locked_stakes(self, &history.rosters()).await;
+        }
+        self.export_of(&history, &locked)
+    }
+
+    /// Like [`export`](Self::export), but it waits for no node. So it knows nothing of the stakes
+    /// that transactions have locked.
+    pub fn export_from_files(&self) -> Result<Export, LocalnetError> {
+        self.export_of(&self.history()?, &BTreeMap::new())
+    }
+
+    fn export_of(
+        &self,
+        history: &History,
+        locked: &BTreeMap<Address, Amount>,
+    ) -> Result<Export, LocalnetError> {
         let rosters = history.rosters();
-        let mut export = description::of(self, &rosters)?;
-        let pausing = makers::set_hash_rates(&mut export, self, &rosters)?;
-        makers::set_stakes(&mut export, self, &rosters).await?;
+        let eras = &history.eras.states;
+        let mut export = description::of(self, &rosters, eras)?;
+        let switches = switches::of(&mut export, eras)?;
+        let pausing = makers::set_hash_rates(&mut export, self, &history.mining_rosters(), eras)?;
+        makers::set_stakes(&mut export, &rosters, eras, locked);
         self.set_index_server(&mut export, &rosters);
-        history.set_actions(&mut export, pausing);
+        history.set_actions(&mut export, pausing, &switches);
         export.caveats.extend(self.membership_caveats(&rosters));
+        export.caveats.extend_from_slice(&history.eras.caveats);
         export.scenario.check().map_err(description::undescribed)?;
         Ok(export)
     }
@@ -87,20 +115,25 @@ impl Network {
         let mut history = History {
             origin_unix_ms: None,
             first: present.clone(),
+            eras: Eras::default(),
             never_started: Vec::new(),
             sides: BTreeMap::new(),
             events: Vec::new(),
         };
         let mut traces = BTreeMap::new();
+        let mut notes = Vec::new();
+        let mut chosen = Vec::new();
         for entry in read_lines(&self.episode_path())? {
             match entry {
                 Entry::Action { time_unix_ms, action } => {
                     history.events.push((time_unix_ms, Event::Action(action)));
                 }
+                Entry::Chosen { chosen_era } => chosen.push(chosen_era),
                 Entry::Connected { time_unix_ms, absent } => {
                     history.origin_unix_ms = Some(time_unix_ms);
                     history.never_started = absent;
                 }
+                Entry::Era { time_unix_ms, era } => notes.push((time_unix_ms, era)),
                 Entry::Leaving { traces: kept } => _ = traces.insert(kept.index, kept),
                 Entry::Roster { roster, .. } if first.is_none() => first = Some(roster),
                 Entry::Roster { time_unix_ms, roster } => {
@@ -116,9 +149,37 @@ impl Network {
         if is_running && history.rosters().last() != Some(&&present) {
             history.events.push((now_unix_ms(), Event::Roster(present)));
         }
+        self.add_eras(&mut history, notes, &chosen, is_running)?;
         traces.extend(self.traces(&self.indices())?.into_iter().map(|it| (it.index, it)));
         self.add_traces(&mut history, traces.into_values().collect(), is_running);
         Ok(history)
+    }
+
+    /// Adds the noted eras. The user has picked the terminal blocks before the `chosen` ones.
+    fn add_eras(
+        &self,
+        history: &mut History,
+        mut notes: Vec<(u64, EraNote)>,
+        chosen: &[ChainId],
+        is_running: bool,
+    ) -> Result<(), LocalnetError> {
+        let genesis = load_genesis(&self.genesis_path())?;
+        // A command was killed before its note.
+        if is_running && notes.last().is_some_and(|(_, note)| note.id != genesis.era_id()) {
+            notes.push((now_unix_ms(), EraNote::of(self.description(), &genesis)));
+        }
+        let mut eras = Eras::new(&notes, self.description(), &genesis)?;
+        for (position, era) in eras.states.iter().enumerate().skip(1) {
+            history.events.push((eras.times[position], Event::Era(position)));
+            if chosen.contains(&era.genesis.era_id()) {
+                eras.caveats.push(format!(
+                    "era {} builds on a block that `--at` has chosen; the scenario takes the best",
+                    era.genesis.era_number()
+                ));
+            }
+        }
+        history.eras = eras;
+        Ok(())
     }
 
     /// Adds the faults that were no actions, and sorts the events.
@@ -198,15 +259,33 @@ impl History {
     /// All rosters in their order; at least one.
     fn rosters(&self) -> Vec<&Roster> {
         let later = self.events.iter().filter_map(|(_, event)| match event {
-            Event::Action(_) => None,
+            Event::Action(_) | Event::Era(_) => None,
             Event::Roster(roster) => Some(roster),
         });
         [&self.first].into_iter().chain(later).collect()
     }
 
+    /// The rosters that the network had under proof of work, in their order.
+    fn mining_rosters(&self) -> Vec<&Roster> {
+        let has_miners =
+            |era: usize| self.eras.states[era].description.chain.consensus.has_miners();
+        let mut era = 0;
+        let mut roster = &self.first;
+        let mut rosters = Vec::from_iter(has_miners(era).then_some(roster));
+        for (_, event) in &self.events {
+            match event {
+                Event::Action(_) => continue,
+                Event::Era(next) => era = *next,
+                Event::Roster(next) => roster = next,
+            }
+            rosters.extend(has_miners(era).then_some(roster));
+        }
+        rosters
+    }
+
     /// Gives the scenario its absent nodes, its actions and its end. `pausing` are the miners
-    /// whose hash rate is zero at times.
-    fn set_actions(&self, export: &mut Export, pausing: Vec<usize>) {
+    /// whose hash rate is zero at times, and `switches` begin the eras.
+    fn set_actions(&self, export: &mut Export, pausing: Vec<usize>, switches: &[Option<Switch>]) {
         let is_absent =
             |index: &usize| !self.first.has(*index) || self.never_started.contains(index);
         let absent = Vec::from_iter((0..export.scenario.peers as usize).filter(is_absent));
@@ -217,10 +296,12 @@ impl History {
         let origin = self.origin_unix_ms.or(first_time).unwrap_or_default();
         let spread_ms = START_SPREAD.as_millis() as u64;
         let mut timeline = Timeline::new(export, &self.first, pausing);
+        timeline.on_era(Span::ZERO, switches[0].as_ref());
         for (time_unix_ms, event) in &self.events {
             let at = Span::from_millis((time_unix_ms + spread_ms).saturating_sub(origin));
             match event {
                 Event::Action(action) => timeline.on_action(action.clone().with_time(at)),
+                Event::Era(position) => timeline.on_era(at, switches[*position].as_ref()),
                 Event::Roster(roster) => timeline.on_roster(at, roster, &self.sides),
             }
         }
@@ -235,11 +316,19 @@ impl History {
 /// The nodes that are dead or paused after these events, if the `absent` ones were before.
 fn halted_by(events: &[(u64, Event)], absent: &[usize]) -> BTreeSet<usize> {
     let mut halted = absent.iter().copied().collect_set();
+    let mut wiped = BTreeSet::new();
     for (_, event) in events {
+        // A switch starts the nodes that are down since they were wiped.
+        if matches!(event, Event::Era(_)) {
+            halted.retain(|index| !wiped.contains(index));
+        }
+        wiped.retain(|index| halted.contains(index));
         let Event::Action(action) = event else { continue };
         match action {
-            Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
+            Action::Crash { .. } | Action::Pause { .. } => halted.extend(indices_in(action)),
+            Action::Wipe { .. } => {
                 halted.extend(indices_in(action));
+                wiped.extend(indices_in(action));
             }
             Action::Heal { .. } => halted.clear(),
             Action::Resume { .. } | Action::Start { .. } => {

@@ -32,6 +32,10 @@ impl Network {
             Action::Pause { .. } => self.pause(&indices).await?,
             Action::Resume { .. } => self.resume(&indices).await?,
             Action::Start { .. } => self.start_stopped(&indices).await?,
+            Action::Switch(_) => {
+                let message = "a switch changes the whole network; use `synod switch`".to_owned();
+                return Err(LocalnetError::InvalidRequest { message });
+            }
             Action::Wipe { .. } => self.wipe(&indices).await?,
             Action::Bandwidth { .. }
             | Action::Clock { .. }

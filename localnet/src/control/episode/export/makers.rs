@@ -5,26 +5,33 @@ use std::collections::BTreeMap;
 use synod_collections::Collect;
 use synod_consensus::pow::work;
 use synod_ledger::{Address, Amount, PowParams};
-use synod_node::config::{format_hash_rate, load_genesis};
+use synod_node::config::format_hash_rate;
 use synod_scenario::config::{Coins, EngineConfig, MiningConfig, PeerSelection, Power, Retarget};
 
 use super::Export;
+use super::switches::has_stakers;
 use crate::control::episode::description::undescribed;
+use crate::control::episode::era::EraState;
 use crate::control::episode::roster::{Roster, states_of};
+use crate::control::faults::selection;
 use crate::description::{Description, peer_name};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario;
 
 /// Gives each miner its last hash rate other than zero. Returns those that had zero at times.
+/// `rosters` are those under proof of work.
 pub(super) fn set_hash_rates(
     export: &mut Export,
     network: &Network,
     rosters: &[&Roster],
+    eras: &[EraState],
 ) -> Result<Vec<usize>, LocalnetError> {
     let description = network.description();
-    let genesis = load_genesis(&network.genesis_path())?;
-    let Some(pow) = genesis.engine.pow().filter(|_| !description.is_play()) else {
+    let work = Vec::from_iter(eras.iter().map(|era| era.genesis.engine.pow()));
+    // A rest would also keep a node from making the blocks of other engines.
+    let may_rest = work.iter().all(Option::is_some);
+    let Some(pow) = work.iter().flatten().next().filter(|_| !description.is_play()) else {
         return Ok(Vec::new());
     };
     let mut pausing = Vec::new();
@@ -32,10 +39,12 @@ pub(super) fn set_hash_rates(
     for index in 0..export.scenario.peers as usize {
         let rates = Vec::from_iter(states_of(rosters, index).iter().map(|it| it.hash_rate));
         let last = rates.iter().copied().rfind(|rate| *rate > 0).unwrap_or(0);
-        if last > 0 && rates.contains(&0) {
+        if may_rest && last > 0 && rates.contains(&0) {
             pausing.push(index);
         }
-        if let Some(other) = rates.into_iter().find(|rate| ![0, last].contains(rate)) {
+        if let Some(other) =
+            rates.into_iter().find(|rate| *rate != last && (*rate > 0 || !may_rest))
+        {
             let [other, last] = [other, last].map(format_hash_rate);
             export.caveats.push(format!(
                 "the hash rate of {} has changed from {other} to {last}; in the scenario it is \
@@ -51,7 +60,9 @@ pub(super) fn set_hash_rates(
     let total: f64 = shares.iter().map(|rate| *rate as f64).sum();
     let first_total: f64 = rosters[0].members.iter().map(|it| it.hash_rate as f64).sum();
     // A chain that retargets has adapted to the miners with which it starts.
-    let has_adapted = export.scenario.chain.retarget != Retarget::Off && !description.has_scenario;
+    let has_adapted = work[0].is_some()
+        && export.scenario.chain.retarget != Retarget::Off
+        && !description.has_scenario;
     let expected = match has_adapted {
         true if first_total > 0.0 => first_total,
         true => total.max(1.0),
@@ -64,7 +75,8 @@ pub(super) fn set_hash_rates(
              scenario has the maximum of {FACTOR_MAX}"
         ));
     }
-    let full = description.nodes.ever().filter(|(_, node)| !node.light);
+    let has_light = export.scenario.light != selection(&[]);
+    let full = description.nodes.ever().filter(|(_, node)| !(has_light && node.light));
     let is_equal = full.map(|(index, _)| shares[index]).collect_set().len() == 1;
     export.scenario.mining = MiningConfig {
         miners: PeerSelection::All,
@@ -81,27 +93,31 @@ const FACTOR_MAX: f64 = 1_000.0;
 
 /// Gives each node the stake for which it has minted last: as the genesis has it, or else as it is
 /// locked now. A scenario repeats slashing itself, but no transaction that locks stake.
-pub(super) async fn set_stakes(
+pub(super) fn set_stakes(
     export: &mut Export,
-    network: &Network,
     rosters: &[&Roster],
-) -> Result<(), LocalnetError> {
+    eras: &[EraState],
+    locked: &BTreeMap<Address, Amount>,
+) {
     let Export { scenario, caveats } = export;
+    let Some(last_era) = eras.iter().rfind(|era| has_stakers(era)) else { return };
+    let ever_created = last_era.genesis.created_stakes();
     let EngineConfig::Pos { minters, stake, shares, .. } = &mut scenario.chain.engine else {
-        return Ok(());
+        caveats.extend(changed_stakes(rosters[rosters.len() - 1], &ever_created, locked));
+        return;
     };
-    let genesis = load_genesis(&network.genesis_path())?;
-    let locked = locked_stakes(network, rosters).await;
+    let created = eras[0].genesis.created_stakes();
     let share = |index: usize| u64::from(shares.get(index).copied().unwrap_or(1));
     let mut usual =
         Vec::from_iter((0..*minters as usize).map(|it| stake.0.0.saturating_mul(share(it))));
     usual.resize(usual.len().max(scenario.peers as usize), 0);
     let mut stakes = usual.clone();
     let mut holders = BTreeMap::new();
-    for (index, node) in network.nodes().ever() {
+    for (index, node) in eras[0].description.nodes.iter() {
         let states = states_of(rosters, index);
         // The stake of a node that is gone lies idle, as it does in the network.
         let Some(last) = states.last() else {
+            stakes[index] = created.get(&node.miner).map_or(0, |stake| stake.0);
             if rosters.last().is_some_and(|it| it.members.iter().any(|it| it.miner == node.miner)) {
                 stakes[index] = 0; // Another node has taken it over.
             }
@@ -112,9 +128,9 @@ pub(super) async fn set_stakes(
             caveats
                 .push(format!("{name} has minted for several stakes; the scenario has the last"));
         }
-        let own = genesis.balances.iter().filter(|balance| balance.address == last.miner);
-        let first = Amount(own.map(|balance| balance.stake.0).sum());
-        let now = locked.get(&last.miner).copied();
+        let first = created.get(&last.miner).copied().unwrap_or_default();
+        let by_switches = ever_created.get(&last.miner).map_or(0, |all| all.0 - first.0);
+        let now = locked.get(&last.miner).map(|now| Amount(now.0.saturating_sub(by_switches)));
         let exported = if first > Amount::ZERO { first } else { now.unwrap_or_default() };
         match now {
             Some(now) if now != first => caveats.push(format!(
@@ -122,8 +138,8 @@ pub(super) async fn set_stakes(
                  scenario begins with {exported}"
             )),
             None if first == Amount::ZERO && node.miner_wallet.is_some() => caveats.push(format!(
-                "no node answers, so the stake for which {name} mints is unknown, and the scenario \
-                 has none; export while the network runs"
+                "the stake for which {name} mints is unknown, and the scenario has none; run \
+                 `synod scenario export` while a node answers"
             )),
             Some(_) | None => {}
         }
@@ -145,7 +161,24 @@ pub(super) async fn set_stakes(
         *stake = Coins(Amount(unit));
         *shares = stakes.iter().map(|it| it.div_ceil(unit) as u32).collect();
     }
-    Ok(())
+}
+
+/// The caveats for nodes whose stake is not the one that switches have created.
+fn changed_stakes(
+    roster: &Roster,
+    created: &BTreeMap<Address, Amount>,
+    locked: &BTreeMap<Address, Amount>,
+) -> Vec<String> {
+    let caveats = roster.members.iter().filter_map(|member| {
+        let created = created.get(&member.miner).copied().unwrap_or_default();
+        let now = locked.get(&member.miner).filter(|now| **now != created)?;
+        Some(format!(
+            "the stake for which {} mints has changed from {created} to {now} coins; the scenario \
+             has only what switches create",
+            peer_name(member.index)
+        ))
+    });
+    caveats.collect()
 }
 
 /// The hash rates with which a network was made from its scenario.
@@ -163,7 +196,10 @@ fn rate_of_first_target(pow: &PowParams) -> f64 {
 }
 
 /// The locked stake of each address for which a node has minted. Empty if no node answers.
-async fn locked_stakes(network: &Network, rosters: &[&Roster]) -> BTreeMap<Address, Amount> {
+pub(super) async fn locked_stakes(
+    network: &Network,
+    rosters: &[&Roster],
+) -> BTreeMap<Address, Amount> {
     let mut stakes = BTreeMap::new();
     let Ok(witness) = network.witness().await else { return stakes };
     let miners = rosters.iter().flat_map(|it| &it.members).map(|it| it.miner).collect_set();

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use synod_machine::PeerId;
-use synod_scenario::config::{Action, PeerSelection, Tail};
+use synod_scenario::config::{Action, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 
 use super::Export;
@@ -68,6 +68,12 @@ impl<'a> Timeline<'a> {
                 self.has_faults = true;
                 self.push(action);
             }
+        }
+    }
+
+    pub(super) fn on_era(&mut self, at: Span, switch: Option<&Switch>) {
+        if let Some(switch) = switch {
+            self.push(Action::Switch(Box::new(switch.clone())).with_time(at));
         }
     }
 
