@@ -110,9 +110,7 @@ impl PeerSelection {
     /// The selected nodes of a network with `peers` nodes, in ascending order.
     #[doc(hidden)]
     pub fn draw(&self, peers: u32, seed: u64, field: &str) -> Result<Vec<PeerId>, ScenarioError> {
-        if let Self::Listed(ranges) = self
-            && let Some(role) = ranges.iter().find(|range| range.is_role())
-        {
+        if let Some(role) = self.first_role() {
             let expected = "node numbers, because only actions can name a role";
             return Err(ScenarioError::field(field, expected, role));
         }
@@ -162,8 +160,16 @@ impl PeerSelection {
         if *self == Self::All {
             return Ok(full.to_vec());
         }
+        if let Some(role) = self.first_role() {
+            return Err(ScenarioError::field(field, "node numbers", role));
+        }
         let peers = full.last().map_or(0, |last| last.0 + 1);
         self.draw_among(peers, full, "full nodes", seed, field)
+    }
+
+    fn first_role(&self) -> Option<&PeerRange> {
+        let Self::Listed(ranges) = self else { return None };
+        ranges.iter().find(|range| range.is_role())
     }
 
     /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).

@@ -202,8 +202,9 @@ impl Past<'_> {
             let derived = engine.genesis(EngineFields::new(), Vec::new(), block_time_ms).params;
             params.retain(|name, value| derived.get(name) != Some(value));
         }
+        // A list may name validators by their places, as planned changes of members do.
         if self.validators().into_iter().ne(validators.iter().copied().map(Some)) {
-            params.remove(PLANNED_MEMBERS);
+            params.retain(|_, value| !value.is_array());
         }
         if engine.weighs_stakes()
             && let Some(stakes) = self.stakes_of(validators)
@@ -227,10 +228,6 @@ impl Past<'_> {
         Some(validators.iter().map(stake_of).collect())
     }
 }
-
-/// Raft's planned changes of members. They name validators by their places in the list, so they
-/// would mean other nodes in another list.
-const PLANNED_MEMBERS: &str = "changes";
 
 fn find_engine(name: &str) -> Result<&'static About, ScenarioError> {
     engine::find(name).ok_or_else(|| {
