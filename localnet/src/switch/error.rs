@@ -103,7 +103,7 @@ impl SwitchError {
             }
             Self::Pruned { node } => format!("`synod node remove {node} --force` gives it up"),
             Self::Start { .. } => {
-                "`synod fault heal` starts the nodes again, and `synod switch` begins another era"
+                "`synod fault restart all` tries again, and `synod switch` begins another era"
                     .to_owned()
             }
             Self::Unsure { best, .. } => {

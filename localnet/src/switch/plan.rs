@@ -206,6 +206,15 @@ impl Plan {
         if !is_listed && old.engine.validators().is_empty() && !self.new.validators.is_empty() {
             self.warnings.extend(validator_limit_warning(self.context.full.len(), "--validators"));
         }
+        let [had_stakers, has_stakers] = [old, new].map(|it| it.engine.stake_rules().is_some());
+        let mut idle = self.new.nodes.full();
+        idle.retain(|index| !self.makers.contains(index));
+        if has_stakers && !had_stakers && old.stake_rules().is_some() && !idle.is_empty() {
+            self.warnings.push(format!(
+                "nodes without a stake make no blocks; `synod validator add {}` creates stakes",
+                self.new.nodes.list(&idle)
+            ));
+        }
         if let Some(rate) = request.hash_rate {
             let mut others = self.new.nodes.full();
             others.retain(|index| self.new.hash_rate(*index) != rate);

@@ -156,6 +156,13 @@ impl SwitchRequest {
             let stakes =
                 validators.iter().map(|it| if is_added(&it.name) { stake } else { it.stake });
             if stakes.clone().ne(validators.iter().map(|it| it.stake)) {
+                if !weighs_stakes(next) {
+                    return Err(invalid(format!(
+                        "`--stake` has no effect on {}, which gives each validator one vote; \
+                         leave it out",
+                        next.engine.as_str()
+                    )));
+                }
                 params.insert(STAKES.to_owned(), stakes.collect());
             }
         }
@@ -258,8 +265,7 @@ impl ValidatorChange {
 
 /// The validators of the current era, with their stakes as the user has written them.
 pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
-    let is_weighed =
-        EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes);
+    let is_weighed = weighs_stakes(genesis);
     let stakes = params_of(genesis).remove(STAKES).filter(|_| is_weighed).unwrap_or_default();
     let validators = genesis.engine.validators().iter().enumerate();
     let with_stakes = validators.map(|(id, validator)| EraValidator {
@@ -267,6 +273,10 @@ pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
         stake: stakes[id].as_u64().unwrap_or(1),
     });
     with_stakes.collect()
+}
+
+fn weighs_stakes(genesis: &VersionedGenesis) -> bool {
+    EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes)
 }
 
 /// The parameter with the weights of the validators' votes.

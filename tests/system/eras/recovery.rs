@@ -3,11 +3,12 @@
 use std::fs;
 
 use serde_json::json;
+use sysinfo::{Pid, ProcessRefreshKind, UpdateKind};
 
 use super::{assert_refused, confirm, era, switch};
 use crate::membership::{api, assert_whole, node, pay_through, wait_confirmed};
 use crate::outside::{NetDir, get, list, text};
-use crate::support::{synod_in, wait};
+use crate::support::{processes, synod_in, wait};
 
 #[tokio::test]
 async fn wiped_validators_vote_in_the_next_era_but_not_after_another_wipe() {
@@ -55,10 +56,26 @@ async fn the_best_block_is_copied_from_a_crashed_node_and_faults_stay() {
     wait_confirmed(&net, "peer2", text(&dropped["id"])).await;
     assert_eq!(node(&net, "peer3")["state"], "paused");
     assert_eq!(node(&net, "peer4")["status"]["tip"], report["first_block"]);
-    net.run("fault heal");
+    for command in ["fault restart peer1", "fault resume peer3", "fault heal"] {
+        net.run(command);
+    }
     for name in ["peer1", "peer3", "peer4"] {
         wait_confirmed(&net, name, text(&dropped["id"])).await;
     }
+}
+
+#[tokio::test]
+async fn a_network_goes_on_once_its_crashed_validator_is_removed() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --consensus raft");
+    net.run("fault crash peer2");
+    assert_eq!(net.run("node remove peer2")["switch"]["started"], json!(["peer1"]));
+    // Unlike the node that ran for the handover, this one must not end with that command.
+    let pid = node(&net, "peer1")["pid"].as_u64().expect("it runs");
+    let all = processes(ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always));
+    let process = all.process(Pid::from_u32(pid as u32)).expect("it runs");
+    assert!(process.cmd().iter().all(|word| word != "--attached"));
+    wait_confirmed(&net, "peer1", &confirm(&net)).await;
 }
 
 #[tokio::test]

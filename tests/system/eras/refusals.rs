@@ -32,7 +32,7 @@ fn a_wrong_request_stops_no_node() {
         ("switch --validators 3", "has 2 full nodes"),
         ("validator add peer1", "a validator already"),
         ("validator add peer2", "synod fault restart peer2"),
-        ("validator add peer2 --stake 3", "stakes"),
+        ("validator add peer2 --stake 3", "one vote"),
         ("validator add peer3", "a light client"),
         ("validator remove peer1", "at least 1 validator"),
         ("validator remove peer2", "not a validator"),

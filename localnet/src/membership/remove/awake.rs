@@ -16,6 +16,8 @@ pub(super) struct Awake<'a> {
     pub(super) network: &'a mut Network,
     resumed: Vec<usize>,
     started: Vec<Started>,
+    /// Whether nodes were to end with this process, before it started some for the handover.
+    was_attached: bool,
     /// The lock of a network that was stopped. If this process is killed, it tells the next `synod
     /// up` to stop the nodes that are left.
     lock: Option<NetworkLock>,
@@ -30,7 +32,8 @@ struct Started {
 
 impl<'a> Awake<'a> {
     pub(super) const fn new(network: &'a mut Network) -> Self {
-        Self { network, resumed: Vec::new(), started: Vec::new(), lock: None }
+        let was_attached = network.is_attached;
+        Self { network, resumed: Vec::new(), started: Vec::new(), was_attached, lock: None }
     }
 
     /// Starts these nodes of a stopped network. Only `synod up` starts other machines.
@@ -101,6 +104,7 @@ impl<'a> Awake<'a> {
                 let _ = fs::rename(data.join(FAULTS_FILE), data.join(RESTORED_FILE));
             }
         }
+        self.network.is_attached = self.was_attached;
         self.lock = None;
     }
 
