@@ -11,6 +11,7 @@ mod access;
 pub mod balance;
 mod chain_events;
 pub mod drain;
+pub mod eras;
 pub mod error;
 mod error_bodies;
 pub mod events;

@@ -219,7 +219,7 @@ impl View<'_> {
         }
     }
 
-    /// The main chain's last final block. `None` if the engine makes no block final.
+    /// The main chain's last final block. `None` if neither the engine nor a switch makes any.
     pub fn last_final(&self) -> Option<&BlockNode> {
         self.chain.last_final(self.tree, &self.tip())
     }

@@ -65,6 +65,8 @@ impl ChainMetrics {
 pub struct Snapshot {
     counters: Counters,
     engine: Option<EngineState>,
+    era: u64,
+    era_height: u64,
     final_height: Option<u64>,
     hash_rate: f64,
     hashes_total: u64,
@@ -102,6 +104,8 @@ impl Snapshot {
         Self {
             counters: view.counters.clone(),
             engine: view.engine,
+            era: view.chain.genesis().era_number().into(),
+            era_height: view.chain.genesis().era_height().0,
             final_height: view.last_final().map(|last| last.height().0),
             hash_rate: view.node.hash_rate,
             hashes_total: view.node.hashes_total,
@@ -179,6 +183,9 @@ impl SnapshotCollector {
         )?;
         let help = "1 if the ledger's state is that of the best known block";
         writer.gauge("synod_chain_settled", help, None, u64::from(snapshot.settled))?;
+        writer.gauge("synod_chain_era", "Number of the current era, from 1", None, snapshot.era)?;
+        let help = "Height of the current era's first block";
+        writer.gauge("synod_chain_era_height", help, None, snapshot.era_height)?;
         if let Some(height) = snapshot.final_height {
             let help = "Height of the main chain's last final block";
             writer.gauge("synod_chain_final_height", help, None, height)?;

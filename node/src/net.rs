@@ -11,10 +11,11 @@
 //!
 //! A *peer* is another node of the same chain with open frame streams in both directions. A
 //! *stranger* is a libp2p program of another kind: the node identifies it, exchanges gossip with it
-//! and answers its Kademlia requests, but does nothing else with it. Nodes of other chains are
-//! refused.
+//! and answers its Kademlia requests, but does nothing else with it. Nodes of other chains or
+//! eras are refused.
 
 mod behaviour;
+mod era;
 mod event_queue;
 mod faults;
 pub mod frame;
@@ -52,6 +53,7 @@ use tokio::time::Instant;
 
 use crate::config::GossipKind;
 use behaviour::{Behaviour, ProtocolNames};
+pub use era::EraTag;
 use event_queue::EventQueue;
 pub use faults::{Faults, Route, Routes, Shape};
 pub(crate) use identity::write_private_file;
@@ -85,6 +87,8 @@ pub struct NetConfig {
     pub chain: String,
     /// The genesis's digest in hexadecimal. Nodes with different digests refuse each other.
     pub genesis: String,
+    /// The current era. Nodes of different eras refuse each other.
+    pub era: EraTag,
     /// The [`engine_version`] of the genesis. Nodes with different versions refuse each other.
     pub engine_version: u32,
     /// The program and version to announce, such as `synod/0.1.0`.
@@ -311,11 +315,13 @@ pub enum NetEvent {
         /// The number of requests that the lookup sent.
         requests: u32,
     },
-    /// A node was refused because it is on another chain or uses another gossip protocol. It
-    /// refuses this node, too.
+    /// A node was refused because it is on another chain, in another era, or uses another gossip
+    /// protocol. It refuses this node, too.
     Refused {
         /// The peer.
         peer: PeerId,
+        /// The number of its era, if that is the reason.
+        era: Option<u32>,
         /// The reason, as text for users.
         reason: String,
     },

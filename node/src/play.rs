@@ -64,4 +64,10 @@ pub enum MineError {
     /// The time is before the last block.
     #[error("the chain's time cannot go back behind its last block")]
     Past,
+    /// The parent belongs to an earlier era.
+    #[error("no branch can begin before block {first}, the first of the current era")]
+    PastEra {
+        /// The height of the era block.
+        first: Height,
+    },
 }

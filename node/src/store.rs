@@ -21,6 +21,7 @@ mod pages;
 mod payment_log;
 mod preview;
 mod runs;
+mod stopped;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -45,6 +46,7 @@ pub use hot::Hot;
 pub use identity::{SCHEMA, StoreIdentity};
 use log::Log;
 use pages::CheckedPages;
+pub use stopped::{BlockBatch, StoppedStore, wait_unlocked};
 use tables::Tables;
 use writer::Writer;
 

@@ -31,6 +31,7 @@ impl Attacker {
             bootstrap: vec![address],
             chain: genesis.chain_id().to_string(),
             genesis: genesis.digest().to_string(),
+            era: synod_node::net::EraTag::of(genesis),
             engine_version: synod_node::net::engine_version(genesis),
             agent: "attacker".into(),
             connections_max: 8,

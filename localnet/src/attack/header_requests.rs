@@ -72,6 +72,7 @@ impl HeaderRequester {
             bootstrap: addresses.clone(),
             chain: target.genesis().chain_id().to_string(),
             genesis: target.genesis().digest().to_string(),
+            era: synod_node::net::EraTag::of(target.genesis()),
             engine_version: synod_node::net::engine_version(target.genesis()),
             agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
             connections_max: 8,

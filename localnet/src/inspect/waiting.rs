@@ -18,8 +18,8 @@ pub fn describe(waiting: &WaitingInfo) -> String {
 
 /// Whether the node waits for something that does not happen in a healthy network.
 pub fn is_halted(waiting: &WaitingInfo) -> bool {
-    use WaitingFor::{Clock, Disk, Leader, Quorum};
-    matches!(waiting.reason, Clock | Disk | Leader | Quorum)
+    use WaitingFor::{Clock, Disk, Era, Leader, Quorum};
+    matches!(waiting.reason, Clock | Disk | Era | Leader | Quorum)
 }
 
 /// Why the network makes no blocks, one sentence each. Empty if it does, or if no node knows the
@@ -38,7 +38,7 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     let mut reasons = by_group(&waiting, WaitingFor::Disk);
     // A node does not know whether it belongs to a devnet, so its own advice names no command.
     if let Some(last) = reasons.last_mut() {
-        last.push_str(" (`synod reset` keeps the settings and wallets)");
+        last.push_str(" (`synod switch` does that, and keeps the ledger)");
     }
     reasons.extend(by_group(&waiting, WaitingFor::Quorum));
     let silent_leader =
@@ -94,7 +94,7 @@ fn common_reason(
             "no node mines; try `synod fault heal`, or `synod node set all --hash-rate 2k`"
         } else {
             "no node makes blocks: either none of them has a stake, or they are suspended; try \
-             `synod fault heal`"
+             `synod fault heal`, or `synod switch pow`"
         };
         return Some(reason.to_owned());
     }

@@ -37,15 +37,19 @@ pub struct BlockSummary {
     pub parent: BlockId,
     /// Its timestamp.
     pub time_unix_ms: u64,
+    /// The number of its era. Left out before the chain's first switch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub era: Option<u32>,
     /// The number of transactions, without the coinbase.
     pub payments: u64,
     /// Its encoded length.
     pub bytes: u64,
-    /// The address of the coinbase's first output. Left out if there is none, and for the genesis.
+    /// The address of the coinbase's first output. Left out if there is none, and for the first
+    /// block of an era.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub miner: Option<Address>,
-    /// The name of the validator that has made it. Left out if the chain has no validators.
+    /// The name of the validator that has made it. Left out if its era has no validators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maker: Option<String>,
     /// Whether it can never leave the main chain.
@@ -63,7 +67,7 @@ pub enum SealKind {
     Agreed,
     /// A simulated proof of work.
     Declared,
-    /// No proof, because the block is the genesis.
+    /// No proof, because the block is the genesis or begins a later era.
     Genesis,
     /// The seal of an engine that is not built in.
     Other,

@@ -9,6 +9,7 @@ mod chain;
 mod commits;
 mod discovery;
 mod drain;
+mod eras;
 mod error_code;
 pub mod fault_files;
 pub mod hex;
@@ -35,6 +36,7 @@ pub use discovery::{
     NodeRef, OverlaysInfo, PublishRequest, SuperpeerInfo, TrafficInfo,
 };
 pub use drain::{DrainInfo, DrainQuery};
+pub use eras::EraInfo;
 pub use error_code::ErrorCode;
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{

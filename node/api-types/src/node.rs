@@ -7,7 +7,7 @@ use synod_ledger::{Address, Amount, BlockId, ChainId, Height, Signature};
 use synod_machine::Bytes;
 use utoipa::ToSchema;
 
-use super::CommitsInfo;
+use super::{CommitsInfo, EraInfo};
 
 /// The answer of `GET /health`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -38,6 +38,10 @@ pub struct Status {
     pub listen: Vec<String>,
     /// Its chain.
     pub chain: ChainInfo,
+    /// The chain's current era, which a node that catches up may not have reached. Left out before
+    /// the first switch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub era: Option<EraInfo>,
     /// The height of the tip.
     #[schema(value_type = u64)]
     pub height: Height,
@@ -46,7 +50,8 @@ pub struct Status {
     pub tip: BlockId,
     /// The tip's cumulative weight, in hexadecimal without leading zeros.
     pub work: String,
-    /// The main chain's last final block. Left out if the engine makes no block final.
+    /// The main chain's last final block. Left out if neither the engine nor a switch makes blocks
+    /// final.
     #[serde(rename = "final", default, skip_serializing_if = "Option::is_none")]
     pub last_final: Option<FinalBlock>,
     /// What its consensus engine is doing. Left out by light clients.
@@ -65,8 +70,8 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub supply: Option<Amount>,
-    /// The supply of the genesis plus all subsidies up to `height`, in base units. `supply` never
-    /// exceeds this sum.
+    /// The supply of the genesis plus all subsidies and the stakes that switches have created, up
+    /// to `height` and in base units. `supply` never exceeds this sum.
     #[schema(value_type = u64)]
     pub supply_scheduled: Amount,
     /// The recent hash rate, in hashes per second.
@@ -117,6 +122,11 @@ pub struct Status {
 }
 
 impl Status {
+    /// The number of the chain's current era, from 1.
+    pub fn era_number(&self) -> u32 {
+        self.era.as_ref().map_or(1, |era| era.number)
+    }
+
     /// Parses a status. The parser is large, and this keeps it out of optimised crates.
     pub fn from_json(json: &[u8]) -> serde_json::Result<Self> {
         synod_formats::from_json_bytes(json)
@@ -191,6 +201,8 @@ pub enum WaitingFor {
     Clock,
     /// This validator has lost its disk, and does not vote.
     Disk,
+    /// This node's peers have switched to a later era, so it needs a new invitation.
+    Era,
     /// The leader is silent, or there is none.
     Leader,
     /// This node makes no blocks.
@@ -273,7 +285,7 @@ pub struct ChainInfo {
     /// The block at height zero.
     #[schema(value_type = String)]
     pub genesis_block: BlockId,
-    /// The consensus engine, such as `pow`, `pos` or `pbft`.
+    /// The current era's consensus engine, such as `pow`, `pos` or `pbft`.
     pub engine: String,
     /// The lowest fee of a transaction, in base units.
     #[schema(value_type = u64)]
@@ -305,6 +317,9 @@ pub struct RefusedPeer {
     pub reason: String,
     /// How often it was refused.
     pub count: u64,
+    /// The number of the era that it announces, if that is the reason.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub era: Option<u32>,
 }
 
 /// Which side opened a connection.

@@ -273,7 +273,7 @@ pub struct AddressInfo {
     pub coins: Vec<CoinInfo>,
     /// The total number of its UTXOs, of which `coins` may list a part.
     pub coins_total: u64,
-    /// Its stake. Left out on chains without proof of stake.
+    /// Its stake. Left out on chains that never had proof of stake.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stake: Option<StakeInfo>,
 }

@@ -25,10 +25,10 @@ use synod_machine::wire;
 pub use synod_node_api_types::ErrorCode;
 use synod_node_api_types::{
     AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockRef,
-    BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody,
-    Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery,
-    MineRequest, Mined, Reloaded, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode,
-    TreeQuery, hex,
+    BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, EraInfo,
+    ErrorBody, Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo,
+    MempoolQuery, MineRequest, Mined, Reloaded, Status, SubmitRequest, Submitted, TransactionInfo,
+    TreeNode, TreeQuery, hex,
 };
 use synod_peer::detail::Detailed;
 use tokio::time::Instant;
@@ -184,6 +184,11 @@ impl Client {
     /// `GET /v1/chain`: the main chain, newest block first.
     pub async fn chain(&self, query: ChainQuery) -> Result<Vec<BlockSummary>, ClientError> {
         self.read("/v1/chain", &query).await
+    }
+
+    /// `GET /v1/eras`: all eras, oldest first.
+    pub async fn eras(&self) -> Result<Vec<EraInfo>, ClientError> {
+        self.read("/v1/eras", &()).await
     }
 
     /// `GET /v1/tree`: all branches, highest block first.

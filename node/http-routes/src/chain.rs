@@ -1,7 +1,8 @@
-//! Blocks: the main chain, the tree of all branches, single blocks.
+//! Blocks: the main chain, its eras, the tree of all branches, single blocks.
 
 use std::sync::Arc;
 
+use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
 use synod_consensus::Chain;
@@ -11,9 +12,10 @@ use synod_node::api::error::Failure;
 use synod_node::api::extract::{PathParam, QueryParams};
 use synod_node::api::lookup::BlockPosition;
 use synod_node::api::types::{
-    BlockIds, BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery,
+    BlockIds, BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, ErrorBody, TreeNode,
+    TreeQuery,
 };
-use synod_node::api::{Api, LongAnswer, remote, views};
+use synod_node::api::{self, Api, LongAnswer, remote, views};
 use synod_node::handle::{ChainView, View};
 
 /// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of
@@ -70,6 +72,22 @@ pub(crate) async fn chain(
     summaries.await
 }
 
+/// Lists the chain's eras, oldest first. The genesis begins the first, and each `synod switch`
+/// another.
+#[utoipa::path(
+    get,
+    path = "/v1/eras",
+    tag = "chain",
+    responses(
+        (status = 200, description = "Oldest first", body = Vec<EraInfo>),
+        (status = 503, description = "The node is stopping", body = ErrorBody)
+    )
+)]
+pub(crate) async fn eras(State(api): State<Api>) -> Result<Json<Vec<EraInfo>>, Failure> {
+    let chain = api.handle.query(|view| view.chain.clone()).await?;
+    Ok(Json(api::eras::all(&chain)))
+}
+
 /// Lists the blocks of all branches at the latest heights, highest first.
 #[utoipa::path(
     get,
@@ -122,8 +140,8 @@ pub(crate) async fn block(
     State(api): State<Api>,
     PathParam(block_ref): PathParam<BlockRef>,
 ) -> Result<LongAnswer, Failure> {
-    let FoundBlock { block, position, chain, is_remote } = find_block(&api, block_ref).await?;
-    let undo = if is_remote { None } else { position.undo(&api).await? };
+    let FoundBlock { block, position, chain, has_undo } = find_block(&api, block_ref).await?;
+    let undo = if has_undo { position.undo(&api).await? } else { None };
     let info = api.read(move || Ok(views::block_info(&chain, &block, undo.as_deref(), &position)));
     Ok(LongAnswer::Block(Box::new(info.await?)))
 }
@@ -169,8 +187,8 @@ struct FoundBlock {
     block: Block,
     position: BlockPosition,
     chain: Arc<Chain>,
-    /// Whether this light client has fetched it from a peer.
-    is_remote: bool,
+    /// False for a block that is derived, or that this light client has fetched from a peer.
+    has_undo: bool,
 }
 
 async fn find_block(api: &Api, block_ref: BlockRef) -> Result<FoundBlock, Failure> {
@@ -184,15 +202,19 @@ async fn find_block(api: &Api, block_ref: BlockRef) -> Result<FoundBlock, Failur
     let (position, chain, is_light) = api.handle.query(read_view).await?;
     let unknown = move || Failure::unknown_block(block_ref);
     let position = position.ok_or_else(unknown)?;
+    if let Some(era) = chain.genesis().era_begun_by(&position.id) {
+        let block = era.block().clone();
+        return Ok(FoundBlock { block, position, chain, has_undo: false });
+    }
     if is_light && position.height > Height::GENESIS {
         let (block, inclusion) = remote::block(api, position.id).await?;
         let position = position.with_confirmations(inclusion.confirmations);
-        return Ok(FoundBlock { block, position, chain, is_remote: true });
+        return Ok(FoundBlock { block, position, chain, has_undo: false });
     }
     let archive = api.handle.archive();
     let found = api.read(move || {
         let block = position.body(&*archive)?.ok_or_else(|| position.missing(unknown))?;
-        Ok(FoundBlock { block, position, chain, is_remote: false })
+        Ok(FoundBlock { block, position, chain, has_undo: true })
     });
     found.await
 }

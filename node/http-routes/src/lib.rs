@@ -37,6 +37,7 @@ pub fn routes() -> Routes {
         ("/v1/blocks/{block}/ids", get(chain::block_ids)),
         ("/v1/chain", get(chain::chain)),
         ("/v1/drain", get(drain::drain_info).post(drain::drain)),
+        ("/v1/eras", get(chain::eras)),
         ("/v1/events", events::events()),
         ("/v1/fetch", post(discovery::fetch)),
         ("/v1/find", post(discovery::find)),

@@ -40,6 +40,7 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         chain::block,
         chain::block_ids,
         chain::chain,
+        chain::eras,
         chain::tree,
         discovery::add_item,
         discovery::fetch,

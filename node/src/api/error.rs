@@ -258,6 +258,9 @@ impl From<MineError> for Failure {
                 "block_invalid",
                 "`POST /v1/transactions/check` tells what is wrong with a transaction",
             ),
+            MineError::PastEra { .. } => {
+                (StatusCode::UNPROCESSABLE_ENTITY, "past_era", "choose a later parent")
+            }
             MineError::Future => {
                 (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time")
             }

@@ -14,6 +14,7 @@ use synod_ledger::{
     Signature, State, Tx, TxInput, Undo, merkle,
 };
 
+use super::eras;
 use super::lookup::BlockPosition;
 use super::types::{
     AddressInfo, BlockIds, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo,
@@ -35,17 +36,16 @@ pub fn status(view: &View<'_>) -> Status {
         }
         ChainView::Light(_) => (MempoolSize { payments: 0, bytes: 0, conflicts: 0 }, None),
     };
-    let issued = view.chain.rules().issued(height);
-    let scheduled =
-        view.chain.state().supply().checked_add(issued).expect("a valid genesis bounds the supply");
+    let tip_node = view.tree.get(&tip).expect("the tip is in the tree");
     Status {
         name: node.name.clone(),
         peer_id: node.peer_id.clone(),
         listen: node.listen.clone(),
         chain: chain_info(view.chain),
+        era: eras::current(view.chain),
         height,
         tip,
-        work: view.tree.get(&tip).map_or_else(String::new, |node| format!("{:x}", node.weight())),
+        work: format!("{:x}", tip_node.weight()),
         last_final: view
             .last_final()
             .map(|last| FinalBlock { id: last.id(), height: last.height() }),
@@ -55,7 +55,7 @@ pub fn status(view: &View<'_>) -> Status {
         peers: node.peers.len() as u64,
         mempool,
         supply,
-        supply_scheduled: scheduled,
+        supply_scheduled: eras::scheduled_supply(view.chain, tip_node.header()),
         hash_rate: node.hash_rate,
         hashes_total: node.hashes_total,
         drained: false, // The route knows that.
@@ -84,7 +84,7 @@ fn engine_info(chain: &Chain, state: EngineState) -> EngineInfo {
     }
 }
 
-/// A validator's name in the genesis.
+/// The name of a validator of the current era.
 pub(crate) fn validator_name(chain: &Chain, validator: ValidatorId) -> String {
     let validators = chain.genesis().engine.validators();
     validators.get(usize::from(validator.0)).map(|it| it.name.clone()).unwrap_or_default()
@@ -171,24 +171,21 @@ pub(super) fn ancestors_from<'a>(
 pub fn block_summary(chain: &Chain, block: &Block, position: &BlockPosition) -> BlockSummary {
     let genesis = chain.genesis();
     let header = block.header();
+    // The first block of an era pays balances and stakes, not a miner.
+    let reward = block.coinbase().outputs.first().filter(|_| header.seal != Seal::Genesis);
+    let miner = reward.map(|output| output.to);
+    let validators = genesis.engine_of(header.chain).validators();
+    let maker = validators.iter().find(|validator| Some(validator.key.address()) == miner);
     BlockSummary {
         id: block.id(),
         height: header.height,
         parent: header.parent,
         time_unix_ms: genesis.time_unix_ms.saturating_add(header.time.as_millis()),
+        era: genesis.era().map(|_| genesis.era_number_of(header.chain)),
         payments: block.payments().len() as u64,
         bytes: block.len() as u64,
-        // The genesis pays its balances, not a miner.
-        miner: block
-            .coinbase()
-            .outputs
-            .first()
-            .filter(|_| header.height > Height::GENESIS)
-            .map(|output| output.to),
-        maker: chain
-            .maker(block)
-            .filter(|_| header.height > Height::GENESIS)
-            .map(|maker| validator_name(chain, maker)),
+        miner,
+        maker: maker.map(|validator| validator.name.clone()),
         is_final: position.is_final,
         seal: seal(header),
     }
@@ -439,11 +436,15 @@ pub(crate) fn violation(
     tree: &BlockTree,
     violation: &SafetyViolation,
 ) -> ViolationInfo {
-    let vote = |(index, signature): &(u8, Signature)| VoteInfo {
-        validator: validator_name(chain, ValidatorId(*index)),
-        signature: *signature,
-    };
     let block = |(header, proof): (&SharedHeader, Option<&SharedHeader>)| {
+        let validators = chain.genesis().engine_of(header.chain).validators();
+        let vote = |(index, signature): &(u8, Signature)| VoteInfo {
+            validator: validators
+                .get(usize::from(*index))
+                .map(|it| it.name.clone())
+                .unwrap_or_default(),
+            signature: *signature,
+        };
         let certificate = header.seal.certificate().cloned().unwrap_or_default();
         CertifiedBlock {
             id: header.id(),

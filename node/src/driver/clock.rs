@@ -122,8 +122,12 @@ pub(super) fn clock_wait(
     if chain.genesis().is_play() {
         return None; // The chain's time does not follow this clock.
     }
+    let header = tree.get(tip)?.header();
+    if chain.is_past(header) {
+        return None; // The next block exists already.
+    }
     let wait = chain.rule().blocked_until(tree, tip, now)?.since(now);
-    let ahead = tree.get(tip)?.header().time.since(now);
+    let ahead = header.time.since(now);
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Some(ClockWait { ahead_ms: millis(ahead), until_unix_ms: millis(wall + wait) })
 }

@@ -88,7 +88,7 @@ impl Driver {
             NetEvent::Providers { query, peers, requests } => {
                 self.on_providers(query, peers, requests)
             }
-            NetEvent::Refused { peer, reason } => self.on_refused(peer, reason),
+            NetEvent::Refused { peer, era, reason } => self.on_refused(peer, era, reason),
             NetEvent::Rtt { peer, rtt } => self.dialler.on_round_trip(&peer, rtt),
             NetEvent::Up { peer, address, outbound, .. } => self.on_up(peer, &address, outbound),
         }
@@ -101,6 +101,8 @@ impl Driver {
         } else {
             tracing::info!(%peer, %address, outbound, "connected");
         }
+        // It may have got the invitation that it lacked.
+        self.parts.info.refused.retain(|it| it.era.is_none() || it.peer_id != peer.to_string());
         // An inbound peer connects from a temporary port, at which it does not listen.
         let addresses = if outbound { vec![address.clone()] } else { Vec::new() };
         self.command_with_contact(peer, &addresses, NeighboursCommand::Connected);
@@ -141,7 +143,7 @@ impl Driver {
         self.observe(|| Observation::Connection { peer: peer.to_string(), up: false });
     }
 
-    pub(super) fn on_refused(&mut self, peer: PeerId, reason: String) {
+    pub(super) fn on_refused(&mut self, peer: PeerId, era: Option<u32>, reason: String) {
         tracing::warn!(%peer, %reason, "refused");
         self.command_with_identity(peer, NeighboursCommand::Refused);
         let peer_id = peer.to_string();
@@ -149,6 +151,7 @@ impl Driver {
         match refused.iter_mut().find(|other| other.peer_id == peer_id) {
             Some(known) => {
                 known.count += 1;
+                known.era = era;
                 known.reason.clone_from(&reason);
             }
             None => {
@@ -159,6 +162,7 @@ impl Driver {
                     peer_id: peer_id.clone(),
                     reason: reason.clone(),
                     count: 1,
+                    era,
                 });
             }
         }

@@ -272,6 +272,13 @@ impl Driver {
             if parent.is_none() && !replica.is_settled() {
                 return Err(MineError::Loading);
             }
+            if !replica.has_reached_era() {
+                return Err(MineError::Loading);
+            }
+            let parent_node = parent.and_then(|parent| replica.tree().get(&parent));
+            if parent_node.is_some_and(|node| replica.chain().is_past(node.header())) {
+                return Err(MineError::PastEra { first: replica.chain().genesis().era_height() });
+            }
             if self.parts.info.mints_for.is_some_and(|owner| lacks_stake(replica, &owner, parent)) {
                 return Err(DraftError::Stake.into());
             }

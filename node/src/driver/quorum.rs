@@ -117,7 +117,8 @@ impl Sample {
     /// `None` while the replica takes no part in the votes.
     fn take(replica: &Replica, me: ValidatorId, now: Time) -> Option<Self> {
         let is_passive = matches!(replica.engine_state().role, Role::Follower | Role::Retired);
-        if is_passive || !replica.is_settled() || replica.violation().is_some() {
+        let is_behind = !replica.is_settled() || !replica.has_reached_era();
+        if is_passive || is_behind || replica.violation().is_some() {
             return None;
         }
         let chain = replica.chain();

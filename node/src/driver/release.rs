@@ -182,7 +182,8 @@ impl Driver {
     async fn show_to_strangers(&self, block: &Block) -> Result<(), DriverError> {
         let chain_node = self.host.protocol().chain_node();
         let best = chain_node.tree().best_header().height();
-        let is_new = block.height().0 + NEW_BLOCKS >= best.0;
+        let is_new = block.height().0 + NEW_BLOCKS >= best.0
+            && block.height() > chain_node.chain().genesis().era_height();
         let is_heard = self.parts.network.may_have_strangers();
         if !chain_node.chain().rule().voters_decide() || !is_new || !is_heard {
             return Ok(());
@@ -214,7 +215,14 @@ impl Driver {
     fn on_stuck(&self, height: Height, reason: Reject) {
         let height = height.0;
         let genesis = self.host.protocol().chain_node().chain().genesis();
-        if genesis.engine.validators().is_empty() {
+        if height <= genesis.era_height().0 {
+            tracing::error!(
+                height,
+                "this node cannot leave its branch for the one that leads to the current era, \
+                 because it has pruned the blocks to undo. Remove its store, so that it fetches \
+                 the chain again"
+            );
+        } else if genesis.engine.validators().is_empty() {
             tracing::warn!(
                 height,
                 "a peer offers a branch that begins too far below the tip to be checked; it is \

@@ -44,7 +44,7 @@ impl Driver {
                         View::light(light, self.host.counters(), &self.parts.info)
                     }
                 };
-                let waiting = || match peer.chain_node() {
+                let own_reason = || match peer.chain_node() {
                     ChainNode::Full(replica) => waiting::waiting(
                         replica,
                         &waiting::HostState {
@@ -59,6 +59,8 @@ impl Driver {
                     ),
                     ChainNode::Light(_) => None,
                 };
+                let chain = peer.chain_node().chain();
+                let waiting = || waiting::left_behind(chain, &self.parts.info).or_else(own_reason);
                 query(&View { overlays, waiting: Some(&waiting), ..view });
             }
             DriverRequest::Reconfigure { update, reply } => {

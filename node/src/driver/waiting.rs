@@ -2,11 +2,12 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use synod_consensus::{Replica, Timer, WaitingFor as Reason};
+use synod_consensus::{Chain, Replica, Timer, WaitingFor as Reason};
 use synod_machine::Time;
 
 use super::clock;
 use crate::api::types::{ClockWait, WaitingFor, WaitingInfo};
+use crate::handle::NodeInfo;
 
 /// What a replica's host knows of its timers, its clock and its miner.
 pub(super) struct HostState<'a> {
@@ -53,6 +54,21 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
         hashes: waiting.hashes.map(f64::round),
         ..WaitingInfo::new(reason, waiting.message)
     })
+}
+
+/// The reason of a node that has no peers, because they have switched to a later era. Anybody can
+/// announce an era, so that says nothing while the node has peers.
+pub(super) fn left_behind(chain: &Chain, node: &NodeInfo) -> Option<WaitingInfo> {
+    let ours = chain.genesis().era_number();
+    let theirs = node.refused.iter().filter_map(|peer| peer.era).max()?;
+    if theirs <= ours || !node.peers.is_empty() {
+        return None;
+    }
+    let message = format!(
+        "the network has switched to era {theirs}, but this node is in era {ours} and needs a new \
+         invitation"
+    );
+    Some(WaitingInfo::new(WaitingFor::Era, message))
 }
 
 /// The wall-clock time at which the protocol's clock shows `at`. `None` if that is in the past.

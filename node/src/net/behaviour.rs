@@ -81,10 +81,11 @@ impl ProtocolNames {
             frames: protocol("frames/1"),
             kad: protocol("kad"),
             version: format!(
-                "{VERSION_PREFIX}{}/{}/{}",
+                "{VERSION_PREFIX}{}/{}/{}{}",
                 config.genesis,
                 config.gossip.name(),
-                messages_version(config)
+                messages_version(config),
+                config.era.suffix()
             ),
             topics: Topic::ALL
                 .map(|topic| IdentTopic::new(format!("/synod/{chain}/{}", topic.name()))),
@@ -318,7 +319,7 @@ pub(super) fn messages_version(config: &NetConfig) -> String {
 }
 
 /// The beginning of every node's identify version. The genesis's digest, the gossip protocol and
-/// [`messages_version`] follow, separated by slashes.
+/// [`messages_version`] follow, separated by slashes, and then the [era](super::EraTag).
 pub(super) const VERSION_PREFIX: &str = "/synod/";
 
 /// New connections are refused if the process uses a larger share of the machine's memory. A node

@@ -51,6 +51,9 @@ pub enum IdentityError {
 }
 
 impl Identity {
+    /// The name of the key file in a node's data folder.
+    pub const FILE: &str = "identity.key";
+
     /// Loads the key from the file. If there is no file, creates a key, and a file that only its
     /// owner can read.
     pub fn load_or_create(path: &Path) -> Result<Self, IdentityError> {

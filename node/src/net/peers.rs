@@ -10,6 +10,7 @@ use libp2p::{Multiaddr, PeerId, Stream};
 use tokio::time::Instant;
 
 use super::behaviour::VERSION_PREFIX;
+use super::era::EraTag;
 use super::session::SessionHandle;
 use super::shape::{Link, remote};
 use crate::config::GossipKind;
@@ -80,6 +81,8 @@ pub(super) enum Kind {
 pub(super) enum Refusal {
     /// It is on another chain, with this genesis digest.
     Chain(String),
+    /// It is in another era of this chain, with this number.
+    Era(u32),
     /// It uses another gossip protocol, so that neither would receive the other's messages.
     Gossip(String),
     /// Its messages have another version.
@@ -93,6 +96,8 @@ impl Kind {
         if version == own {
             return Self::Peer;
         }
+        let (version, their_era) = EraTag::split(version);
+        let (own, own_era) = EraTag::split(own);
         let (Some(theirs), Some(ours)) = (version_parts(version), version_parts(own)) else {
             return Self::Stranger;
         };
@@ -102,6 +107,8 @@ impl Kind {
         let [genesis, gossip, messages] = theirs;
         Self::Refused(if genesis != ours[0] {
             Refusal::Chain(printable(genesis))
+        } else if their_era != own_era {
+            Refusal::Era(their_era.number)
         } else if gossip != ours[1] {
             Refusal::Gossip(printable(gossip))
         } else {
@@ -141,6 +148,11 @@ impl Connection {
 }
 
 impl Peers {
+    /// Whether a connected node is refused. Its connection stays open for a moment.
+    pub(super) fn is_refused(&self, peer: &PeerId) -> bool {
+        self.peers.get(peer).is_some_and(|known| matches!(known.kind, Kind::Refused(_)))
+    }
+
     pub(super) fn add(&mut self, id: ConnectionId, connection: Connection, is_persistent: bool) {
         let peer = self.peers.entry(connection.peer).or_default();
         peer.connections += 1;
@@ -309,6 +321,11 @@ mod tests {
             refused("/synod/ab13", "/synod/ab12/gossipsub/2"),
             Refusal::Chain("ab13".into())
         );
+        let second = "/synod/ab12/mesh/5/era2/cd";
+        assert_eq!(refused("/synod/ab12/mesh/5r1", second), Refusal::Era(1));
+        assert_eq!(refused("/synod/ab12/mesh/5/era2/ce", second), Refusal::Era(2));
+        assert_eq!(refused("/synod/ab12/mesh/6/era2/cd", second), Refusal::Messages("6".into()));
+        assert_eq!(refused("/synod/ab13/mesh/5/era3/cd", second), Refusal::Chain("ab13".into()));
         assert_eq!(Kind::of("/ipfs/0.1.0", "/synod/ab12"), Kind::Stranger);
         assert_eq!(Kind::of("", "/synod/ab12"), Kind::Stranger);
     }

@@ -233,6 +233,7 @@ impl Task {
                 );
                 ("other_chain", reason)
             }
+            Refusal::Era(number) => ("other_era", self.config.era.refusal(*number)),
             Refusal::Messages(their_value) => {
                 let own_value = messages_version(&self.config);
                 let reason = format!(
@@ -251,7 +252,9 @@ impl Task {
         if let Some(public) = self.swarm.behaviour_mut().kad_public.as_mut() {
             public.remove_peer(&peer);
         }
-        self.event_queue.push(NetEvent::Refused { peer, reason });
+        self.swarm.behaviour_mut().kad.remove_peer(&peer);
+        let era = if let Refusal::Era(number) = refusal { Some(*number) } else { None };
+        self.event_queue.push(NetEvent::Refused { peer, era, reason });
     }
 
     /// If the connection's node is refused, schedules the end of the connection, shortly after both
@@ -340,6 +343,10 @@ impl Task {
         let Some(topic) = self.names.topic_of(&message.topic) else {
             return self.on_verdict(&id, &source, MessageAcceptance::Ignore);
         };
+        // All eras of a chain have the same topics.
+        if self.peers.is_refused(&source) {
+            return self.on_verdict(&id, &source, MessageAcceptance::Ignore);
+        }
         // Gossipsub's own limit leaves room for the envelope, so gossipsub accepts slightly longer
         // contents.
         if message.data.len() > topic.bytes_max(&self.config) {

@@ -237,13 +237,14 @@ impl Task {
         self.may_have_strangers.store(is_any.contains(&true), Ordering::Relaxed);
     }
 
-    /// Whether a program that is no peer of this chain has subscribed to a topic.
+    /// Whether a program other than a synod node has subscribed to a topic.
     fn has_stranger_on(&self, topic: Topic) -> bool {
         let topic_hash = self.names.topic(topic).hash();
         let is_peer = |id| self.peers.peers.get(id).is_some_and(|peer| peer.kind == Kind::Peer);
+        let is_node = |id| is_peer(id) || self.peers.is_refused(id);
         let gossipsub = self.swarm.behaviour().gossipsub.as_ref();
         let mut listeners = gossipsub.into_iter().flat_map(|gossipsub| gossipsub.all_peers());
-        listeners.any(|(id, topics)| topics.contains(&&topic_hash) && !is_peer(id))
+        listeners.any(|(id, topics)| topics.contains(&&topic_hash) && !is_node(id))
     }
 
     /// Publishes the waiting messages of a topic, because a peer has subscribed to it. Drops all

@@ -27,6 +27,7 @@ pub(super) fn config(bootstrap: &[&Node]) -> NetConfig {
         bootstrap: bootstrap.iter().map(|node| node.address()).collect(),
         chain: "0123456789abcdef".into(),
         genesis: GENESIS.into(),
+        era: EraTag::default(),
         engine_version: 0,
         agent: "synod/test".into(),
         connections_max: 64,

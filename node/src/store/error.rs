@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use synod_consensus::eras::UnknownEra;
 use synod_machine::Bytes;
 
 use super::log_paths;
@@ -19,6 +20,9 @@ pub enum StoreError {
     /// The file has no content. Something has emptied it, because a new store is never empty.
     #[error("the file is empty; its records are lost")]
     Empty,
+    /// The store is in an era that the genesis lacks.
+    #[error(transparent)]
+    Era(#[from] UnknownEra),
     /// An earlier write failed, so the store accepts no more writes.
     #[error("an earlier write failed; the store must be opened again")]
     Failed,
@@ -28,6 +32,9 @@ pub enum StoreError {
     /// The operating system reported an error.
     #[error("the store cannot be read or written: {0}")]
     Io(#[source] io::Error),
+    /// A block that is copied to the store cannot be added to its chain.
+    #[error("a copied block is malformed, or the store lacks its parent")]
+    InvalidCopy,
     /// The store is already open.
     #[error("the store is in use by another process")]
     Locked,
@@ -115,6 +122,11 @@ impl StoreError {
             Self::DiskFull => {
                 "free disk space and start the node again; no acknowledged transaction is lost"
             }
+            Self::Era(_) => {
+                "give the node the network's current genesis.toml; a guest gets it with a new \
+                 invitation"
+            }
+            Self::InvalidCopy => "run the command again",
             Self::Locked => "stop the other node that uses this folder",
             Self::LogMissing { .. } => {
                 "restore the files that end in .log0 and .log1 with it, or move the store away, \

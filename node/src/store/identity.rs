@@ -1,6 +1,7 @@
 //! Whose store a file is, and which layout it has.
 
 use redb::{ReadOnlyTable, ReadableDatabase, TableDefinition, TableError, WriteTransaction};
+use synod_ledger::VersionedGenesis;
 use synod_machine::Bytes;
 
 use super::tables::{RECORDS, Tables};
@@ -29,6 +30,13 @@ pub struct StoreIdentity {
     /// The node's public key. With the store of another node, a node could contradict its own
     /// earlier messages.
     pub peer: Bytes<32>,
+}
+
+impl StoreIdentity {
+    /// That of the node with the public key `peer`. It is the same in all eras of the chain.
+    pub fn new(genesis: &VersionedGenesis, peer: Bytes<32>) -> Self {
+        Self { chain: genesis.name.clone(), genesis: genesis.digest(), peer }
+    }
 }
 
 /// Makes an empty database a store.

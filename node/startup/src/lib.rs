@@ -17,11 +17,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use nix::sys::signal::Signal;
 use prometheus_client::registry::Registry;
-use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, ChainError};
 use synod_dht::overlay::ProviderKey;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
-use synod_machine::{Bytes, Wire, wire};
+use synod_machine::{Bytes, Wire};
 use synod_node::config::{
     Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis,
 };
@@ -30,7 +29,7 @@ use synod_node::handle::{NodeHandle, NodeInfo};
 use synod_node::metrics::ChainMetrics;
 use synod_node::miner::Miner;
 use synod_node::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
-use synod_node::store::{self, Store, StoreError, StoreIdentity, Write};
+use synod_node::store::{self, StoppedStore, Store, StoreError};
 use synod_node::{api, damage_report};
 use synod_node_http_routes::routes;
 use tokio::net::TcpListener;
@@ -178,7 +177,8 @@ impl StartError {
             | Self::Route(_)
             | Self::StakeKey { .. } => 3,
             Self::Store { source, .. } => match source {
-                StoreError::OtherNetwork { .. }
+                StoreError::Era(_)
+                | StoreError::OtherNetwork { .. }
                 | StoreError::OtherPeer { .. }
                 | StoreError::NewerSchema { .. } => 3,
                 _ => 4,
@@ -282,13 +282,17 @@ fn load_chain(config: &Config) -> Result<Arc<Chain>, StartError> {
         .with_trusted_block(config.network.trusted_block);
     check_adversary(config, &chain)?;
     play::check(config, &chain)?;
+    if let Some(era) = chain.genesis().era() {
+        let engine = chain.about().name;
+        tracing::info!("era {} runs {engine} from height {}", era.number(), era.height());
+    }
     Ok(chain)
 }
 
 /// Opens the node's key and its store, and creates them at the first start.
 fn open_data(
     config: &Config,
-    chain: &Chain,
+    chain: &Arc<Chain>,
     key_path: &Path,
 ) -> Result<(Identity, Arc<Store>), StartError> {
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
@@ -314,7 +318,7 @@ async fn serve(
     let NodeFiles { config, emulation } = files.clone();
     let chain = load_chain(&config)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
-    let key_path = config.data.join("identity.key");
+    let key_path = config.data.join(Identity::FILE);
     let (identity, store) = open_data(&config, &chain, &key_path)?;
     let listener = bind(config.api).await?;
     let access = api::Access::load(&config).map_err(data_error)?;
@@ -475,40 +479,25 @@ async fn data_failure(
 /// The interval at which a node checks its data folder.
 const DATA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Opens the store, or creates it. A full node's UTXOs are on disk. If the store is new but the key
-/// has been used, an earlier store was lost. A validator or staker then begins with a record that
-/// prevents it from contradicting what it signed before.
+/// Opens the store, or creates it. A full node's UTXOs are on disk.
 fn open_store(
     config: &Config,
-    chain: &Chain,
+    chain: &Arc<Chain>,
     identity: &Identity,
     is_key_unused: bool,
 ) -> Result<Store, StartError> {
     let path = config.data.join(store::FILE);
-    let genesis = chain.genesis();
-    let owner = StoreIdentity {
-        chain: genesis.name.clone(),
-        genesis: genesis.digest(),
-        peer: Bytes(public_key(identity)),
-    };
     if !is_key_unused && !path.exists() {
         tracing::warn!(
             path = %path.display(),
             "the store is missing; the node fetches the chain from its peers again"
         );
     }
-    let marker = (!is_key_unused && chain.about().makers() != Makers::Miners).then(|| {
-        let (key, record) = synod_consensus::Record::disk_loss_marker();
-        Write::Put { key, bytes: wire::encode(&synod_peer::Record::Replica(record)) }
-    });
     let open = || {
-        // The damage may lie in a page that a start does not read.
-        if damage_report::exists(&config.data) && path.exists() {
-            Store::verify(&path, &owner)?;
-        }
-        let store = Store::open_or_create(&path, &owner, marker.as_slice())?;
+        let peer = Bytes(public_key(identity));
+        let store = StoppedStore::new(&config.data, Arc::clone(chain), peer).open()?;
         // The chains of tests are short, and their blocks have to be there at once.
-        if !config.light && !genesis.is_play() {
+        if !config.light && !chain.genesis().is_play() {
             store.prepare_coins(chain)?;
         }
         Ok(store)
@@ -542,6 +531,7 @@ fn net_config(
         bootstrap: config.bootstrap.clone(),
         chain: name,
         genesis,
+        era: net::EraTag::of(chain.genesis()),
         engine_version: net::engine_version(chain.genesis()),
         agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
         connections_max: config.network.connections_max,

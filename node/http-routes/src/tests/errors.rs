@@ -71,6 +71,7 @@ async fn every_route_reports_a_stopped_node() {
         "/v1/mempool",
         "/v1/peers",
         "/v1/status",
+        "/v1/eras",
         "/v1/tree",
         &format!("/v1/transactions/{id}"),
     ];

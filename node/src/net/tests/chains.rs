@@ -55,6 +55,28 @@ async fn nodes_with_different_gossip_protocols_refuse_each_other_with_a_reason()
     }
 }
 
+#[tokio::test]
+async fn nodes_of_different_eras_refuse_each_other_and_say_which_needs_an_invitation() {
+    let mut old = Node::new(&[]).await;
+    let era = EraTag { number: 2, digest: "cd".into() };
+    let mut new = Node::with(NetConfig { era, ..config(&[&old]) }).await;
+    new.dial(&old).await;
+    for (node, theirs, advice) in [
+        (&mut old, 2, "this node is in era 1 and needs a new invitation"),
+        (&mut new, 1, "it needs a new invitation"),
+    ] {
+        let (era, reason) = node
+            .wait("a refusal", |event| match event {
+                NetEvent::Refused { era, reason, .. } => Some((era, reason)),
+                NetEvent::Up { .. } => panic!("nodes of different eras must not connect"),
+                _ => None,
+            })
+            .await;
+        assert_eq!(era, Some(theirs));
+        assert!(reason.contains(advice), "{reason}");
+    }
+}
+
 /// The behaviours of an ordinary libp2p program.
 #[derive(NetworkBehaviour)]
 struct StrangerBehaviour {
