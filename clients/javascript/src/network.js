@@ -180,6 +180,15 @@ export class Network {
     await this.synod("node", "remove", await this.#nameOf(node), ...wordsOf(options));
   }
 
+  /**
+   * Begins a new era of the same chain, and returns the report.
+   * @param {string} [engine] by default the same
+   * @param {Options} [options] those of `synod switch`, such as `{ validators: 4 }`
+   */
+  switch(engine, options = {}) {
+    return this.synod("switch", ...(engine === undefined ? [] : [engine]), ...wordsOf(options));
+  }
+
   /** Deletes the chain, and begins one with another id. Nodes and wallets stay. */
   async reset() {
     await this.synod("reset", "--yes");

@@ -68,6 +68,22 @@ export class Node {
   }
 
   /**
+   * The number of the current era: 1, and one more after each switch.
+   * @returns {Promise<number>}
+   */
+  async era() {
+    return (await this.status()).era?.number ?? 1;
+  }
+
+  /**
+   * All eras, oldest first, each with its `engine`, `validators` and first `height`.
+   * @returns {Promise<any[]>}
+   */
+  eras() {
+    return this.send("GET", "/v1/eras");
+  }
+
+  /**
    * The confirmed balance in base units.
    * @param {string} address
    */

@@ -60,6 +60,12 @@ export class Network {
      * @param {Options} [options] those of `synod node remove`
      */
     removeNode(node: Node | string, options?: Options): Promise<void>;
+    /**
+     * Begins a new era of the same chain, and returns the report.
+     * @param {string} [engine] by default the same
+     * @param {Options} [options] those of `synod switch`, such as `{ validators: 4 }`
+     */
+    switch(engine?: string, options?: Options): Promise<any>;
     /** Deletes the chain, and begins one with another id. Nodes and wallets stay. */
     reset(): Promise<void>;
     /** Updates `nodes` after another program has added or removed some. */

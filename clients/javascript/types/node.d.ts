@@ -25,6 +25,16 @@ export class Node {
     /** The chain, its height and tip, and the state of the node. */
     status(): Promise<any>;
     /**
+     * The number of the current era: 1, and one more after each switch.
+     * @returns {Promise<number>}
+     */
+    era(): Promise<number>;
+    /**
+     * All eras, oldest first, each with its `engine`, `validators` and first `height`.
+     * @returns {Promise<any[]>}
+     */
+    eras(): Promise<any[]>;
+    /**
      * The confirmed balance in base units.
      * @param {string} address
      */

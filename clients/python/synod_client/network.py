@@ -117,6 +117,13 @@ class Network:
         `synod node remove`."""
         self.synod("node", "remove", self._name_of(node), *_words(options))
 
+    def switch(self, engine: str | None = None, **options: Option) -> dict[str, Any]:
+        """Begins a new era of the same chain, by default with the same engine, and returns the
+        report. Further arguments are options of `synod switch`, such as `validators=4`."""
+        engines = [] if engine is None else [engine]
+        report: dict[str, Any] = self.synod("switch", *engines, *_words(options))
+        return report
+
     def reset(self) -> None:
         """Deletes the chain, and begins one with another id. Nodes and wallets stay."""
         self.synod("reset", "--yes")

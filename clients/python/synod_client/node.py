@@ -75,6 +75,16 @@ class Node:
         """The height of the last block."""
         return int(self.status()["height"])
 
+    def era(self) -> int:
+        """The number of the current era: 1, and one more after each switch."""
+        status = self.status()
+        return int(status["era"]["number"]) if "era" in status else 1
+
+    def eras(self) -> list[dict[str, Any]]:
+        """All eras, oldest first, each with its `engine`, `validators` and first `height`."""
+        answer: list[dict[str, Any]] = self.get("/v1/eras")
+        return answer
+
     def balance(self, address: Address) -> int:
         """The confirmed balance in base units."""
         return int(self.get(f"/v1/addresses/{_segment(address)}", coins=0)["balance"])
