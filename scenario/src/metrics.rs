@@ -4,6 +4,7 @@
 
 mod attack;
 mod chain;
+mod eras;
 mod search;
 
 use std::collections::BTreeMap;
@@ -14,6 +15,7 @@ use synod_collections::Collect;
 
 pub use self::attack::AttackMetric;
 pub use self::chain::ChainMetric;
+pub use self::eras::EraFigures;
 pub use self::search::SearchMetric;
 
 /// An entry of the table.
@@ -163,43 +165,59 @@ impl From<SearchMetric> for MetricId {
 pub type Figure = Result<f64, &'static str>;
 
 /// The figures of a run. In JSON, they are two objects by the names of the metrics: `figures` has
-/// the values, and `unmeasured` the reasons.
+/// the values, and `unmeasured` the reasons. A run with a switch also has the list `eras`.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Figures(BTreeMap<MetricId, Figure>);
+pub struct Figures {
+    by_metric: BTreeMap<MetricId, Figure>,
+    eras: Vec<EraFigures>,
+}
 
 impl Figures {
     /// The figure of a metric.
     pub fn get(&self, metric: impl Into<MetricId>) -> Figure {
-        self.0.get(&metric.into()).copied().unwrap_or(Err("such runs do not have this metric"))
+        self.by_metric
+            .get(&metric.into())
+            .copied()
+            .unwrap_or(Err("such runs do not have this metric"))
     }
 
     /// Sets the figure of a metric.
     pub fn set(&mut self, metric: impl Into<MetricId>, figure: Figure) {
-        self.0.insert(metric.into(), figure);
+        self.by_metric.insert(metric.into(), figure);
     }
 
     /// The values by the names of their metrics.
     pub fn values(&self) -> BTreeMap<&'static str, f64> {
-        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?))).collect_map()
+        self.by_metric
+            .iter()
+            .filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?)))
+            .collect_map()
     }
 
     /// The reasons by the names of the metrics that were not measured.
     pub fn unmeasured(&self) -> BTreeMap<&'static str, &'static str> {
-        self.0.iter().filter_map(|(id, figure)| Some((id.spec().name, figure.err()?))).collect_map()
+        self.by_metric
+            .iter()
+            .filter_map(|(id, figure)| Some((id.spec().name, figure.err()?)))
+            .collect_map()
     }
 }
 
 impl<M: Into<MetricId>> FromIterator<(M, Figure)> for Figures {
     fn from_iter<I: IntoIterator<Item = (M, Figure)>>(figures: I) -> Self {
-        Self(figures.into_iter().map(|(metric, figure)| (metric.into(), figure)).collect())
+        let figures = figures.into_iter().map(|(metric, figure)| (metric.into(), figure));
+        Self { by_metric: figures.collect(), eras: Vec::new() }
     }
 }
 
 impl Serialize for Figures {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut map = serializer.serialize_map(Some(2))?;
+        let mut map = serializer.serialize_map(Some(2 + usize::from(!self.eras.is_empty())))?;
         map.serialize_entry("figures", &self.values())?;
         map.serialize_entry("unmeasured", &self.unmeasured())?;
+        if !self.eras.is_empty() {
+            map.serialize_entry("eras", &self.eras)?;
+        }
         map.end()
     }
 }

@@ -121,6 +121,11 @@ impl<'a> Layout<'a> {
             let edges = (index + 1 == count).then_some([left - GAP, WIDTH - BORDER]);
             axes::vertical(drawing, &self.y, area);
             axes::horizontal(drawing, &self.x, area, edges);
+            for gap in &self.plot.gaps {
+                let [left, right] =
+                    [gap.start, gap.end].map(|at| left + self.x.offset(at, area.width()));
+                drawing.gaps.push(Area { left, right, bottom: area.bottom - 1, ..area });
+            }
             let mut ink = Drawing::default();
             self.draw_verticals(&mut ink, panel, area);
             let ends = self.draw_curves(&mut ink, panel, area);

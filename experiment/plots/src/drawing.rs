@@ -8,7 +8,7 @@ use plotters::style::{BLACK, Color, FontTransform, RGBColor, TextStyle, WHITE};
 use plotters_backend::text_anchor::{HPos, Pos, VPos};
 use plotters_backend::{BackendCoord, DrawingBackend};
 
-use super::style::{Marker, Stroke, TAG};
+use super::style::{Marker, Stroke, TAG, UNMEASURED};
 use super::text::{self, FONT, LINE};
 
 /// The width of a plot in the units that are drawn in.
@@ -66,12 +66,13 @@ pub(super) enum Align {
     Upwards,
 }
 
-/// Lines are painted first, then tags, markers and labels.
+/// Lines are painted first, then gaps, tags, markers and labels.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Drawing {
     /// The lower edge of what has been laid out so far.
     pub(super) bottom: i32,
     pub(super) lines: Vec<(Vec<BackendCoord>, Stroke)>,
+    pub(super) gaps: Vec<Area>,
     /// The backgrounds of labels that have a marker, which must not be taken for a value.
     pub(super) tags: Vec<Area>,
     pub(super) markers: Vec<(BackendCoord, Marker)>,
@@ -137,6 +138,10 @@ impl Drawing {
                 }
                 None => root.draw(&PathElement::new(path.clone(), style))?,
             }
+        }
+        for gap in &self.gaps {
+            let corners = [(gap.left, gap.top), (gap.right, gap.bottom)];
+            root.draw(&Rectangle::new(corners, UNMEASURED.filled()))?;
         }
         for tag in &self.tags {
             let corners = [(tag.left - 3, tag.top + 1), (tag.right + 3, tag.bottom - 1)];

@@ -20,6 +20,7 @@ pub mod uplot;
 mod tests;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use plotters::drawing::IntoDrawingArea;
 use plotters::style::BLACK;
@@ -97,6 +98,8 @@ pub struct Plot {
     pub marks: Vec<(usize, f64)>,
     /// What the vertical lines are, for the key.
     pub marks_name: String,
+    /// Horizontal ranges that were not measured. They are grey, and hide the curves.
+    pub gaps: Vec<Range<f64>>,
     /// Published points.
     pub published: Vec<PublishedMarker>,
     /// The number of the colour and marker of each series, or of each category if there is only one

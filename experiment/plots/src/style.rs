@@ -47,6 +47,7 @@ pub(super) const AXIS: Stroke = Stroke { colour: BLACK, width: 2, dashes: None }
 pub(super) const GRID: Stroke = Stroke { colour: RGBColor(228, 228, 228), ..AXIS };
 /// A vertical line that belongs to no curve.
 pub(super) const VERTICAL: Stroke = Stroke { dashes: Some((6, 6)), ..AXIS };
+pub(super) const UNMEASURED: RGBColor = RGBColor(210, 210, 210);
 pub(super) const TAG: RGBColor = RGBColor(240, 240, 240);
 /// Leads from the end of a curve to its label.
 pub(super) const LEADER: Stroke =

@@ -2,7 +2,8 @@
 //!
 //! A [`Timeline`] is made from the log of a simulated run, a real run or a load. A transaction
 //! counts for throughput when it is committed, and for latency when it is sent. So latency has no
-//! gap during an outage, and shows how long the transactions of that time had to wait.
+//! gap during an outage, and shows how long the transactions of that time had to wait. The pause
+//! of a switch counts in no latency.
 
 mod plots;
 
@@ -14,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use synod_collections::{Collect, SharedSort};
 use synod_machine::Time;
 use synod_scenario::config::Action;
-use synod_scenario::measure::RunLog;
+use synod_scenario::measure::{EraSpan, RunLog};
 
-pub use self::plots::{COLUMNS, plots};
+pub use self::plots::{columns, plots};
 
 /// The whole seconds of a measurement window, of one run or of several runs together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,6 +29,9 @@ pub struct Timeline {
     seconds: Vec<(u64, Counts)>,
     /// The time in seconds and the kind of each action, in order of time.
     faults: Vec<(f64, String)>,
+    /// The eras, if the run has a switch. Several runs have the times of the first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    eras: Vec<EraSpan>,
 }
 
 /// The transactions of some time, in a form that can be added up.
@@ -58,14 +62,15 @@ impl Timeline {
             let counts = seconds.entry(second(sent_at)).or_default();
             counts.sent += size;
             if let Some(at) = tx.committed {
-                let latency = at.since(sent_at).as_secs_f64();
+                let latency = log.unpaused(at).since(log.unpaused(sent_at)).as_secs_f64();
                 counts.completed += size;
                 counts.latency_sum += latency * size as f64;
                 counts.latency_max = counts.latency_max.max(latency);
             }
         }
         seconds.retain(|second, _| span.contains(second));
-        Self { span, runs: 1, seconds: Vec::from_iter(seconds), faults: Vec::new() }
+        let eras = log.measured_eras().map(|era| log.span_of(era)).collect();
+        Self { span, runs: 1, seconds: Vec::from_iter(seconds), faults: Vec::new(), eras }
     }
 
     /// Marks those of these actions that happened within the timeline.
@@ -89,6 +94,14 @@ impl Timeline {
             seconds.entry(*second).or_default().add(counts);
         }
         self.seconds = Vec::from_iter(seconds);
+        if self.eras.len() < other.eras.len() {
+            self.eras.clone_from(&other.eras);
+        }
+    }
+
+    /// Whether its run has a switch.
+    pub const fn has_eras(&self) -> bool {
+        !self.eras.is_empty()
     }
 
     /// Whether no transaction was sent or committed within it.
@@ -108,6 +121,14 @@ impl Timeline {
         Some(mean)
     }
 
+    /// The pauses of the switches, in seconds.
+    fn pauses(&self) -> impl Iterator<Item = Range<f64>> {
+        let pause = |era: &EraSpan| {
+            (era.from_seconds - era.pause_seconds).max(self.span.start as f64)..era.from_seconds
+        };
+        self.eras.iter().map(pause).filter(|pause| !pause.is_empty())
+    }
+
     /// The shortest of [`STEPS`], or else of any whole seconds, with at most so many steps.
     fn step_for(&self, steps_max: u64) -> u64 {
         let needed = self.span.end.saturating_sub(self.span.start).div_ceil(steps_max);
@@ -123,7 +144,18 @@ impl Timeline {
             for (_, of_second) in self.seconds.iter().take(index_of(end)).skip(index_of(start)) {
                 counts.add(of_second);
             }
-            Step { start, length: Duration::from_secs(end - start), runs: self.runs, counts }
+            let mut paused_seconds = 0.0;
+            for pause in self.pauses() {
+                paused_seconds +=
+                    (pause.end.min(end as f64) - pause.start.max(start as f64)).max(0.0);
+            }
+            Step {
+                start,
+                length: Duration::from_secs(end - start),
+                paused_seconds,
+                runs: self.runs,
+                counts,
+            }
         })
     }
 }
@@ -145,6 +177,7 @@ impl Counts {
 struct Step {
     start: u64,
     length: Duration,
+    paused_seconds: f64,
     runs: u32,
     counts: Counts,
 }
@@ -163,7 +196,7 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
-    use synod_scenario::measure::LoggedTx;
+    use synod_scenario::measure::{LoggedEra, LoggedTx};
 
     use super::*;
 
@@ -199,6 +232,32 @@ mod tests {
         assert_eq!(latency.series[0].line, [(1.5, 2.5)]);
         assert_eq!(latency.series[1].name, "heal");
         assert_eq!(latency.marks, [(1, 2.5)]);
+    }
+
+    #[test]
+    fn the_pause_of_a_switch_is_a_gap_and_counts_in_no_latency() {
+        let mut tx = LoggedTx::default();
+        tx.submitted = Some(Time::ZERO);
+        tx.committed = Some(Time::from_secs(3));
+        let mut log = RunLog::default();
+        log.window = Time::ZERO..Time::from_secs(4);
+        log.transactions = Some(vec![tx]);
+        log.eras = vec![
+            LoggedEra::new(1, "pow", Time::ZERO),
+            LoggedEra::new(2, "pos", Time::from_secs(2)),
+        ];
+        log.eras[0].span.end = Time::from_secs(1);
+        let timeline = Timeline::of(&log);
+        let expected = ["0,1,1,0,0,2,2,,1,pow,0", "1,1,0,0,0,,,,1,pow,1", "2,1,0,0,0,,,,2,pos,0"];
+        assert_eq!(rows(&timeline)[..3], expected);
+        let [throughput, _] = timeline.plots();
+        assert_eq!(throughput.series[0].line, [(0.5, 0.0), (2.5, 0.0), (3.5, 1.0)]);
+        assert_eq!(throughput.gaps.first(), Some(&(1.0..2.0)));
+        let name = |&(series, at): &(usize, f64)| (throughput.series[series].name.as_str(), at);
+        assert_eq!(
+            Vec::from_iter(throughput.marks.iter().map(name)),
+            [("era 1: pow", 0.0), ("era 2: pos", 2.0)]
+        );
     }
 
     #[test]

@@ -218,6 +218,7 @@ fn by_axis(
         published: overlay.markers,
         styles,
         groups,
+        gaps: Vec::new(),
     }
 }
 
@@ -267,6 +268,7 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
         published: Vec::new(),
         styles,
         groups,
+        gaps: Vec::new(),
     })
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use synod_experiment::summary::{CellSummary, Summary};
 use synod_experiment::words;
 use synod_plots::Plot;
-use synod_records::timeline::{COLUMNS, Timeline, plots};
+use synod_records::timeline::{Timeline, columns, plots};
 
 /// The timelines of an experiment: two plots for each setting, with a line for each rival.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
@@ -30,10 +30,11 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
 pub(crate) fn csv_of_cells(summary: &Summary) -> Option<String> {
     timelines(summary).next()?;
     let axes = summary.axes.iter().map(|axis| axis.name.clone());
+    let has_eras = timelines(summary).any(|(_, timeline)| timeline.has_eras());
     let rows = timelines(summary).flat_map(|(cell, timeline)| {
-        timeline.rows().map(|row| [cell.values.clone(), row].concat())
+        timeline.rows(has_eras).map(|row| [cell.values.clone(), row].concat())
     });
-    Some(synod_text::csv(axes.chain(COLUMNS.map(str::to_owned)).collect(), rows))
+    Some(synod_text::csv(axes.chain(columns(has_eras)).collect(), rows))
 }
 
 fn timelines(summary: &Summary) -> impl Iterator<Item = (&CellSummary, &Timeline)> {

@@ -8,9 +8,10 @@ use synod_load::scenario::Sightings;
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::{LoggedBlock, RunLog, Saturation, Throughput};
-use synod_scenario::metrics::Figures;
+use synod_scenario::measure::{EraMeter, LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
+use synod_scenario::metrics::{EraFigures, Figures};
 
+use super::Meter;
 use super::costs::Counters;
 
 /// The log and the figures of a real run.
@@ -29,36 +30,76 @@ pub(super) enum Scope {
     Whole { is_drained: bool },
 }
 
+/// What the nodes have done in a window, without the pauses of switches.
+pub(super) struct WindowCounters<'a> {
+    pub(super) total: Counters,
+    by_era: Vec<(&'a MeteredEra<Counters>, Counters)>,
+    meter: &'a EraMeter<Counters>,
+}
+
+impl<'a> WindowCounters<'a> {
+    /// `ends` has the meter's totals at both ends of the window.
+    pub(super) fn new(meter: &'a Meter, window: &Range<Time>, ends: &[Counters; 2]) -> Self {
+        let of_era = |era: &'a MeteredEra<Counters>| {
+            let [first, last] = era.counters(window, ends)?;
+            Some((era, last.clone().since(first)))
+        };
+        let by_era = Vec::from_iter(meter.eras.eras().iter().filter_map(of_era));
+        let mut total = ends[1].clone().since(&ends[0]);
+        if !by_era.is_empty() {
+            total = Counters { memory_peak_bytes: total.memory_peak_bytes, ..Counters::default() };
+            by_era.iter().for_each(|(_, counters)| total.add(counters));
+        }
+        Self { total, by_era, meter: &meter.eras }
+    }
+}
+
 /// Measures a window, in which the nodes have done what `counters` says.
 pub(super) fn of_chain(
     plan: &ScenarioPlan,
     seen: &Sightings,
     window: Range<Time>,
     scope: Scope,
-    counters: &Counters,
+    counters: &WindowCounters<'_>,
     energy: &EnergyModel,
 ) -> Measured {
     let has_load = plan.load.rate > 0.0 || plan.load.clients.is_some();
-    let seconds = window.end.since(window.start).as_secs_f64();
-    let usage = counters.usage(seconds * f64::from(plan.graph.peer_count()));
-    let mut log = log_of(counters);
+    let usage_in = |log: &RunLog, counters: &Counters| {
+        let time = log.unpaused(log.window.end).since(log.unpaused(log.window.start));
+        counters.usage(time.as_secs_f64() * f64::from(plan.graph.peer_count()))
+    };
+    let mut log = log_of(&counters.total);
     log.window = window;
+    log.eras = counters.meter.logged();
     log.transactions =
         has_load.then(|| seen.transactions(scope == Scope::Whole { is_drained: true }));
     log.refused = seen.refused;
     log.blocks = blocks(seen);
+    log.blocks.retain(|block| !(block.is_on_chain && counters.meter.is_era_block(block.height)));
     log.reorganisation_depth = seen.reorganisation_depth;
     log.throughput = match scope {
         Scope::Part => Throughput::BetweenCommits,
         Scope::Whole { .. } => Throughput::UnderLoad,
     };
+    let usage = usage_in(&log, &counters.total);
     log.saturation = Saturation::of_processes(&usage);
-    Measured { figures: Figures::of_real_run(&log, &usage, plan, energy), log }
+    let of_era = |(era, counters): &(&MeteredEra<Counters>, Counters)| {
+        let own = with_counters(log.of_era(&era.logged), counters);
+        let usage = usage_in(&own, counters);
+        let figures = Figures::of_real_run(&own, &usage, &era.plan(plan), energy);
+        EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures)
+    };
+    let mut figures = Figures::of_real_run(&log, &usage, plan, energy);
+    figures.set_eras(counters.by_era.iter().map(of_era).collect());
+    Measured { log, figures }
 }
 
 /// A log that has only these counters.
 pub(super) fn log_of(counters: &Counters) -> RunLog {
-    let mut log = RunLog::default();
+    with_counters(RunLog::default(), counters)
+}
+
+fn with_counters(mut log: RunLog, counters: &Counters) -> RunLog {
     log.sent.clone_from(&counters.sent);
     log.rounds = counters.rounds;
     log.cpu_seconds = Some(counters.cpu_seconds);

@@ -1,9 +1,12 @@
 //! Sums the counters of nodes, which begin anew with each of their processes.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures::future::join_all;
-use synod_machine::MessageCount;
+use synod_consensus::Chain;
+use synod_machine::{MessageCount, Time};
+use synod_scenario::measure::EraMeter;
 
 use super::costs::Counters;
 use super::metrics_page;
@@ -24,11 +27,27 @@ pub(crate) struct Meter {
     by_process: BTreeMap<(usize, u32), Counters>,
     /// The highest memory peak of each node, in bytes.
     memory_peaks: BTreeMap<usize, u64>,
+    pub(super) eras: EraMeter<Counters>,
+    pause: Option<Pause>,
+}
+
+/// The network before a switch that is under way.
+#[derive(Debug)]
+struct Pause {
+    since: Time,
+    chain: Arc<Chain>,
+    counters: Counters,
 }
 
 impl Meter {
     pub(crate) const fn new(traffic: Traffic) -> Self {
-        Self { traffic, by_process: BTreeMap::new(), memory_peaks: BTreeMap::new() }
+        Self {
+            traffic,
+            by_process: BTreeMap::new(),
+            memory_peaks: BTreeMap::new(),
+            eras: EraMeter::new(),
+            pause: None,
+        }
     }
 
     /// Reads those of these nodes that answer.
@@ -61,6 +80,27 @@ impl Meter {
             *highest = peak.max(*highest);
             self.by_process.insert((index, pid), counters);
         }
+    }
+
+    /// To be called before a switch.
+    pub(crate) async fn pause(&mut self, network: &Network, now: Time) {
+        let counters = self.total(network).await;
+        self.pause = network.chain().ok().map(|chain| Pause { since: now, chain, counters });
+    }
+
+    /// To be called after a switch. One that has failed leaves no era.
+    pub(crate) async fn resume(&mut self, network: &Network, now: Time) {
+        let (Some(pause), Ok(chain)) = (self.pause.take(), network.chain()) else { return };
+        if chain.era_id() == pause.chain.era_id() {
+            return;
+        }
+        self.eras.pause(pause.since, &pause.chain, pause.counters);
+        // The new engine counts its own rounds.
+        for counters in self.by_process.values_mut() {
+            counters.rounds = None;
+        }
+        let counters = self.total(network).await;
+        self.eras.resume(now, &chain, counters);
     }
 
     /// Reads all nodes, and returns the sum of what they have done since the network started.

@@ -31,7 +31,7 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
     let sent = measured.log.sent.iter().map(|(kind, count)| (kind.as_str(), count));
     let span = MeasuredSpan::new(plan, "simulated", extent, sent);
     MeasuredSpan {
-        stall: measured.stall(plan),
+        stall: measured.stall(trial.scenario_plan()),
         figures: measured.figures,
         failed: run.broken.map(|it| it.reason),
         ..span

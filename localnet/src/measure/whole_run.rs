@@ -9,7 +9,7 @@ use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::Stall;
 
 use super::costs::{Extent, MeasuredSpan};
-use super::figures::Scope;
+use super::figures::{Scope, WindowCounters};
 use super::{Options, figures, on_network};
 use crate::error::LocalnetError;
 use crate::inspect::conflicts;
@@ -55,7 +55,8 @@ pub async fn run(
             }
         };
         let window = from..run.now();
-        let counters = run.runner.meter.total(run.network).await.since(&before);
+        let ends = [before, run.runner.meter.total(run.network).await];
+        let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
         let status = run.network.status().await;
         let violation = violation(&run, &status);
         let scope =
@@ -69,12 +70,12 @@ pub async fn run(
         let checks = &real_scenario.scenario().checks;
         let has_height = checks.contains(&Check::Agreement) && plan.stop.blocks != u64::MAX;
         let gossip = run.network.description().deployment.gossip.name();
-        let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
+        let sent = counters.total.sent.iter().map(|(kind, count)| (kind.as_str(), count));
         let measured =
             figures::of_chain(plan, &seen, window, scope, &counters, &EnergyModel::default());
-        let patience = Stall::patience(&plan.chain, plan.confirmations);
+        let patience = Stall::patience(&*run.network.chain()?, plan.confirmations);
         Ok(MeasuredSpan {
-            wire_bytes: Some(counters.wire_bytes),
+            wire_bytes: Some(counters.total.wire_bytes),
             figures: measured.figures,
             stall: measured.log.stall(measured.log.window.end, patience),
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
@@ -99,7 +100,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     let full =
         || running.iter().map(|it| it.status.as_ref()).filter(|it| it.is_none_or(|it| !it.light));
     let tips = full().map(|status| status.map(|status| status.tip)).collect_set();
-    let has_work = run.plan.chain.about().is_final()
+    let has_work = run.network.description().chain.consensus.about().is_final()
         && run.now() < run.plan.stop.time
         && full().flatten().any(|status| status.mempool.payments > 0);
     (tips.len() > 1 || has_work)

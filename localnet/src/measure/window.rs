@@ -7,7 +7,7 @@ use synod_experiment::knee::Attempt;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
-use super::figures::{self, Measured, Scope};
+use super::figures::{self, Measured, Scope, WindowCounters};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
 use crate::scenario::{RealScenario, RunningScenario};
@@ -39,7 +39,7 @@ pub(super) async fn measure(
         run.advance(window.start).await?;
         let before = run.runner.meter.total(run.network).await;
         run.advance(window.end).await?;
-        let counters = run.runner.meter.total(run.network).await.since(&before);
+        let ends = [before, run.runner.meter.total(run.network).await];
         run.check_running()?;
         loop {
             run.advance(run.now() + LOOK_INTERVAL).await?;
@@ -49,6 +49,7 @@ pub(super) async fn measure(
             }
         }
         let seen = run.seen();
+        let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
         Ok(figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy))
     })
     .await

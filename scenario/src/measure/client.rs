@@ -5,11 +5,13 @@
 //! commits by its protocol's own rule does not wait for the certificate that followers need.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
 
+use super::switches::CommitRule;
 use super::{LatencyHistogram, MeasureParams, ratio};
 use crate::{Acknowledged, Found, Trial};
 
@@ -36,19 +38,24 @@ pub(super) struct Phases {
 }
 
 impl Phases {
-    /// `heights` has the height of each transaction on `main`.
+    /// `heights` has the height of each transaction on `main`. Only those count that were submitted
+    /// and confirmed within `era`.
     pub(super) fn of(
         trial: &Trial,
         params: &MeasureParams,
+        era: &Range<Time>,
         main: &[&Found],
         heights: &BTreeMap<TxId, usize>,
     ) -> Self {
-        let is_proposed = trial.chain().about().is_final();
         let mut certificate_delays = Vec::new();
         let mut first_latencies = Vec::new();
-        let confirmed_at = |height: usize, peer: PeerId| match trial.plan.blocks_above() {
-            Some(blocks_above) => main.get(height + blocks_above)?.arrival(peer),
-            None => trial.observed().finality.at_peer(main.get(height)?, peer),
+        let confirmed_at = |height: usize, peer: PeerId| {
+            let rule = CommitRule::at(trial, height);
+            let at = match rule.blocks_above {
+                Some(above) => main.get(height + above).and_then(|block| block.arrival(peer)),
+                None => trial.observed().finality.at_peer(main.get(height)?, peer),
+            };
+            rule.or_switch(at).filter(|_| trial.observed().keeps_arrivals)
         };
         let first_commit = |height: usize| {
             let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();
@@ -61,19 +68,23 @@ impl Phases {
             let height = *heights.get(id)?;
             let block = main.get(height)?;
             let confirmed = confirmed_at(height, payment.by)?;
-            let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
+            let mut begin: Time = *trial.submitted_at.get(id)?;
+            if begin < era.start || confirmed >= era.end {
+                return None;
+            }
+            let rule = CommitRule::at(trial, height);
+            let made = if rule.is_final { block.stamp.min(block.at) } else { block.at };
             let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
                 Some(&decided) => {
                     certificate_delays.push(confirmed.since(decided));
                     [payment.at, made.min(decided), decided, decided]
                 }
-                None => [payment.at, made, block.arrival(payment.by)?, confirmed],
+                None => [payment.at, made, rule.or_switch(block.arrival(payment.by))?, confirmed],
             };
-            // Clocks, and the rounding of a header's time, can put the end of a phase before its
-            // beginning.
-            let mut begin: Time = *trial.submitted_at.get(id)?;
             let first = *first_commits.entry(height).or_insert_with(|| first_commit(height));
             first_latencies.extend(first.map(|first| first.max(begin).since(begin)));
+            // Clocks, and the rounding of a header's time, can put the end of a phase before its
+            // beginning.
             let phases = ends.map(|end| {
                 let phase = end.max(begin).since(begin);
                 begin = end.max(begin);

@@ -3,9 +3,11 @@
 //! A formula gives the value, or says why the run has none. One that needs only the [`RunLog`] and
 //! the plan holds for both backends.
 
+use std::borrow::Cow;
+
 use synod_consensus::engine::Makers;
 use synod_ledger::SignatureCount;
-use synod_machine::MessageCount;
+use synod_machine::{MessageCount, Time};
 
 use super::client::Phase;
 use super::simulated::SimulatedRun;
@@ -160,9 +162,11 @@ impl Figures {
 
 /// What the formulas know of a run on either backend.
 pub(super) struct Run<'a> {
-    pub(super) log: &'a RunLog,
+    /// It has no pauses.
+    pub(super) log: Cow<'a, RunLog>,
     pub(super) plan: &'a ScenarioPlan,
     energy: &'a EnergyModel,
+    recovery_start: Option<Time>,
     /// The times from acknowledgement to commit.
     latencies: LatencyHistogram,
     /// The latencies as clients have them.
@@ -171,8 +175,11 @@ pub(super) struct Run<'a> {
 
 impl<'a> Run<'a> {
     pub(super) fn new(log: &'a RunLog, plan: &'a ScenarioPlan, energy: &'a EnergyModel) -> Self {
+        let recovery_start = plan.recovery_start().map(|at| log.unpaused(at));
+        let log = log.without_pauses();
         let latencies = log.accepted().filter_map(LoggedTx::latency).collect();
-        Self { log, plan, energy, latencies, of_clients: log.client_latencies() }
+        let of_clients = log.client_latencies();
+        Self { log, plan, energy, recovery_start, latencies, of_clients }
     }
 
     fn transactions(&self) -> Result<&[LoggedTx], &'static str> {
@@ -226,11 +233,14 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn why_no_latency(&self) -> &'static str {
+        if self.latencies.count() == 0 && self.log.carried_over_count() > 0 {
+            return "none of the era's transactions was committed within it";
+        }
         self.committed().err().unwrap_or("the run did not follow commits at the clients' nodes")
     }
 
     fn recovery_time(&self) -> Figure {
-        let start = self.plan.recovery_start().ok_or("the run has no fault to recover from")?;
+        let start = self.recovery_start.ok_or("the run has no fault to recover from")?;
         let is_later = |tx: &&LoggedTx| tx.accepted.is_some_and(|at| at >= start);
         let commits = self.transactions()?.iter().filter(is_later).filter_map(|tx| tx.committed);
         let first = commits.min().ok_or("no transaction from after the faults was committed")?;
@@ -328,7 +338,6 @@ const NONE_ACCEPTED: &str = "no transaction was accepted within the window";
 #[cfg(test)]
 mod tests {
     use synod_ledger::Height;
-    use synod_machine::Time;
 
     use super::*;
     use crate::measure::{LoggedBlock, Throughput};

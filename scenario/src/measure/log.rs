@@ -7,7 +7,7 @@ use std::time::Duration;
 use synod_ledger::{Bundling, Height, SignatureCount};
 use synod_machine::{MessageCount, Time};
 
-use super::{LatencyHistogram, Saturation, Throughput, ratio, secs};
+use super::{LatencyHistogram, LoggedEra, Saturation, Throughput, ratio, secs};
 use crate::metrics::Figure;
 
 /// The transactions, blocks and counters of a simulated or real run.
@@ -22,7 +22,7 @@ pub struct RunLog {
     pub bundling: Bundling,
     /// The number of transactions that a peer refused, in the whole run.
     pub refused: u64,
-    /// The blocks of the whole run, without the genesis.
+    /// The blocks of the whole run, without the genesis and the first blocks of eras.
     pub blocks: Vec<LoggedBlock>,
     /// The depth of the deepest reorganisation, in the whole run.
     pub reorganisation_depth: u64,
@@ -42,6 +42,8 @@ pub struct RunLog {
     /// When a simulated run turned off its load and its miners, if it did. The rest of the window
     /// serves its checks.
     pub wound_down: Option<Time>,
+    /// The eras in their order, if the run has a switch. The gaps between them are the pauses.
+    pub eras: Vec<LoggedEra>,
 }
 
 /// The times of a transaction.
@@ -61,6 +63,8 @@ pub struct LoggedTx {
     /// Whether neither the chain nor a running node has it at the end, as with the loser of a
     /// double spend. Nobody waits for it then.
     pub is_dropped: bool,
+    /// In the log of an era, whether it was pending at the era's end.
+    pub(super) is_carried_over: bool,
 }
 
 /// A block that has been on a peer's chain.
@@ -106,7 +110,7 @@ impl LoggedTx {
     }
 
     pub(super) fn latency(&self) -> Option<Duration> {
-        Some(self.committed?.since(self.accepted?))
+        Some(self.committed.filter(|_| !self.is_carried_over)?.since(self.accepted?))
     }
 }
 

@@ -1,16 +1,17 @@
 //! Fills a [`RunLog`] from the simulator, and has the formulas that need its view of all peers.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use synod_consensus::engine::{Faults, Makers};
-use synod_ledger::TxId;
+use synod_ledger::{Height, TxId};
 use synod_machine::Time;
 use synod_sim::World;
 
 use super::client::{Phase, Phases};
 use super::formulas::Run;
-use super::{LoggedBlock, LoggedTx, MeasureParams, RunLog, SentByKind, Throughput, ratio, secs};
+use super::switches::CommitRule;
+use super::totals::Totals;
+use super::{LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs};
 use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
 use crate::chain_experiment::FullPeers;
 use crate::metrics::Figure;
@@ -21,7 +22,7 @@ use crate::{Found, REACHES, Trial};
 /// A simulated run, seen through a window.
 pub(super) struct SimulatedRun<'a> {
     world: &'a World<Trial>,
-    params: &'a MeasureParams,
+    params: MeasureParams,
     /// The main chain, from the genesis on.
     main: Vec<&'a Found>,
     /// The height of each transaction on the main chain.
@@ -30,35 +31,50 @@ pub(super) struct SimulatedRun<'a> {
 }
 
 impl<'a> SimulatedRun<'a> {
-    pub(super) fn new(world: &'a World<Trial>, params: &'a MeasureParams) -> Self {
+    pub(super) fn new(world: &'a World<Trial>, params: &MeasureParams) -> Self {
         let main = world.experiment().observed().main_chain();
         let heights = payment_heights(world);
-        let phases = Phases::of(world.experiment(), params, &main, &heights);
-        Self { world, params, main, heights, phases }
+        let phases =
+            Phases::of(world.experiment(), params, &(Time::ZERO..Time::MAX), &main, &heights);
+        Self { world, params: *params, main, heights, phases }
     }
 
-    /// The log of the run. `sent` and `cpu_time` are those of the window.
-    pub(super) fn log(
-        &self,
-        sent: &SentByKind,
-        cpu_time: Duration,
-        throughput: Throughput,
-    ) -> RunLog {
+    /// The run, seen through an era's part of the window.
+    pub(super) fn of_era(&self, era: &LoggedEra) -> Self {
+        let time = era.within(&(self.params.from..self.params.until));
+        let params = MeasureParams { from: time.start, until: time.end, ..self.params };
+        let Self { world, main, heights, .. } = self;
+        let phases = Phases::of(world.experiment(), &params, &era.span, main, heights);
+        Self { world, params, main: main.clone(), heights: heights.clone(), phases }
+    }
+
+    /// The log of the run. `totals` are those of the window.
+    pub(super) fn log(&self, totals: &Totals, throughput: Throughput) -> RunLog {
         let trial = self.world.experiment();
         let depths = trial.observed().reorganisations.keys();
-        RunLog {
+        let log = RunLog {
             window: self.params.from..self.params.until,
             transactions: Some(self.transactions()),
             bundling: trial.chain().bundling(),
             refused: trial.refused.values().sum(),
             blocks: self.blocks(),
             reorganisation_depth: depths.max().copied().unwrap_or(0),
-            sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
-            rounds: trial.engine_log.rounds_in(self.params.from..self.params.until),
-            cpu_seconds: (!cpu_time.is_zero()).then(|| secs(cpu_time)),
             throughput,
-            saturation: None,
             wound_down: trial.over_at,
+            eras: trial.switch_log.meter.logged(),
+            ..RunLog::default()
+        };
+        self.with_counters(log, totals)
+    }
+
+    /// A log with the counters of its window.
+    pub(super) fn with_counters(&self, log: RunLog, totals: &Totals) -> RunLog {
+        let Totals { sent, processor_time, .. } = totals;
+        RunLog {
+            sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
+            rounds: self.world.experiment().engine_log.rounds_in(log.window.clone()),
+            cpu_seconds: (!processor_time.is_zero()).then(|| secs(*processor_time)),
+            ..log
         }
     }
 
@@ -78,6 +94,7 @@ impl<'a> SimulatedRun<'a> {
             committed: self.committed_at(id),
             client_latency: self.phases.latency(id),
             is_dropped: !self.heights.contains_key(id) && is_in_no_mempool(id),
+            is_carried_over: false,
         };
         let all = acknowledged.keys().chain(unacknowledged).map(logged);
         all.filter(|tx| tx.accepted.or(tx.committed).is_some()).collect()
@@ -88,13 +105,13 @@ impl<'a> SimulatedRun<'a> {
         let trial = self.world.experiment();
         let height = *self.heights.get(id)?;
         let observed = trial.observed();
-        let blocks_above = trial.scenario_plan().blocks_above();
-        let block = self.main.get(height + blocks_above.unwrap_or(0))?;
-        let (at_half, at_first) = match blocks_above {
-            Some(_) => (reached_at(block, 50), Some(block.at)),
-            None => (observed.finality.at_half(block), observed.finality.at_first(block)),
+        let rule = CommitRule::at(trial, height);
+        let (at_half, at_first) = match self.main.get(height + rule.blocks_above.unwrap_or(0)) {
+            None => (None, None),
+            Some(block) if rule.blocks_above.is_some() => (reached_at(block, 50), Some(block.at)),
+            Some(block) => (observed.finality.at_half(block), observed.finality.at_first(block)),
         };
-        at_half.or(at_first.filter(|_| observed.has_lost_half()))
+        rule.or_switch(at_half.or(at_first.filter(|_| observed.has_lost_half())))
     }
 
     fn blocks(&self) -> Vec<LoggedBlock> {
@@ -104,7 +121,12 @@ impl<'a> SimulatedRun<'a> {
             is_on_chain: self.main.get(block.height.0 as usize).is_some_and(|it| it.id == block.id),
             transactions: block.payments,
         };
-        self.world.experiment().observed().found()[1..].iter().map(logged).collect()
+        let found = self.world.experiment().observed().found()[1..].iter().map(logged);
+        found.filter(|block| !(block.is_on_chain && self.is_era_block(block.height))).collect()
+    }
+
+    fn is_era_block(&self, height: Height) -> bool {
+        self.world.experiment().switch_log.meter.is_era_block(height)
     }
 
     pub(super) fn phase_share(&self, run: &Run<'_>, phase: Phase) -> Figure {
@@ -138,16 +160,17 @@ impl<'a> SimulatedRun<'a> {
 
     /// The blocks of the main chain that were found within the window.
     fn window_blocks(&self) -> impl Iterator<Item = &Found> {
-        self.main[1..].iter().copied().filter(|block| self.params.contains(block.at))
+        let blocks = self.main[1..].iter().copied();
+        blocks.filter(|block| self.params.contains(block.at) && !self.is_era_block(block.height))
     }
 
     pub(super) fn safety_time(&self, run: &Run<'_>) -> Figure {
-        let MeasureParams { attacker_share, risk, .. } = *self.params;
+        let MeasureParams { attacker_share, risk, .. } = self.params;
         self.time_until_safe(run, confirmations(Wait::Raced, attacker_share, risk))
     }
 
     pub(super) fn safety_time_against_pre_mining(&self, run: &Run<'_>) -> Figure {
-        let MeasureParams { attacker_share, risk, .. } = *self.params;
+        let MeasureParams { attacker_share, risk, .. } = self.params;
         self.time_until_safe(run, confirmations_against_pre_mining(attacker_share, risk))
     }
 

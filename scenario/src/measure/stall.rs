@@ -8,6 +8,7 @@ use synod_consensus::Chain;
 use synod_machine::Time;
 
 use super::{LoggedTx, RunLog, secs};
+use crate::plan::blocks_above;
 
 /// At the end of a run, transactions were pending and none had been confirmed for a long time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -26,15 +27,20 @@ pub struct Stall {
 
 impl RunLog {
     /// The stall at the time `end`, if there is one. It must have lasted longer than
-    /// [`patience`](Stall::patience), and several times as long as the run's usual wait.
+    /// [`patience`](Stall::patience), and several times as long as the run's usual wait. Only the
+    /// last era counts for both.
     pub fn stall(&self, end: Time, patience: Duration) -> Option<Stall> {
         let transactions = self.transactions.as_deref()?;
         let pending = || transactions.iter().filter(|tx| tx.is_pending());
         let oldest = pending().filter_map(|tx| tx.accepted).min()?;
         let since = transactions.iter().filter_map(|tx| tx.committed).fold(oldest, Time::max);
-        let lasted = end.since(since);
-        (lasted > patience && lasted > usual_wait(transactions) * USUAL_WAITS).then(|| Stall {
-            since_seconds: secs(since.since(Time::ZERO)),
+        let (time, usual) = match self.eras.last() {
+            Some(era) => (era.within(&(since..end)), usual_wait(&self.of_era(era).transactions?)),
+            None => (since..end, usual_wait(transactions)),
+        };
+        let lasted = time.end.since(time.start);
+        (lasted > patience && lasted > usual * USUAL_WAITS).then(|| Stall {
+            since_seconds: secs(time.start.since(Time::ZERO)),
             seconds: secs(lasted),
             pending: self.bundling.transactions(pending().count()) as u64,
             oldest_seconds: secs(oldest.since(Time::ZERO)),
@@ -58,13 +64,27 @@ impl Stall {
     /// For how long a healthy chain may confirm nothing. `confirmations` counts only where no block
     /// becomes final.
     pub fn patience(chain: &Chain, confirmations: u64) -> Duration {
-        let blocks = match (chain.about().is_final(), chain.has_finality()) {
-            (true, _) => 0,
-            (false, true) => FINALITY_BLOCKS,
-            (false, false) => confirmations.saturating_mul(2).saturating_add(UNLUCKY_BLOCKS),
+        Self::patience_for(
+            blocks_above(chain, confirmations),
+            chain.about().is_final(),
+            chain.block_time(),
+        )
+    }
+
+    /// The same without a chain; see [`blocks_above`](crate::ScenarioPlan::blocks_above).
+    #[doc(hidden)]
+    pub fn patience_for(
+        blocks_above: Option<usize>,
+        is_final: bool,
+        block_time: Duration,
+    ) -> Duration {
+        let blocks = match blocks_above {
+            _ if is_final => 0,
+            None => FINALITY_BLOCKS,
+            Some(above) => (above as u64 + 1).saturating_mul(2).saturating_add(UNLUCKY_BLOCKS),
         };
         let blocks = u32::try_from(blocks).unwrap_or(u32::MAX);
-        chain.block_time().saturating_mul(blocks).max(PATIENCE_MIN)
+        block_time.saturating_mul(blocks).max(PATIENCE_MIN)
     }
 }
 

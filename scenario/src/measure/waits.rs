@@ -15,6 +15,7 @@ use super::MeasureParams;
 use super::simulated::payment_heights;
 use crate::ScenarioPlan;
 use crate::chain_experiment::Trial;
+use crate::config::Action;
 use crate::observe::Found;
 use crate::run::{EVENTS_PER_REPORT, Watch, advance};
 
@@ -97,6 +98,8 @@ pub fn explain_so_far(
 pub fn why_unexplained(plan: &ScenarioPlan) -> Option<&'static str> {
     if !plan.has_chain() {
         Some("the scenario has no chain")
+    } else if plan.actions.iter().any(|action| matches!(action, Action::Switch(_))) {
+        Some("it needs one engine, and the scenario has a `switch`")
     } else if !plan.chain.about().is_final() {
         Some("it needs an engine whose blocks are final at once, such as pbft")
     } else if TraceFilter::default().check(plan.graph.peer_count() as usize).is_err() {

@@ -1,0 +1,128 @@
+//! Reads a run's counters at both ends of each pause, so that every era has its own costs.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use synod_consensus::Chain;
+use synod_ledger::Height;
+use synod_machine::Time;
+use synod_sim::NetOf;
+
+use super::LoggedEra;
+use super::totals::Totals;
+use crate::plan::blocks_above;
+use crate::{ScenarioPlan, Trial};
+
+/// The eras of a run, with a backend's counters `T`. It is empty until the first switch.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct EraMeter<T>(Vec<MeteredEra<T>>);
+
+/// An era of an [`EraMeter`].
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct MeteredEra<T> {
+    pub logged: LoggedEra,
+    pub chain: Arc<Chain>,
+    at_start: Option<T>,
+    at_end: Option<T>,
+}
+
+impl<T> EraMeter<T> {
+    pub const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    /// Ends the era of the chain `old`.
+    pub fn pause(&mut self, now: Time, old: &Arc<Chain>, counters: T) {
+        let mut era = self.0.pop().unwrap_or_else(|| MeteredEra::new(old, Time::ZERO, None));
+        era.logged.span.end = now;
+        era.at_end = Some(counters);
+        self.0.push(era);
+    }
+
+    /// Begins the era of the chain `new`.
+    pub fn resume(&mut self, now: Time, new: &Arc<Chain>, counters: T) {
+        self.0.push(MeteredEra::new(new, now, Some(counters)));
+    }
+
+    pub fn eras(&self) -> &[MeteredEra<T>] {
+        &self.0
+    }
+
+    /// See [`RunLog::eras`](super::RunLog::eras).
+    pub fn logged(&self) -> Vec<LoggedEra> {
+        self.0.iter().map(|era| era.logged.clone()).collect()
+    }
+
+    /// Whether a switch has made the block at this height of the main chain.
+    pub fn is_era_block(&self, height: Height) -> bool {
+        self.0.iter().any(|era| era.chain.genesis().era_height() == height)
+    }
+}
+
+impl<T> MeteredEra<T> {
+    fn new(chain: &Arc<Chain>, from: Time, at_start: Option<T>) -> Self {
+        let logged = LoggedEra::new(chain.genesis().era_number(), chain.about().name, from);
+        Self { logged, chain: Arc::clone(chain), at_start, at_end: None }
+    }
+
+    /// The counters at both ends of its part of a window, if it has one. `ends` has those at the
+    /// ends of the window.
+    pub fn counters<'a>(&'a self, window: &Range<Time>, ends: &'a [T; 2]) -> Option<[&'a T; 2]> {
+        let span = &self.logged.span;
+        let first = self.at_start.as_ref().filter(|_| span.start >= window.start);
+        let last = self.at_end.as_ref().filter(|_| span.end <= window.end);
+        let has_part = !self.logged.within(window).is_empty();
+        has_part.then(|| [first.unwrap_or(&ends[0]), last.unwrap_or(&ends[1])])
+    }
+
+    /// A run's plan with this era's chain.
+    pub fn plan(&self, of_run: &ScenarioPlan) -> ScenarioPlan {
+        of_run.in_era_of(&self.chain)
+    }
+}
+
+/// The eras of a simulated run.
+#[derive(Default)]
+pub(crate) struct SwitchLog {
+    pub(super) meter: EraMeter<Totals>,
+}
+
+impl SwitchLog {
+    pub(crate) fn pause(&mut self, net: &NetOf<Trial>, old: &Arc<Chain>) {
+        self.meter.pause(net.now(), old, Totals::of(net, old));
+    }
+
+    pub(crate) fn resume(&mut self, net: &NetOf<Trial>, new: &Arc<Chain>) {
+        self.meter.resume(net.now(), new, Totals::of(net, new));
+    }
+}
+
+/// What commits a block of a simulated run's main chain.
+pub(super) struct CommitRule {
+    /// See [`ScenarioPlan::blocks_above`].
+    pub(super) blocks_above: Option<usize>,
+    pub(super) is_final: bool,
+    /// The end of its era, which makes it final.
+    ended: Option<Time>,
+}
+
+impl CommitRule {
+    pub(super) fn at(trial: &Trial, height: usize) -> Self {
+        let mut eras = trial.switch_log.meter.eras().iter();
+        let era = eras.rfind(|era| era.chain.genesis().era_height().0 <= height as u64);
+        let plan = trial.scenario_plan();
+        let chain = era.map_or(&plan.chain, |era| &era.chain);
+        Self {
+            blocks_above: blocks_above(chain, plan.confirmations),
+            is_final: chain.about().is_final(),
+            ended: era.map(|era| era.logged.span.end).filter(|end| *end != Time::MAX),
+        }
+    }
+
+    /// The earlier of a time and the end of the block's era.
+    pub(super) fn or_switch(&self, at: Option<Time>) -> Option<Time> {
+        at.into_iter().chain(self.ended).min()
+    }
+}
