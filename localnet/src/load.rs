@@ -27,7 +27,7 @@ use crate::pay::wallets::UnlockedWallet;
 
 pub use cores::CoreWatch;
 pub(crate) use machines::{LoadPart, serve};
-pub use report::{Latencies, LoadReport, MachineLoad};
+pub use report::{EraLoad, Latencies, LoadReport, MachineLoad};
 pub use synod_load::{
     AMOUNT_DEFAULT, BATCH_MAX, LoadLimit, LoadPlan, LoadProgress, PAYERS_MAX, Schedule, coins_for,
     transaction_sizes,

@@ -17,13 +17,13 @@ use synod_localnet::load::{
 };
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::wallets::UnlockedWallet;
-use synod_scenario::config::Action;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
 use synod_text::escape;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
+use super::era_figures;
 use super::machines::{clock_text, warn_of_silent};
 use super::signals::wait_for_signal;
 use super::timeline::TimelineFiles;
@@ -46,6 +46,9 @@ Example:
 Transactions are sent on a fixed schedule, even if the network is slow, and latency counts from the
 scheduled time. Throughput counts what is confirmed within --duration, so a run should last many
 block times. A transaction without an answer counts as `unknown`, not as `accepted`.
+
+A load goes on through `synod switch`. Its schedule stands still while the nodes restart, and the
+result has figures for each era.
 
 A transaction has one input and two outputs, unless a large --amount needs several UTXOs. If the
 wallets have too few UTXOs for the clients and the rate, they are split first.")]
@@ -153,13 +156,14 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
     bar.set_message("preparing UTXOs and signatures");
     let start = OnceLock::new();
-    let nodes_before = network.as_ref().map(|network| network.nodes().clone());
-    let mut cores = network.map(|network| CoreWatch::new(network, plan.duration));
+    let mut cores =
+        own_network(context, &args.peer)?.map(|network| CoreWatch::new(network, plan.duration));
     let on_progress = |progress: load::LoadProgress| {
         if let Some(cores) = &mut cores {
-            cores.on_progress();
+            cores.on_progress(progress);
         }
-        let seconds = start.get_or_init(SystemTime::now).elapsed().unwrap_or_default().as_secs();
+        let elapsed = start.get_or_init(SystemTime::now).elapsed().unwrap_or_default();
+        let seconds = elapsed.saturating_sub(progress.paused).as_secs();
         bar.set_position(scheduled.map_or(seconds, |_| progress.done));
         bar.set_message(format!(
             "{} accepted, {} confirmed",
@@ -171,17 +175,21 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let report = until_signal(running, &stop_sender).await?;
     bar.finish_and_clear();
     let mut measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
-    if let Some(before) = nodes_before
+    if let Some(before) = &network
         && let Ok(network) = context.network()
     {
-        measured.compare_nodes(&before, network.nodes());
+        measured.compare_nodes(before.nodes(), network.nodes());
     }
     context.shell.result(&measured, || text(context, &report));
     if !context.shell.json {
         measured.warn();
     }
     if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
-        let faults = faults_since(context, &args.peer, start.get().copied())?;
+        // It is not opened again, because it may have switched to a protocol that is not loaded.
+        let faults = match network.zip(start.get()) {
+            Some((network, start)) => network.actions_since(*start)?,
+            None => Vec::new(),
+        };
         files.write(&timeline.with_faults(&faults))?;
         files.announce(context.shell);
     }
@@ -272,18 +280,6 @@ fn mines_on_demand(network: &Network) -> bool {
     network.description().mines_on_demand()
 }
 
-/// The actions of the network's journal.
-fn faults_since(
-    context: &Context,
-    peer: &PeerArg,
-    start: Option<SystemTime>,
-) -> Result<Vec<Action>, CommandError> {
-    match own_network(context, peer)?.zip(start) {
-        Some((network, start)) => Ok(network.actions_since(start)?),
-        None => Ok(Vec::new()),
-    }
-}
-
 fn targets(context: &Context, peer: &PeerArg) -> Result<Targets, CommandError> {
     if let Some(address) = peer.address() {
         return Ok(Targets::at(address, address));
@@ -346,6 +342,9 @@ fn text(context: &Context, report: &LoadReport) -> String {
     let mut text = format!("{}\n\n{}", lines.join("\n"), render(&table));
     for (name, reason) in &report.unmeasured {
         text += &format!("\nlatency of {name} not measured: {reason}");
+    }
+    if let Some(table) = era_figures::of_load(context.shell, &report.eras) {
+        text += &format!("\n\n{table}");
     }
     text
 }

@@ -30,7 +30,6 @@ pub(crate) async fn run(
     peer: usize,
     mut queue: mpsc::UnboundedReceiver<Queued>,
 ) {
-    let client = common.client(peer);
     while let Some(first) = queue.recv().await {
         let mut bytes = first.tx.len();
         let mut batch = vec![first];
@@ -46,7 +45,7 @@ pub(crate) async fn run(
             continue;
         }
         let payments: Vec<Tx> = batch.iter().map(|queued| queued.tx.clone()).collect();
-        let results = match client.submit_batch(&payments).await {
+        let results = match common.client(peer).submit_batch(&payments).await {
             Ok(results) => results.into_iter().map(|it| it.map_err(ClientError::Api)).collect(),
             Err(error) => {
                 if !matches!(error, ClientError::Api(_)) {

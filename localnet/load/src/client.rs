@@ -11,11 +11,12 @@ use futures::{FutureExt as _, StreamExt as _};
 use synod_ledger::{IdMap, Tx, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::batches::Queued;
 use crate::coins::{CoinPool, CreatedCoins, SelectedCoins};
-use crate::context::{LoadContext, RETRY_DELAY};
+use crate::context::{LoadContext, Pace, RETRY_DELAY};
 use crate::follow::ChainStep;
 use crate::signing::SignedAhead;
 use crate::{Schedule, Spending, unless_stopped};
@@ -87,6 +88,7 @@ struct Due {
 /// A submitted transaction with its answer.
 struct Submission {
     due: Due,
+    tx: Tx,
     selected: SelectedCoins,
     created: CreatedCoins,
     answer: Answer,
@@ -106,6 +108,12 @@ struct Sender {
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
     /// For each transaction in flight, whether its block has come before its answer.
     is_confirmed: IdMap<TxId, bool>,
+    /// The transactions without an answer or a block, each with its node. Each holds a UTXO.
+    unanswered: IdMap<TxId, (Tx, usize)>,
+    /// The requests that repeat them.
+    repeats: JoinSet<Answer>,
+    /// The last [`Pace::origin`] with which it has sent.
+    origin: Instant,
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
@@ -118,6 +126,8 @@ const IN_FLIGHT_MAX: usize = 64;
 const CATCH_UP: Duration = Duration::from_secs(1);
 /// How long a client without a rate pauses after a refusal.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The interval at which a client that is held looks whether it may go on.
+const HOLD_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Sends the transactions of the client with this index.
 pub(crate) async fn run(
@@ -130,6 +140,7 @@ pub(crate) async fn run(
 ) -> Spending {
     let (schedule, clients) = (common.schedule, common.plan.clients);
     let mut sender = Sender {
+        origin: common.start,
         common,
         pool,
         signed,
@@ -139,6 +150,8 @@ pub(crate) async fn run(
         refused_at: None,
         in_flight: FuturesUnordered::new(),
         is_confirmed: IdMap::default(),
+        unanswered: IdMap::default(),
+        repeats: JoinSet::new(),
         steps,
         outcomes,
         stop,
@@ -156,24 +169,34 @@ pub(crate) async fn run(
 impl Sender {
     /// Sends the transactions with these numbers when the schedule says so.
     async fn follow(&mut self, schedule: Schedule, numbers: impl Iterator<Item = u64>) {
-        let start = self.common.start;
-        let deadline = start + self.common.plan.duration + self.common.plan.settle;
-        let due = |number| Due { number, at: start + schedule.due(number) };
-        let mut upcoming = numbers.map(due).peekable();
+        let time_max = self.common.plan.duration + self.common.plan.settle;
+        let due = |number, pace: Pace| Due { number, at: pace.origin + schedule.due(number) };
+        let mut pace = self.pace();
+        let mut upcoming = numbers.peekable();
         while upcoming.peek().is_some() || !self.waiting.is_empty() || !self.in_flight.is_empty() {
-            let next = upcoming.peek().map_or(deadline, |due| due.at);
+            let next = match upcoming.peek() {
+                _ if pace.is_held => Instant::now() + HOLD_INTERVAL,
+                Some(number) => due(*number, pace).at,
+                None => pace.origin + time_max,
+            };
             if !self.wait_until(next).await {
                 break;
             }
+            pace = self.pace();
             let now = Instant::now();
-            self.waiting.extend(std::iter::from_fn(|| upcoming.next_if(|due| due.at <= now)));
-            if now >= deadline && next == deadline {
+            if now >= pace.origin + time_max && (pace.is_held || upcoming.peek().is_none()) {
                 break;
+            }
+            if pace.is_held {
+                continue;
+            }
+            while let Some(number) = upcoming.next_if(|number| due(*number, pace).at <= now) {
+                self.waiting.push_back(due(number, pace));
             }
             self.send_waiting();
         }
         self.await_answers().await;
-        let mut rest = self.waiting.iter().copied().chain(upcoming);
+        let mut rest = self.waiting.iter().copied().chain(upcoming.map(|number| due(number, pace)));
         // The schedule knows its length without going through it.
         let count = rest.size_hint().0 as u64;
         if let Some(first) = rest.next() {
@@ -183,19 +206,42 @@ impl Sender {
 
     /// Sends as many transactions as it can, for the load's duration.
     async fn saturate(&mut self, mut numbers: impl Iterator<Item = u64>) {
-        let end = self.common.start + self.common.plan.duration;
         let mut next = self.common.start;
-        while self.wait_until(next).await && Instant::now() < end {
+        while self.wait_until(next).await {
+            let pace = self.pace();
+            let end = pace.origin + self.common.plan.duration;
             let at = Instant::now();
+            // If the silence is the pause of a switch, the end moves.
+            if pace.is_held && at < end + self.common.plan.settle {
+                next = at + HOLD_INTERVAL;
+                continue;
+            }
+            if at >= end {
+                break;
+            }
             let paused_until = self.refused_at.map(|at| at + PAUSE).filter(|until| at < *until);
             next = paused_until.unwrap_or(end);
-            while paused_until.is_none() && self.wants_more() {
+            while paused_until.is_none() && self.wants_more(pace) {
                 self.waiting.extend(numbers.next().map(|number| Due { number, at }));
                 self.send_waiting();
             }
             self.send_waiting();
         }
         self.await_answers().await;
+    }
+
+    /// The present pace. After a switch, it repeats the transactions that the stopping nodes left
+    /// unanswered, because the new era would lack their UTXOs.
+    fn pace(&mut self) -> Pace {
+        let pace = self.common.pace();
+        if !pace.is_held && pace.origin != self.origin {
+            self.origin = pace.origin;
+            for (tx, peer) in std::mem::take(&mut self.unanswered).into_values() {
+                let common = Arc::clone(&self.common);
+                self.repeats.spawn(async move { common.send_to(&tx, peer).await });
+            }
+        }
+        pace
     }
 
     /// Handles the next answer or block, if it comes before `time`. Returns whether the load goes
@@ -218,9 +264,9 @@ impl Sender {
     }
 
     /// Whether a client without a schedule makes another transaction.
-    fn wants_more(&self) -> bool {
+    fn wants_more(&self, pace: Pace) -> bool {
         let backlog = self.pool.unconfirmed_payments() + self.in_flight.len();
-        let is_short = backlog * self.common.plan.clients < self.common.backlog_max;
+        let is_short = backlog * self.common.plan.clients < pace.backlog_max;
         is_short && self.waiting.is_empty() && self.has_room()
     }
 
@@ -250,14 +296,14 @@ impl Sender {
             let sending = async move {
                 let answer = unless_stopped(common.send(&tx, &selected), stop).await;
                 let answer = answer.unwrap_or(Answer::Unknown);
-                Submission { due, selected, created, answer }
+                Submission { due, tx, selected, created, answer }
             };
             self.in_flight.push(Box::pin(sending));
         }
     }
 
     fn on_answer(&mut self, submission: Submission) {
-        let Submission { due, selected, created, answer } = submission;
+        let Submission { due, tx, selected, created, answer } = submission;
         let id = created.change.point.tx;
         let is_confirmed = self.is_confirmed.remove(&id) == Some(true);
         let result = match answer {
@@ -278,6 +324,9 @@ impl Sender {
             }
             Answer::Unknown => {
                 self.pool.add_uncertain(created);
+                if !is_confirmed {
+                    self.unanswered.insert(id, (tx, selected.peer));
+                }
                 SubmissionResult::Unknown { id }
             }
             Answer::Unreachable => {
@@ -311,6 +360,9 @@ impl Sender {
     fn on_step(&mut self, step: &ChainStep) {
         if let ChainStep::Connected { ids, .. } = step {
             for id in ids {
+                if !self.unanswered.is_empty() {
+                    self.unanswered.remove(id);
+                }
                 match self.is_confirmed.get_mut(id) {
                     Some(is_confirmed) => *is_confirmed = true,
                     None => self.pool.confirmed(id),

@@ -2,15 +2,18 @@
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use futures::FutureExt as _;
+use synod_machine::Time;
 use synod_node::api::client::Client;
+use synod_node::api::types::Status;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::endpoints::Endpoints;
+use crate::eras::Eras;
 use crate::signing::Payers;
 use crate::{Endpoint, LoadPlan, Schedule, batches};
 
@@ -18,13 +21,23 @@ use crate::{Endpoint, LoadPlan, Schedule, batches};
 pub(crate) struct LoadContext {
     pub(crate) plan: LoadPlan,
     pub(crate) schedule: Option<Schedule>,
-    /// The number of transactions that a load without a rate leaves unconfirmed.
-    pub(crate) backlog_max: usize,
+    pub(crate) eras: Mutex<Eras>,
     pub(crate) start: Instant,
     /// The clients that run in this process.
     pub(crate) clients: Range<usize>,
     pub(crate) targets: RwLock<Endpoints>,
     pub(crate) payers: Payers,
+}
+
+/// How the clients send at present.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
+    /// The time from which the schedule counts. Each pause of a switch moves it.
+    pub(crate) origin: Instant,
+    /// Whether they send nothing, because no node answers or a new era is starting.
+    pub(crate) is_held: bool,
+    /// The number of transactions that a load without a rate leaves unconfirmed.
+    pub(crate) backlog_max: usize,
 }
 
 impl LoadContext {
@@ -38,6 +51,36 @@ impl LoadContext {
 
     pub(crate) fn targets(&self) -> RwLockReadGuard<'_, Endpoints> {
         self.targets.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn eras(&self) -> MutexGuard<'_, Eras> {
+        self.eras.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The time since the start, with the pauses.
+    pub(crate) fn now(&self) -> Time {
+        Time::ZERO + self.start.elapsed()
+    }
+
+    pub(crate) fn pace(&self) -> Pace {
+        let eras = self.eras();
+        Pace {
+            origin: self.start + eras.paused(),
+            is_held: eras.is_held(),
+            backlog_max: self.plan.backlog_max.unwrap_or(eras.backlog_max()),
+        }
+    }
+
+    /// Takes in a node's status. At the end of a pause, all targets are tried again at once.
+    pub(crate) fn on_status(&self, status: &Status) {
+        let mut eras = self.eras();
+        let was_held = eras.is_held();
+        eras.on_status(self.now(), status.into());
+        if was_held {
+            for state in &self.targets().states {
+                state.down_until_ms.store(0, Ordering::Relaxed);
+            }
+        }
     }
 
     pub(crate) fn client(&self, index: usize) -> Client {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_experiment::timeline::Timeline;
 use synod_ledger::TxId;
-use synod_scenario::measure::{LatencyHistogram, Stall};
+use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 
 use crate::{LoadPlan, OwnCoin};
 
@@ -20,6 +20,9 @@ pub struct LoadProgress {
     pub accepted: u64,
     /// Accepted transactions that are confirmed.
     pub confirmed: u64,
+    /// For how long switches have stopped the schedule.
+    #[serde(default)]
+    pub paused: Duration,
 }
 
 /// A transaction that a node acknowledged: a line of the file that `--out` names.
@@ -70,6 +73,38 @@ pub struct Counts {
     /// How the clients have used their UTXOs.
     #[serde(default)]
     pub spending: Spending,
+    /// The results of each era, if there was a switch.
+    #[serde(default)]
+    pub eras: Vec<EraCounts>,
+}
+
+/// The results of some clients in one era.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct EraCounts {
+    /// The era's part of the schedule.
+    pub span: EraSpan,
+    /// Whether a confirmed transaction was final.
+    pub is_final: bool,
+    /// Transactions that were due and acknowledged in it.
+    pub accepted: u64,
+    /// Those of them that were pending at its end.
+    pub carried_over: u64,
+    /// The transactions per second that were confirmed in it, earlier ones included.
+    pub confirmed_rate: f64,
+    /// Latencies from the scheduled time to the acknowledgement.
+    pub acceptance: LatencyHistogram,
+    /// Latencies from the scheduled time to a block of the same era.
+    pub confirmation: LatencyHistogram,
+}
+
+impl EraCounts {
+    fn add(&mut self, other: Self) {
+        self.accepted += other.accepted;
+        self.carried_over += other.carried_over;
+        self.confirmed_rate += other.confirmed_rate;
+        self.acceptance += other.acceptance;
+        self.confirmation += other.confirmation;
+    }
 }
 
 /// How clients have used their UTXOs.
@@ -94,7 +129,7 @@ impl Spending {
 impl Counts {
     /// What is known of clients whose machine has failed after this progress.
     pub fn of_lost(plan: &LoadPlan, clients: Range<usize>, last: LoadProgress) -> Self {
-        let LoadProgress { done, accepted, confirmed } = last;
+        let LoadProgress { done, accepted, confirmed, .. } = last;
         let scheduled = plan.scheduled_for(clients).unwrap_or(done);
         Self {
             scheduled,
@@ -125,6 +160,12 @@ impl Counts {
         self.confirmation += other.confirmation;
         self.spending.add(other.spending);
         self.interrupted |= other.interrupted;
+        for era in other.eras {
+            match self.eras.binary_search_by_key(&era.span.era, |own| own.span.era) {
+                Ok(index) => self.eras[index].add(era),
+                Err(index) => self.eras.insert(index, era),
+            }
+        }
         match (&mut self.timeline, other.timeline) {
             (Some(own), Some(other)) => own.add(&other),
             (None, other) => self.timeline = other,

@@ -57,6 +57,8 @@ impl Endpoints {
                 self.states.push(EndpointState { queue, down_until_ms, is_present: true });
                 queues.push((index, queued));
             }
+            // A node that restarts can get another port.
+            self.all[index] = endpoint.clone();
             self.states[index].is_present = true;
             if endpoint.is_preferred || !has_preferred {
                 self.turns.push(index);

@@ -64,7 +64,7 @@ pub(crate) async fn run(
     let mut followed = FollowedChain { base, blocks: Vec::new(), rank };
     let mut tips = AnnouncedTips::new();
     loop {
-        witness = followed.follow(&common.plan, witness, &mut tips, &listeners).await;
+        witness = followed.follow(&common, witness, &mut tips, &listeners).await;
     }
 }
 
@@ -149,7 +149,7 @@ impl FollowedChain {
     /// Follows one witness, and returns its successor.
     async fn follow(
         &mut self,
-        plan: &LoadPlan,
+        common: &LoadContext,
         witness: Witness,
         tips: &mut AnnouncedTips,
         listeners: &[mpsc::UnboundedSender<Arc<ChainStep>>],
@@ -178,10 +178,13 @@ impl FollowedChain {
                     status = next_status(&client, &mut events, tips) => status,
                 },
             };
+            if let Some(status) = status.as_ref().filter(|_| !is_first) {
+                common.on_status(status);
+            }
             has_caught_up |= status.as_ref().is_some_and(|it| ChainRank::of(it) >= self.rank);
             if let Some(status) = status.filter(|_| has_caught_up) {
                 let steps = tokio::select! {
-                    steps = self.catch_up(plan, &client, &status, &earlier) => steps,
+                    steps = self.catch_up(&common.plan, &client, &status, &earlier) => steps,
                     never = note_tips(&mut events, tips) => match never {},
                 };
                 for step in steps.into_iter().flatten().map(Arc::new) {

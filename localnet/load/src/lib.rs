@@ -20,6 +20,7 @@ mod coins;
 mod context;
 mod counts;
 mod endpoints;
+mod eras;
 mod follow;
 mod part;
 mod plan;
@@ -32,7 +33,7 @@ mod witness;
 
 pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
-pub use counts::{Acknowledged, Counts, LoadLimit, LoadProgress, Spending};
+pub use counts::{Acknowledged, Counts, EraCounts, LoadLimit, LoadProgress, Spending};
 pub use endpoints::Endpoint;
 pub use part::{ClientCoins, ReadyPart, TICK};
 pub use plan::{AMOUNT_DEFAULT, LoadPlan, PAYERS_MAX, coins_for, transaction_sizes};

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 use std::ops::Range;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -10,15 +10,14 @@ use futures::future::BoxFuture;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine;
 use synod_ledger::SecretKey;
-use synod_node::api::types::Status;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zeroize::Zeroize as _;
 
 use crate::context::LoadContext;
+use crate::eras::{self, Eras};
 use crate::signing::{self, Payers, SignedAhead};
 use crate::{
     CoinPool, Counts, Endpoint, LoadPlan, LoadProgress, OwnCoin, Witness, client, follow, tally,
@@ -98,7 +97,7 @@ impl ReadyPart {
         let Self { plan, clients, pools, payers, witness } = self;
         let common = Arc::new(LoadContext {
             schedule: plan.schedule(),
-            backlog_max: plan.backlog_max.unwrap_or_else(|| backlog_max(&witness.status)),
+            eras: Mutex::new(Eras::new((&witness.status).into())),
             // Start slightly later, so that the first transaction is not late.
             start: Instant::now() + START_DELAY,
             payers,
@@ -129,14 +128,6 @@ const START_DELAY: Duration = Duration::from_millis(100);
 /// The interval of progress reports.
 pub const TICK: Duration = Duration::from_millis(200);
 
-/// The number of transactions that a load without a rate leaves unconfirmed. Nodes accept
-/// transactions faster than they confirm them, and a longer backlog only slows them down.
-fn backlog_max(status: &Status) -> usize {
-    // These engines make a block as soon as transactions wait. The others take seconds.
-    let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
-    if is_final { 4_000 } else { 30_000 }
-}
-
 async fn run_clients(
     common: Arc<LoadContext>,
     witness: Witness,
@@ -165,34 +156,42 @@ async fn run_clients(
     }
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
-    // The task ends when the set is dropped.
+    // The tasks end when the set is dropped.
     let mut follower = JoinSet::new();
     follower.spawn(follow::run(Arc::clone(&common), witness, listeners).boxed());
+    follower.spawn(eras::watch(Arc::clone(&common)).boxed());
     let mut tally = tally::LoadTally::new(common.start);
     let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);
+    let elapsed = || common.pace().origin.elapsed();
+    let progress = |tally: &tally::LoadTally| LoadProgress {
+        paused: common.eras().paused(),
+        ..tally.progress()
+    };
     let mut settle_until = None;
     while settle_until
-        .is_none_or(|until| Instant::now() < until && !tally.is_settled() && !*stop.borrow())
+        .is_none_or(|until| elapsed() < until && !tally.is_settled() && !*stop.borrow())
     {
         tokio::select! {
             biased;
             outcome = outcomes.recv(), if settle_until.is_none() => match outcome {
                 Some(outcome) => tally.count_outcome(outcome, &common.targets().all, &mut out)?,
-                None => settle_until = Some(Instant::now() + common.plan.settle),
+                None => settle_until = Some(elapsed() + common.plan.settle),
             },
             Some(step) = steps.recv() => tally.apply_step(&step),
-            _ = tick.tick() => on_progress(tally.progress()),
+            _ = tick.tick() => on_progress(progress(&tally)),
         }
     }
     drop(follower);
-    on_progress(tally.progress());
+    on_progress(progress(&tally));
     let times = tally::Times {
-        interrupted_after: stop.borrow().then(|| common.start.elapsed()),
+        interrupted_after: stop.borrow().then(elapsed),
         processor: processor_time_used().saturating_sub(processor_time),
     };
-    let mut counts =
-        tally.counts(&common.plan, common.plan.scheduled_for(common.clients.clone()), times);
+    tally.eras = common.eras().logged();
+    let patience = common.eras().patience().or(common.plan.patience);
+    let plan = LoadPlan { patience, ..common.plan.clone() };
+    let mut counts = tally.counts(&plan, plan.scheduled_for(common.clients.clone()), times);
     for spending in tasks.join_all().await {
         counts.spending.add(spending);
     }

@@ -22,7 +22,7 @@ pub struct LoadPlan {
     pub backlog_max: Option<usize>,
     /// The number of UTXOs that the payers should have at the start; see [`coins_for`].
     pub coins: usize,
-    /// The time during which transactions become due.
+    /// The time during which transactions become due, without the pauses of switches.
     pub duration: Duration,
     /// The first part of `duration`, which the confirmed rate leaves out.
     #[serde(default)]
@@ -44,7 +44,7 @@ pub struct LoadPlan {
     /// maximum time to wait until accepted transactions are confirmed.
     pub settle: Duration,
     /// For how long the chain may confirm nothing before the report calls it stalled. With `None`,
-    /// that is `settle`.
+    /// that is `settle`. After a switch, it depends on the new engine.
     #[serde(default)]
     pub patience: Option<Duration>,
     /// Whether a transaction counts as confirmed only when it is final, if the engine makes blocks

@@ -1,5 +1,6 @@
 //! Counts the results of a running load.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::{Duration, SystemTime};
@@ -7,12 +8,15 @@ use std::time::{Duration, SystemTime};
 use synod_experiment::timeline::Timeline;
 use synod_ledger::{IdMap, IdSet, TxId};
 use synod_machine::Time;
-use synod_scenario::measure::{LoggedTx, RunLog, Throughput};
+use synod_scenario::measure::{LoggedEra, LoggedTx, RunLog, Throughput};
 use tokio::time::Instant;
 
 use crate::client::{PaymentOutcome, SubmissionResult};
 use crate::follow::ChainStep;
-use crate::{Acknowledged, Counts, Endpoint, LoadLimit, LoadPlan, LoadProgress, Spending, TICK};
+use crate::{
+    Acknowledged, Counts, Endpoint, EraCounts, LoadLimit, LoadPlan, LoadProgress, Spending, TICK,
+    eras,
+};
 
 /// The counts so far.
 pub(crate) struct LoadTally {
@@ -33,6 +37,8 @@ pub(crate) struct LoadTally {
     not_sent: u64,
     /// The number of transactions that waited for a UTXO.
     lacked_coin: u64,
+    /// See [`RunLog::eras`].
+    pub(crate) eras: Vec<LoggedEra>,
 }
 
 /// When a transaction was due, and when a node acknowledged it.
@@ -66,6 +72,7 @@ impl LoadTally {
             unknown: IdSet::default(),
             not_sent: 0,
             lacked_coin: 0,
+            eras: Vec::new(),
         }
     }
 
@@ -142,6 +149,7 @@ impl LoadTally {
             done: accepted + refused + self.unknown.len() as u64 + self.not_sent,
             accepted,
             confirmed: accepted - self.unconfirmed.len() as u64,
+            ..LoadProgress::default()
         }
     }
 
@@ -153,13 +161,13 @@ impl LoadTally {
     ) -> Counts {
         let scheduled_for =
             interrupted_after.map_or(plan.duration, |time| time.max(TICK).min(plan.duration));
-        let elapsed = scheduled_for.max(self.accepted_until);
         let mut log = self.log();
-        // The rate is that within the schedule. All else counts late acknowledgements, too.
-        let warm_up = if plan.warm_up < scheduled_for { plan.warm_up } else { Duration::ZERO };
-        log.window = Time::ZERO + warm_up..Time::ZERO + scheduled_for;
-        let confirmed_rate = log.throughput_by(Throughput::InWindow);
-        log.window.start = Time::ZERO;
+        let accepted_until = log.unpaused(Time::ZERO + self.accepted_until);
+        let elapsed = scheduled_for.max(accepted_until.since(Time::ZERO));
+        log.window.end = self.with_pauses(Time::ZERO + scheduled_for);
+        let eras = log.measured_eras().map(|era| era_counts(&log, era)).collect();
+        let stall =
+            log.stall(Time::ZERO + self.start.elapsed(), plan.patience.unwrap_or(plan.settle));
         let timeline = plan.has_timeline.then(|| {
             // It includes the second of the last commit.
             let commits = log.transactions.iter().flatten().filter_map(|tx| tx.committed);
@@ -167,7 +175,14 @@ impl LoadTally {
             log.window.end = log.window.end.max(last);
             Timeline::of(&log)
         });
-        log.window.end = Time::MAX;
+        if let Cow::Owned(unpaused) = log.without_pauses() {
+            log = unpaused;
+        }
+        // The rate is that within the schedule. All else counts late acknowledgements, too.
+        let warm_up = if plan.warm_up < scheduled_for { plan.warm_up } else { Duration::ZERO };
+        log.window = Time::ZERO + warm_up..Time::ZERO + scheduled_for;
+        let confirmed_rate = log.throughput_by(Throughput::InWindow);
+        log.window = Time::ZERO..Time::MAX;
         let scheduled = scheduled.unwrap_or(self.progress().done);
         let limit = if processor > elapsed.mul_f64(PROCESSOR_SHARE_MAX) {
             Some(LoadLimit::Processor)
@@ -188,15 +203,25 @@ impl LoadTally {
             elapsed,
             confirmed_rate,
             limit,
-            stall: log
-                .stall(Time::ZERO + self.start.elapsed(), plan.patience.unwrap_or(plan.settle)),
+            stall,
             acceptance: log.acceptance_latencies(),
             confirmation: log.client_latencies(),
             refused: self.refused.clone(),
             interrupted: interrupted_after.is_some(),
             timeline,
             spending: Spending::default(),
+            eras,
         }
+    }
+
+    /// When the schedule, which stands still in the pauses, has reached a time.
+    fn with_pauses(&self, mut at: Time) -> Time {
+        for pair in self.eras.windows(2) {
+            if pair[0].span.end < at {
+                at = at + pair[1].span.start.since(pair[0].span.end);
+            }
+        }
+        at
     }
 
     /// The accepted transactions, with times from the start of the schedule.
@@ -213,7 +238,24 @@ impl LoadTally {
         };
         let mut log = RunLog::default();
         log.transactions = Some(self.accepted.iter().map(logged).collect());
+        log.eras.clone_from(&self.eras);
         log
+    }
+}
+
+/// The window of `log` is the schedule.
+fn era_counts(log: &RunLog, era: &LoggedEra) -> EraCounts {
+    let mut own = log.of_era(era);
+    let confirmed_rate = own.throughput_by(Throughput::InWindow);
+    own.window = era.span.clone();
+    EraCounts {
+        span: log.span_of(era),
+        is_final: eras::is_final(&era.engine),
+        accepted: own.accepted_count() as u64,
+        carried_over: own.carried_over_count() as u64,
+        confirmed_rate,
+        acceptance: own.acceptance_latencies(),
+        confirmation: own.client_latencies(),
     }
 }
 
@@ -268,7 +310,10 @@ mod tests {
             at: due + Duration::from_secs(1),
         });
         assert!(tally.is_settled());
-        assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
+        assert_eq!(
+            tally.progress(),
+            LoadProgress { done: 4, accepted: 1, confirmed: 1, paused: Duration::ZERO }
+        );
         let counts = tally.counts(&plan(), Some(4), times(None));
         assert_eq!((counts.accepted, counts.unknown, counts.not_sent), (1, 1, 1));
         assert_eq!((counts.confirmed, counts.unknown_confirmed), (1, 1));
@@ -312,6 +357,31 @@ mod tests {
         assert_eq!(tally.counts(&plan(), None, times(None)).limit, Some(LoadLimit::Coins));
         let busy = Times { processor: Duration::from_millis(1_900), ..times(None) };
         assert_eq!(tally.counts(&plan(), None, busy).limit, Some(LoadLimit::Processor));
+    }
+
+    #[test]
+    fn the_pause_of_a_switch_lengthens_neither_the_schedule_nor_a_latency() {
+        let start = Instant::now();
+        let mut tally = LoadTally::new(start);
+        tally.eras = vec![
+            LoggedEra::new(1, "pow", Time::ZERO),
+            LoggedEra::new(2, "pbft", Time::from_secs(9)),
+        ];
+        tally.eras[0].span.end = Time::from_secs(1);
+        for (number, due_ms) in [(1, 995), (2, 9_000)] {
+            let at = start + Duration::from_millis(due_ms);
+            count(&mut tally, at, SubmissionResult::Accepted { id: id(number), peer: 0, at });
+        }
+        let at = start + Duration::from_millis(9_010);
+        tally.apply_step(&ChainStep::Connected { ids: vec![id(1), id(2)], at });
+        let counts = tally.counts(&plan(), Some(2), times(None));
+        assert_eq!((counts.elapsed.as_secs(), counts.confirmed_rate), (2, 1.0));
+        assert_eq!(counts.confirmation.max_micros(), Some(15e3));
+        let eras = counts
+            .eras
+            .iter()
+            .map(|era| (era.carried_over, era.confirmed_rate, era.confirmation.max_micros()));
+        assert_eq!(Vec::from_iter(eras), [(1, 0.0, None), (0, 2.0, Some(10e3))]);
     }
 
     #[test]

@@ -24,6 +24,8 @@ pub struct ChainRank {
     pub is_honest: bool,
     /// Whether it has connected its stored blocks.
     pub is_settled: bool,
+    /// The number of its era. A switch can drop final blocks.
+    pub era: u32,
     /// The height of its last final block.
     pub final_height: Option<Height>,
     /// The weight is a hexadecimal number without leading zeros, so its length comes first.
@@ -39,6 +41,7 @@ impl ChainRank {
             is_full: !status.light,
             is_honest: status.adversary.as_deref().is_none_or(|name| name == "honest"),
             is_settled: status.settled,
+            era: status.era_number(),
             final_height: status.last_final.map(|block| block.height),
             weight_digits: status.work.len(),
             weight: status.work.clone(),

@@ -4,14 +4,18 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use synod_collections::Collect;
+use synod_load::LoadProgress;
 
 use crate::nodes::network::Network;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
+/// A switch restarts the processes, so it begins anew then.
 #[derive(Debug)]
 pub struct CoreWatch {
     network: Network,
     duration: Duration,
+    start: Option<Instant>,
+    paused: Duration,
     first: Option<Reading>,
     last: Option<Reading>,
 }
@@ -26,17 +30,21 @@ struct Reading {
 impl CoreWatch {
     /// For a load that sends for `duration`.
     pub const fn new(network: Network, duration: Duration) -> Self {
-        Self { network, duration, first: None, last: None }
+        Self { network, duration, start: None, paused: Duration::ZERO, first: None, last: None }
     }
 
     /// To be called whenever the load reports its progress.
-    pub fn on_progress(&mut self) {
-        match &self.first {
-            None => self.first = Some(self.read()),
-            Some(first) if self.last.is_none() && first.at.elapsed() >= self.duration => {
-                self.last = Some(self.read());
-            }
-            Some(_) => {}
+    pub fn on_progress(&mut self, progress: LoadProgress) {
+        if self.last.is_some() {
+            return;
+        }
+        let start = *self.start.get_or_insert_with(Instant::now);
+        if self.first.is_none() || progress.paused != self.paused {
+            self.paused = progress.paused;
+            self.first = Some(self.read());
+        } else if start.elapsed() >= self.duration + self.paused {
+            // In the pause of a switch, no node can be read.
+            self.last = Some(self.read()).filter(|it| !it.wait_seconds.is_empty());
         }
     }
 

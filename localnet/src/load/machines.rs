@@ -148,6 +148,7 @@ pub(super) async fn follow(
             total.done += progress.done;
             total.accepted += progress.accepted;
             total.confirmed += progress.confirmed;
+            total.paused = total.paused.max(progress.paused);
         }
         if !is_preparing {
             on_progress(total);

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use synod_experiment::timeline::Timeline;
 use synod_ledger::Amount;
-use synod_load::{Counts, LoadLimit, LoadPlan};
-use synod_scenario::measure::{LatencyHistogram, Stall};
+use synod_load::{Counts, EraCounts, LoadLimit, LoadPlan};
+use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 
 use crate::machines::ClockOffset;
 
 /// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
-/// `refused`, `unknown` and `not_sent`.
+/// `refused`, `unknown` and `not_sent`. The pause of a switch counts in no time and no rate.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
     /// The scheduled transactions per second; `None` for as many as the network takes.
@@ -66,9 +66,47 @@ pub struct LoadReport {
     /// The machines that sent the transactions, if the network spans machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub machines: Vec<MachineLoad>,
+    /// The results of each era, if the consensus was switched.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub eras: Vec<EraLoad>,
     /// Throughput and latency second by second, if the plan asks for them.
     #[serde(skip)]
     pub timeline: Option<Timeline>,
+}
+
+/// An era's part of a load. Its fields are those of [`EraCounts`].
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct EraLoad {
+    /// The era.
+    #[serde(flatten)]
+    pub span: EraSpan,
+    /// Whether a confirmed transaction was final.
+    pub is_final: bool,
+    /// The era's own transactions.
+    pub accepted: u64,
+    /// Those that were pending at its end.
+    pub carried_over: u64,
+    /// Its throughput.
+    pub confirmed_rate: f64,
+    /// Latencies to the acknowledgement.
+    pub acceptance: Latencies,
+    /// Latencies to a block of the same era.
+    pub confirmation: Latencies,
+}
+
+impl From<EraCounts> for EraLoad {
+    fn from(counts: EraCounts) -> Self {
+        Self {
+            span: counts.span,
+            is_final: counts.is_final,
+            accepted: counts.accepted,
+            carried_over: counts.carried_over,
+            confirmed_rate: counts.confirmed_rate,
+            acceptance: Latencies::of(&counts.acceptance),
+            confirmation: Latencies::of(&counts.confirmation),
+        }
+    }
 }
 
 /// A machine's part of a load.
@@ -116,6 +154,7 @@ impl LoadReport {
             unmeasured,
             interrupted: counts.interrupted,
             machines: Vec::new(),
+            eras: counts.eras.into_iter().map(EraLoad::from).collect(),
             timeline: counts.timeline,
         }
     }

@@ -103,7 +103,8 @@ impl Targets {
         let Some(network) = changes.poll()? else { return Ok(false) };
         let nodes = network.nodes();
         for list in [&mut self.present, &mut self.joining] {
-            list.retain(|target| nodes.find(&target.name).is_some());
+            let remaining = list.iter().filter_map(|target| nodes.find(&target.name));
+            *list = remaining.map(|index| Target::of(&network, index)).collect();
         }
         if self.present.is_empty() {
             *self = Self::all(&network);

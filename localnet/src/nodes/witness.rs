@@ -249,6 +249,7 @@ mod tests {
             is_full: true,
             is_honest: true,
             is_settled: true,
+            era: 1,
             final_height: None,
             weight_digits: weight.len(),
             weight: weight.to_owned(),

@@ -66,7 +66,7 @@ async fn check(options: &str, leaver: &str) {
 }
 
 /// The transactions of the chain that ends with this block.
-async fn confirmed_up_to(client: &Client, mut id: BlockId) -> Vec<TxId> {
+pub(crate) async fn confirmed_up_to(client: &Client, mut id: BlockId) -> Vec<TxId> {
     let mut confirmed = Vec::new();
     loop {
         let block = client.block_ids(BlockRef::Id(id)).await.expect("the node has the block");

@@ -14,6 +14,7 @@ use synod_text::escape;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;
+use crate::cli::era_figures;
 use crate::cli::signals::{is_interrupted, stop_flag, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -163,6 +164,11 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         totals(real),
         render(&table)
     );
+    for (backend, span) in [("Simulated", simulated), ("Real", real)] {
+        if let Some(table) = era_figures::of_run(shell, span.figures.eras()) {
+            text += &format!("\n\n{backend} eras\n{table}");
+        }
+    }
     let unmeasured = unmeasured(simulated, real);
     if !unmeasured.is_empty() {
         text += &format!("\n\nNot measured\n  {}", unmeasured.join("\n  "));

@@ -18,7 +18,7 @@ use synod_text::escape;
 
 use super::file::ScenarioFile;
 use super::searches;
-use crate::cli::COMMIT;
+use crate::cli::{COMMIT, era_figures};
 use crate::shell::{Shell, format_figure, render};
 use crate::units::{format_count, format_duration};
 
@@ -249,6 +249,9 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     let counted = (!outcome.engine_events.is_empty())
         .then(|| format!("engine     {}", format_counts(&outcome.engine_events, "")));
     lines.extend(counted.into_iter().chain([String::new()]));
+    if let Some(table) = run.figures.as_ref().and_then(|it| era_figures::of_run(shell, it.eras())) {
+        lines.extend([table, String::new()]);
+    }
     lines.extend(run.has_chain.then(|| block_tables(shell, outcome)).into_iter().flatten());
     let searches = searches::table(shell, run.searches.iter().map(|it| (run.seed, it)));
     lines.extend(searches.into_iter().flat_map(|table| [table, String::new()]));
