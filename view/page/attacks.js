@@ -113,15 +113,18 @@ function curve(results, successes) {
 export function attacks(page) {
   const { model } = page;
   const value = (/** @type {string} */ id) => Number(field(id).value);
-  const hasValidators = model.header.nodes.some((node) => node.role === "validator");
   const showFields = () => {
-    field("share").disabled = hasValidators;
+    // An attack begins in the present, whichever time is shown.
+    const present = model.eraAt(Infinity);
+    const { strategies = [] } = present.facts;
+    fill("strategy", strategies, () => strategies.map(([name, about]) => html("option", { title: about }, name)));
+    field("share").disabled = present.validators.length > 0;
     field("confirmations").disabled = field("strategy").value === "twins";
+  };
+  part("strategy").onchange = () => {
+    showFields();
     page.choose({});
   };
-  const options = (model.header.strategies ?? []).map(([name, about]) => html("option", { title: about }, name));
-  part("strategy").replaceChildren(...options);
-  part("strategy").onchange = showFields;
   showFields();
   part("confirmations").oninput = () => page.choose({});
   onSubmit("attack", () =>
@@ -135,7 +138,9 @@ export function attacks(page) {
   );
   return () => {
     const { moment } = page;
-    const all = model.attacks.last(Infinity, moment.time);
+    showFields();
+    const hasValidators = model.era.validators.length > 0;
+    const all = model.attacks.last(Infinity, moment.time).filter((step) => model.eraAt(step.time_ms) === model.era);
     const last = all.at(-1);
     const steps = all.filter((step) => step.payment === last?.payment);
     const confirmations = last?.confirmations ?? value("confirmations");
@@ -176,7 +181,7 @@ export function attacks(page) {
       taken > 0
         ? "its payment is gone: the coins went to the attacker"
         : `its payment with ${count(paid, "confirmation")}; it delivers at ${last.confirmations}`;
-    const power = `${percent(last.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`;
+    const power = `${percent(last.share)} of the ${model.era.power}`;
     const means = hasValidators
       ? "no validator"
       : `${model.names(last.attackers) || "a node of its own"}, with ${power}`;

@@ -28,7 +28,7 @@ function rowsOf(model, blocks) {
 
 /** @param {Page} page @param {NonNullable<ReturnType<balances>>} have @param {number} width */
 function purses({ model }, { merchant, attacker, state, isCheated, step }, width) {
-  const power = `${percent(step.share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`;
+  const power = `${percent(step.share)} of the ${model.era.power}`;
   const sides = [
     { who: `Merchant (${model.name(step.merchant)})`, has: merchant, note: state, isBad: isCheated },
     {

@@ -1,7 +1,7 @@
 // The tree of blocks, who is on which tip, and the facts of one block.
 
 import { fill, part, say, svg, terms } from "./dom.js";
-import { count, number, percent, short, stopwatch } from "./words.js";
+import { clipped, count, engineName, number, percent, short, stopwatch } from "./words.js";
 
 /** The most heights that are drawn, and the size of a block's cell. */
 const HEIGHTS_MAX = 40;
@@ -31,7 +31,8 @@ function rowsOf({ model, moment }, blocks) {
 function factsOf({ model, moment }, block) {
   const { seal } = block;
   const [maker, step] = [model.maker(block), model.attacks.at(moment.time)];
-  const share = model.header.nodes[maker ?? -1]?.share;
+  const [era, start] = [model.eraOf(block), model.eraStarts.get(block.id)];
+  const share = era?.facts.nodes[maker ?? -1]?.share;
   const withShare = (/** @type {string} */ what) =>
     share ? `, which began with ${percent(share)} of the ${what}` : "";
   const having = [...moment.holders]
@@ -45,6 +46,11 @@ function factsOf({ model, moment }, block) {
       `${short(block.id)}${by}, seen at ${stopwatch(block.time_ms)}; ${count(block.payments.length, "transaction")}, ${count(block.bytes, "byte")}`,
     ],
     [
+      "Era",
+      start !== undefined &&
+        `it begins era ${start.number}, of ${engineName(start.engine)}; a switch has made it final`,
+    ],
+    [
       "Work",
       seal.kind === "work" &&
         `${number(seal.hashes)} hashes expected${maker === undefined ? "" : `; found${by}${withShare("hash rate")}`}`,
@@ -55,7 +61,7 @@ function factsOf({ model, moment }, block) {
       "Certificate",
       seal.kind === "votes" &&
         seal.validators.length > 0 &&
-        `${seal.validators.length} of ${model.validators} validators in ${model.round} ${seal.view}: ${model.names(seal.validators)}`,
+        `${seal.validators.length} of ${era?.validators.length} validators in ${era?.round} ${seal.view}: ${model.names(seal.validators)}`,
     ],
     [
       "In the chain of",
@@ -101,6 +107,7 @@ export function chain(page) {
           blocks.at(-1)?.id,
           moment.tip?.id,
           tips,
+          model.eraStarts.size,
           choice.block,
           choice.nodes,
           step?.text,
@@ -113,10 +120,10 @@ export function chain(page) {
     }
     const block = chosen ?? moment.tip;
     terms("block", block ? factsOf(page, block) : []);
-    const view = model.views.at(moment.time);
+    const view = model.era.views.at(moment.time);
     say(
       "chain-hint",
-      view ? `${model.name(view.primary)} leads ${model.round} ${view.view}.` : "The main chain is the top row.",
+      view ? `${model.name(view.primary)} leads ${model.era.round} ${view.view}.` : "The main chain is the top row.",
     );
   };
 }
@@ -151,7 +158,8 @@ function tree(page, blocks) {
       ? "payment"
       : block.payments.includes(step?.rival ?? "") && "double spend";
     const classes = `block ${standing}${isMarked ? " marked" : ""}`;
-    const title = `Block ${block.height} by ${model.name(model.maker(block))}${holders.length > 0 ? `, the tip of ${model.names(holders)}` : ""}`;
+    const maker = model.eraStarts.has(block.id) ? "a switch" : model.name(model.maker(block));
+    const title = `Block ${block.height} by ${maker}${holders.length > 0 ? `, the tip of ${model.names(holders)}` : ""}`;
     return svg(
       "g",
       {
@@ -172,5 +180,19 @@ function tree(page, blocks) {
     );
   });
   const [width, height] = [0, 1].map((axis) => Math.max(0, ...blocks.map((block) => place(block)[axis])) + 40);
-  return svg("svg", { width, height }, svg("path", { class: "edge", d: edges.join("") }), ...boxes);
+  const eras = blocks.map((block) => {
+    const start = model.eraStarts.get(block.id);
+    if (!start) return undefined;
+    const x = place(block)[0] - COLUMN / 2;
+    const isShort = model.eraStarts.has(model.firstChild.get(block.id)?.id ?? "");
+    return svg(
+      "g",
+      { class: "era" },
+      svg("path", { d: `M${x},2V${height}` }),
+      svg("text", { x: x + 4, y: 11 }, `era ${start.number}${isShort ? "" : `: ${clipped(start.engine, 11)}`}`),
+    );
+  });
+  // The name of an era takes two columns.
+  const size = { width: width + (eras.some(Boolean) ? COLUMN : 0), height };
+  return svg("svg", size, svg("path", { class: "edge", d: edges.join("") }), ...eras, ...boxes);
 }

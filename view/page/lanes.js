@@ -23,9 +23,9 @@ const LETTER = 9.5;
 export function roleText(model, { role, round, leader }) {
   if (!round) return role;
   // In a DAG all nodes propose, and the picture marks the leader's vertex.
-  if (model.graph.isDag) return `in ${round.join(" ")}`;
+  if (model.era.graph.isDag) return `in ${round.join(" ")}`;
   if (role === "leader") return `leader of ${round.join(" ")}`;
-  const name = role === "voter" && model.hasLogs ? "follower" : role;
+  const name = role === "voter" && model.era.hasLogs ? "follower" : role;
   return `${name} in ${round.join(" ")}${leader === undefined ? ", no leader" : ` under ${model.name(leader)}`}`;
 }
 
@@ -59,7 +59,7 @@ function inLines(texts, letters, max) {
 
 /** What a card says besides votes. A classic without a state has its last line of the story. @param {Page} page @param {number} node @param {EngineState | undefined} state */
 function notes({ model, moment }, node, state) {
-  if (state?.values?.length) return model.hasLogs ? [] : valueTexts(state);
+  if (state?.values?.length) return model.era.hasLogs ? [] : valueTexts(state);
   const told = model.told.last(200, moment.time).findLast((it) => it.node === node && typeof it.from !== "number");
   return told ? [told.label ?? told.text] : [];
 }
@@ -82,7 +82,7 @@ function card(page, node, top, [width, height], isMeant) {
   const beside = room === 0 && !model.hasChain ? texts : [];
   const role = [state && roleText(model, state), ...beside].filter(Boolean).join("; ");
   const first = top + (height - LINE * (tallies.length + values.length)) / 2 + 7;
-  const isLeading = state?.role === "leader" && !model.graph.isDag;
+  const isLeading = state?.role === "leader" && !model.era.graph.isDag;
   const classes = ["card", isLeading && "leading", trouble && "troubled", isMeant && "meant"];
   return svg(
     "g",
@@ -104,7 +104,7 @@ function card(page, node, top, [width, height], isMeant) {
 
 /** The last rounds of vertices. @param {Page} page @param {Scene} scene @param {import("./spacetime.js").Frame} frame @param {number} row */
 function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom] }, row) {
-  const { graph } = model;
+  const { graph } = model.era;
   const recent = (/** @type {number} */ time) => graph.vertices.last(2 * ROUNDS_MAX * model.validators, time);
   const highest = Math.max(0, ...recent(scene.end).map((vertex) => vertex.round));
   const commit = scene.line ? scene.line.mark : graph.commits.at(moment.time);
@@ -171,7 +171,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
     return svg(
       "g",
       { class: classes.filter(Boolean).join(" "), transform: `translate(${x(round)},${y(author)})` },
-      svg("title", {}, `${model.name(author)}, ${model.round} ${round}`),
+      svg("title", {}, `${model.name(author)}, ${model.era.round} ${round}`),
       svg("circle", { r: radius }),
       sign && text([0, 7], "middle tick", sign),
       ...notes
@@ -180,7 +180,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
     );
   });
   const rounds = Array.from({ length: columns }, (_, index) =>
-    text([x(lowest + index), 18], "middle soft", `${model.round} ${lowest + index}`),
+    text([x(lowest + index), 18], "middle soft", `${model.era.round} ${lowest + index}`),
   );
   const key = "✓ certified · blue: committed · tinted: ordered by it · orange: the reason";
   return [...rounds, ...edges, ...circles, text([right, bottom - 6], "end soft", key)];
@@ -189,7 +189,7 @@ function graph({ model, moment }, scene, { nodes, y, box: [left, , right, bottom
 /** The messages of a picture: the last to have arrived, and those of a classic that are on their way. @param {Page["model"]} model @param {Scene} scene @param {number[]} nodes */
 function messagesOf(model, { line, end }, nodes) {
   // Beside logs there is room for one exchange, and heartbeats would hide it. They are drawn if there is no other.
-  const isHeartbeat = (/** @type {Message} */ it) => model.hasLogs && it.kind.startsWith("heartbeat");
+  const isHeartbeat = (/** @type {Message} */ it) => model.era.hasLogs && it.kind.startsWith("heartbeat");
   const isShown = (/** @type {Message} */ it) => nodes.includes(it.from) && nodes.includes(it.to) && !isMinor(it);
   const recent = model.messages.all
     .last(40 * MESSAGES_MAX, end)
@@ -199,7 +199,7 @@ function messagesOf(model, { line, end }, nodes) {
   const exchange = [...new Set(last.map((it) => it.arrived))].slice(-2);
   const coming = model.hasChain ? [] : model.messages.all.between(end, end + UNDER_WAY.ms);
   return {
-    messages: model.hasLogs ? last.filter((it) => exchange.includes(it.arrived)) : last,
+    messages: model.era.hasLogs ? last.filter((it) => exchange.includes(it.arrived)) : last,
     underWay: coming
       .filter((it) => it.sent <= end && isShown(it))
       .slice(0, UNDER_WAY.max)
@@ -215,7 +215,7 @@ function lastMessages({ model, moment }, scene, frame) {
   const from = Math.max(first - 1e-6, model.hasChain ? model.start : -1, line?.clearedAt ?? -Infinity);
   // A written text tells what is too long for a note, and what is lost.
   const isNoted = (/** @type {import("./spacetime.js").Happening} */ { kind, text }) =>
-    !(model.hasLogs && kind === "tip") &&
+    !(model.era.hasLogs && kind === "tip") &&
     (line?.clearedAt === undefined || (kind !== "lost" && text.length <= LETTERS_MAX));
   const events = happenings(model, nodes, from, end).filter(isNoted).slice(-MESSAGES_MAX);
   const times = [...[...messages, ...underWay].flatMap((it) => [it.sent, it.arrived]), ...events.map((it) => it.time)];
@@ -240,27 +240,27 @@ function lastMessages({ model, moment }, scene, frame) {
 }
 
 /** The width of the cards and logs, without messages or vertices. @param {Page["model"]} model */
-export const cardsWidth = (model) => (model.hasLogs ? NARROW_CARD + LOGS_WIDTH : CARD);
+export const cardsWidth = (model) => (model.era.hasLogs ? NARROW_CARD + LOGS_WIDTH : CARD);
 
 /** Without room beside the cards, it has only these. @param {Page} page @param {Scene} scene @param {Point} size */
 export function lanes(page, scene, [width, height]) {
   const { model, moment, choice } = page;
-  const voting = moment.present.filter((node) => model.header.nodes[node].role === "validator");
+  const voting = moment.present.filter((node) => model.era.validators.includes(node));
   const all = voting.length > 0 ? voting : moment.present;
   const nodes = [...new Set([...choice.nodes, ...all])].slice(0, ROWS_MAX).sort((one, other) => one - other);
   const row = Math.min(150, (height - 50) / nodes.length);
   const y = (/** @type {number} */ node) => 26 + row * (nodes.indexOf(node) + 0.5);
-  const left = model.hasLogs ? NARROW_CARD : CARD;
+  const left = model.era.hasLogs ? NARROW_CARD : CARD;
   const meant = scene.line?.nodes ?? choice.nodes;
   const cards = nodes.map((node) => card(page, node, y(node) - row / 2 + 3, [left, row - 6], meant.includes(node)));
   const more = nodes.length < all.length && text([20, height - 6], "soft", `${nodes.length} of ${all.length} nodes`);
   if (width <= left) return [...cards, more];
   /** @type {import("./spacetime.js").Frame} */
   const frame = { nodes, x: Number, y, box: [left, 0, width - 10, height], size: 19 };
-  const hasGraph = model.graph.vertices.times.length > 0;
+  const hasGraph = model.era.graph.vertices.times.length > 0;
   const isFramed = scene.line && nodes.some((node) => meant.includes(node));
   const note = more || (isFramed && text([20, height - 6], "soft", "thick frame: named in the sentence"));
-  if (model.hasLogs) {
+  if (model.era.hasLogs) {
     const right = left + LOGS_WIDTH;
     const messages = width > right ? lastMessages(page, scene, { ...frame, box: [right, 0, width - 10, height] }) : [];
     return [...cards, note, ...logs(page, scene, frame, row), ...messages];
@@ -270,9 +270,11 @@ export function lanes(page, scene, [width, height]) {
 
 /** Which vertex is committed, and why. @param {Page["model"]} model @param {At & Mark} mark */
 export function commitText(model, { id, reason, time_ms, node }) {
-  const vertex = model.graph.byId.get(id);
-  const noun = model.graph.labels(id, time_ms).find((label) => ["anchor", "leader"].includes(label)) ?? "vertex";
-  const what = vertex ? `the ${noun} of ${model.round} ${vertex.round}, by ${model.name(vertex.author)},` : "a vertex";
+  const vertex = model.era.graph.byId.get(id);
+  const noun = model.era.graph.labels(id, time_ms).find((label) => ["anchor", "leader"].includes(label)) ?? "vertex";
+  const what = vertex
+    ? `the ${noun} of ${model.era.round} ${vertex.round}, by ${model.name(vertex.author)},`
+    : "a vertex";
   // The picture has the vertices of all nodes, and so may show more votes than this one has seen.
   return `As ${model.name(node)} sees it, ${what} is committed${reason ? `, because ${reason}` : ""}.`;
 }

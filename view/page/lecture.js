@@ -19,15 +19,15 @@ function opening(model, time) {
   const nodes = [...model.nodes.keys()].filter((node) => isMember(model.nodesAt(time)[node]));
   const text = () => {
     const traitors = nodes.filter((node) => model.isTraitor(node));
-    const view = model.views.at(time);
+    const view = model.era.views.at(time);
     const what = isOverlayOnly(model)
       ? model.header.modes.join(", ")
       : model.hasChain
-        ? engineName(model.header.engine)
+        ? engineName(model.era.facts.engine)
         : model.header.name;
     const leader =
-      view && model.graph.vertices.times.length === 0
-        ? ` ${model.name(view.primary)} leads ${model.round} ${view.view}.`
+      view && model.era.graph.vertices.times.length === 0
+        ? ` ${model.name(view.primary)} leads ${model.era.round} ${view.view}.`
         : "";
     const lies =
       traitors.length > 0
@@ -70,7 +70,7 @@ export function lecture(page, story) {
   /** @param {number} step */
   const go = (step) => {
     // Nothing travels in a picture of vertices, and it has too many edges to be drawn in every frame.
-    const hasMotion = !isCalm.matches && model.graph.vertices.times.length === 0;
+    const hasMotion = !isCalm.matches && model.era.graph.vertices.times.length === 0;
     const isNext = step === page.choice.step + 1 && hasMotion;
     move = { from: clock.time, began: isNext ? performance.now() : -Infinity };
     page.choose({ step: Math.max(1, Math.min(last(), step)) });

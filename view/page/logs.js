@@ -14,7 +14,7 @@ function entriesOf({ model, moment }, node, first) {
   const log = model.nodes[node].engine.at(moment.time)?.log ?? [];
   const earlier = [];
   for (let index = first; index < Math.min(log[0]?.index ?? 0, first + COLUMNS); index++)
-    earlier.push(model.committed.get(index) ?? []);
+    earlier.push(model.era.committed.get(index) ?? []);
   return [...earlier.flat(), ...log].filter(({ index }) => index >= first && index < first + COLUMNS);
 }
 
@@ -37,7 +37,7 @@ export function logs(page, scene, { nodes, y, box: [left, , , bottom] }, row) {
       },
       svg("title", {}, `${model.name(node)}, entry ${index}`),
       svg("rect", { x: 4 - CELL / 2, y: -height / 2, width: CELL - 8, height, rx: 6 }),
-      entry && text([0, 7], `middle strong${entry.is_committed ? " inside" : ""}`, `${model.round} ${entry.term}`),
+      entry && text([0, 7], `middle strong${entry.is_committed ? " inside" : ""}`, `${model.era.round} ${entry.term}`),
     );
   };
   const rows = nodes.flatMap((node) => {

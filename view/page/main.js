@@ -16,6 +16,7 @@ import { protocolPanel } from "./picture.js";
 import { search } from "./search.js";
 import { command, isExported, isLive, readRecords } from "./session.js";
 import { Story, storyPanel } from "./story.js";
+import { switchButton } from "./switch.js";
 import { Clock, timeControls } from "./time.js";
 import { count, engineName } from "./words.js";
 
@@ -86,7 +87,8 @@ function start(header) {
   const showMembers = () => {
     const all = model.nodesAt(clock.time);
     const nodes = count(all.filter(isMember).length, header.is_simulated ? "simulated node" : "real node");
-    say("about", `${nodes}, ${engineName(header.engine)}${isLive ? "" : ", recorded"}. ${header.about}`);
+    const era = model.era.number > 1 ? ` in era ${model.era.number}` : "";
+    say("about", `${nodes}, ${engineName(model.era.facts.engine)}${era}${isLive ? "" : ", recorded"}. ${header.about}`);
     // A node that has left cannot be clicked, so it would stay chosen.
     page.choice.nodes = page.choice.nodes.filter((node) => all[node] && all[node].role !== "removed");
   };
@@ -98,6 +100,7 @@ function start(header) {
   part("save-recording").hidden = isExported;
   for (const tab of TABS) part(`${tab}-tab`).onclick = () => page.choose({ tab });
 
+  switchButton(page);
   const graph = network(page);
   const controls = timeControls(page);
   const slides = lecture(page, story);
@@ -131,6 +134,7 @@ function start(header) {
     if (isMoving || (now >= dueAt && !isPressed && (isStale || clock.time !== page.moment.time))) {
       const began = performance.now();
       isStale = false;
+      model.era = model.eraAt(clock.time);
       page.moment = new Moment(model, clock.time, page.moment);
       for (const tab of TABS) {
         part(`${tab}-tab`).ariaPressed = String(tab === page.choice.tab);
@@ -149,9 +153,12 @@ function start(header) {
   };
   requestAnimationFrame(frame);
   return (/** @type {Entry} */ record) => {
-    story.add(record);
-    model.add(record);
-    story.addLast(record);
+    if (!model.admit(record)) return;
+    model.inEraAt(record.time_ms, () => {
+      story.add(record);
+      model.add(record);
+      story.addLast(record);
+    });
     isStale = true;
   };
 }

@@ -1,22 +1,22 @@
 // All that the records have told, kept so that it can be read at any time.
 
-import { Graph } from "./graph.js";
+import { Era } from "./era.js";
 import { Messages } from "./messages.js";
 import { entry, Timeline } from "./timeline.js";
-import { duration, learnKind, learnVotes, stopwatch } from "./words.js";
+import { duration, learnKind, stopwatch } from "./words.js";
 
 /** The most names in a list. */
 const NAMED_MAX = 6;
 
 /** The events that change who can reach whom. */
-const TOPOLOGY_EVENTS = ["connection", "fault", "nodes", "partition", "state", "watch"];
+const TOPOLOGY_EVENTS = ["connection", "era", "fault", "nodes", "partition", "state", "watch"];
 
 /** Whether a node belongs to the network. @param {NodeFacts | undefined} facts */
 export const isMember = (facts) => facts !== undefined && facts.role !== "attacker" && facts.role !== "removed";
 
 class NodeHistory {
   /** @type {Timeline<string>} */ behaviour = new Timeline();
-  /** @type {Timeline<EngineState>} */ engine = new Timeline();
+  /** @type {Timeline<EngineState | undefined>} */ engine = new Timeline();
   /** @type {Timeline<Fault>} */ fault = new Timeline();
   /** Whether it is connected, by peer. @type {Map<number, Timeline<boolean>>} */ peers = new Map();
   /** @type {Timeline<string>} */ state = new Timeline();
@@ -29,9 +29,9 @@ export class Model {
   /** @type {Timeline<AttackStep>} */ attacks = new Timeline();
   /** @type {Map<string, Block>} */ blockById = new Map();
   /** @type {Timeline<Block>} */ blocks = new Timeline();
-  /** The committed entries of replicated logs, by index. @type {Map<number, LogEntry>} */ committed = new Map();
+  /** @type {Timeline<Era>} */ eras = new Timeline();
+  /** By the id of its block. @type {Map<string, EraStart>} */ eraStarts = new Map();
   /** The first block on each parent. @type {Map<string, Block>} */ firstChild = new Map();
-  graph = new Graph();
   /** All nodes after each change of a real network. @type {Timeline<NodeFacts[]>} */ memberships = new Timeline();
   messages = new Messages();
   /** Has a value for each message and line of a run without a chain. @type {Timeline<null>} */ moves = new Timeline();
@@ -44,13 +44,11 @@ export class Model {
   /** @type {Timeline<At & { name: string }>} */ timers = new Timeline();
   /** @type {Timeline<Told>} */ told = new Timeline();
   /** Has a value for each change in who can reach whom. @type {Timeline<null>} */ topology = new Timeline(2_000_000);
-  /** @type {Timeline<{ view: number, primary: number }>} */ views = new Timeline();
   start = Infinity;
   end = 0;
   /** The time up to which a live source has told everything. */
   present = 0;
   hasEnded = false;
-  hasLogs = false;
   hasZones = false;
   /** The number of bits with which ids are shown. It only grows, so that a node keeps its id. */
   idBits = 0;
@@ -62,9 +60,46 @@ export class Model {
     this.firstNodes = header.nodes;
     /** The run of a classic has none: its nodes tell their own story, within milliseconds. */
     this.hasChain = header.engine !== "none";
-    learnVotes(header.votes ?? []);
+    /** The era that is shown, or that of the record which is being read. */
+    this.era = this.#addEra(-Infinity, header);
     this.nodes = header.nodes.map(() => new NodeHistory());
     this.nodeByAddress = new Map(header.nodes.map((node, index) => [node.address, index]));
+  }
+
+  /** @param {number} time @param {EraFacts} facts */
+  #addEra(time, facts) {
+    const era = new Era(facts);
+    this.eras.add(time, era);
+    for (const start of facts.eras ?? []) this.eraStarts.set(start.block, start);
+    return era;
+  }
+
+  /** @param {number} time */
+  eraAt(time) {
+    return this.eras.at(time) ?? this.eras.values[0];
+  }
+
+  /** A block's era, unless that had ended before the first record. @param {Block} block */
+  eraOf(block) {
+    return this.eras.last(Infinity, block.time_ms).findLast((era) => era.height <= block.height);
+  }
+
+  /** Does something in the era of a time. @template T @param {number} time @param {() => T} work */
+  inEraAt(time, work) {
+    const shown = this.era;
+    this.era = this.eraAt(time);
+    const result = work();
+    this.era = shown;
+    return result;
+  }
+
+  /** Makes a record name nodes in place of validators. Returns whether it still counts. @param {Entry} record */
+  admit(record) {
+    const era = record.event === "block" ? this.eraOf(record) : this.eraAt(record.time_ms);
+    if (era) era.renumber(record);
+    else if (record.event === "block" && record.seal.kind === "votes") record.seal.validators = [];
+    // The last state of an old engine can come after the record of the switch.
+    return record.event !== "engine" || era === this.eraAt(Infinity);
   }
 
   /** @param {Entry} record */
@@ -94,10 +129,12 @@ export class Model {
         this.hasEnded = true;
         return;
       case "engine":
-        this.graph.add(record);
-        this.hasLogs ||= record.log !== undefined;
-        for (const it of record.log ?? []) if (it.is_committed) entry(this.committed, it.index, () => it);
+        this.era.add(record);
         return node.engine.add(time, record);
+      case "era":
+        for (const { engine } of this.nodes) if (engine.times.length > 0) engine.add(time, undefined);
+        this.#addEra(time, record);
+        return this.#changeNodes(time, record.nodes);
       case "fault":
         return node.fault.add(time, record);
       case "nodes":
@@ -129,7 +166,7 @@ export class Model {
         entry(this.adoptions, record.id, () => ({ count: 0 })).count++;
         return node.tip.add(time, record.id);
       case "view":
-        return this.views.add(time, record);
+        return this.era.views.add(time, record);
       case "watch":
         return disconnect(node, time);
     }
@@ -191,8 +228,10 @@ export class Model {
   maker(block) {
     if (block.seal.kind === "genesis") return undefined;
     // Recordings of pBFT by older programs have no addresses. There, the view names the primary.
-    if (block.seal.kind === "votes")
-      return this.nodeByAddress.get(block.miner ?? "") ?? block.seal.view % this.validators;
+    if (block.seal.kind === "votes") {
+      const validators = this.eraOf(block)?.validators ?? [];
+      return this.nodeByAddress.get(block.miner ?? "") ?? validators[block.seal.view % validators.length];
+    }
     if (this.header.is_simulated) return block.node;
     const address = block.seal.kind === "stake" ? block.seal.owner : (block.miner ?? "");
     // Several nodes can mine for one wallet. The maker is the first to have its block.
@@ -204,11 +243,6 @@ export class Model {
   /** A time, as precisely as the run needs. @param {number} time */
   stamp(time) {
     return this.hasChain ? stopwatch(time) : duration(Math.max(0, time));
-  }
-
-  /** What the engine calls a period with one leader. */
-  get round() {
-    return this.nodes[0].engine.values.at(-1)?.round?.[0] ?? (this.header.engine === "pbft" ? "view" : "round");
   }
 
   /** A node's routing tables at a time, or else its first ones. @param {number} node @param {number} time @returns {Tables | undefined} */
@@ -241,7 +275,7 @@ export class Model {
   }
 
   get validators() {
-    return this.header.nodes.filter((node) => node.role === "validator").length || 1;
+    return this.era.validators.length || 1;
   }
 
   /** @param {number | undefined} node */

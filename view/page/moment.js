@@ -116,7 +116,7 @@ export class Moment {
       behaviour !== "honest" && behaviour,
       fault?.delay_ms ? `+${fault.delay_ms} ms` : false,
       fault?.loss ? `loses ${Math.round(100 * fault.loss)} %` : false,
-      model.views.at(time)?.primary === node && "leader",
+      model.era.views.at(time)?.primary === node && "leader",
     ].filter((badge) => typeof badge === "string");
   }
 

@@ -56,10 +56,7 @@ export function nodePanel(page) {
       ["Engine", engine && [roleText(model, engine), ...valueTexts(engine)].join("; ")],
       ["Votes", engine?.tallies?.map((it) => `${tallyText(it)}: ${model.names(it.voters)}`).join("; ")],
       ["Tip", tip && `block ${number(tip.height)} (${short(tip.id)}), ${STANDINGS[moment.standing(node)]}`],
-      [
-        "Share",
-        share !== undefined && `${percent(share)} of the ${model.header.engine === "pos" ? "stake" : "hash rate"}`,
-      ],
+      ["Share", share !== undefined && `${percent(share)} of the ${model.era.power}`],
       ["Peers", model.names(peers(false), 12) || "none"],
       ["Cut from", model.names(peers(true), 12)],
       [

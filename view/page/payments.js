@@ -10,12 +10,17 @@ const POINTS = 40;
  * @param {Page} page @param {number} time
  */
 export function paymentFigures({ model, moment }, time) {
-  const span = Math.max(10_000, 10 * model.header.block_time_ms);
+  const span = Math.max(10_000, 10 * model.eraAt(time).facts.block_time_ms);
+  // Only the era of that time counts, so the pause of a switch is in no latency.
+  const began = model.eras.times[model.eras.count(time) - 1];
   // The blocks that a real network had before anybody looked come all at once, and say nothing about the present.
-  const from = Math.max(time - span, model.start + (model.header.is_simulated ? 0 : 1000));
+  const from = Math.max(time - span, began, model.start + (model.header.is_simulated ? 0 : 1000));
   const blocks = model.blocks.between(from, time).filter((block) => moment.main.has(block));
   const waits = blocks.flatMap((block) =>
-    block.payments.map((id) => block.time_ms - (model.payments.get(id)?.submitted?.time_ms ?? NaN)),
+    block.payments.map((id) => {
+      const sent = model.payments.get(id)?.submitted?.time_ms ?? NaN;
+      return sent >= began ? block.time_ms - sent : NaN;
+    }),
   );
   const known = waits.filter((wait) => wait >= 0).sort((one, other) => one - other);
   return {

@@ -37,7 +37,7 @@ export function picture(page, scene, search) {
   if (attack?.split) return splitPicture(page, attack, attack.split);
   if ((isOverlayOnly(model) && isTable(model, model.header.modes[0])) || (model.hasZones && !model.hasChain))
     return frame(SIZE, "The nodes of the DHT", lookup(page, scene, SIZE));
-  const hasValidators = model.header.nodes.some((node) => node.role === "validator");
+  const hasValidators = model.era.validators.length > 0;
   if (!model.hasChain || (hasValidators && !moment.attack))
     return frame(SIZE, "The nodes and their votes", lanes(page, scene, SIZE));
   return frame(SIZE, "The branches of the chain", branches(page, scene, SIZE));
@@ -46,12 +46,12 @@ export function picture(page, scene, search) {
 /** The panel shows what no other does: the states of engines, their vertices, a lookup, or twins. @param {Page} page */
 export function protocolPanel(page) {
   const { model } = page;
-  const voters = model.nodes.filter((_, node) => model.header.nodes[node].role === "validator");
   return () => {
+    const voters = model.era.validators.map((node) => model.nodes[node]);
     const { moment, choice } = page;
     const chosen = chosenSearch(page);
     const search = chosen && isTable(model, chosen.mode) ? chosen : undefined;
-    const hasGraph = model.graph.vertices.times.length > 0;
+    const hasGraph = model.era.graph.vertices.times.length > 0;
     part("protocol").hidden = !search && voters.every(({ engine }) => engine.times.length === 0);
     if (part("protocol").hidden) return;
     const attack = search ? undefined : model.attacks.at(moment.time);
@@ -62,7 +62,7 @@ export function protocolPanel(page) {
       say("protocol-hint", "");
       return void fill("protocol-picture", attack, () => [splitPicture(page, attack, split)]);
     }
-    const commit = search ? undefined : model.graph.commits.at(moment.time);
+    const commit = search ? undefined : model.era.graph.commits.at(moment.time);
     say("protocol-hint", commit ? commitText(model, commit) : "");
     const states = search ? [] : [moment.topology.key, voters.map(({ engine }) => engine.count(moment.time))];
     const scene = { end: moment.time };

@@ -29,19 +29,19 @@ export function tellEngine(story, state) {
   for (const { index, term } of state.log ?? []) {
     const old = last?.log?.find((it) => it.index === index);
     if (old?.term === term || index < (last?.log?.[0]?.index ?? 0)) continue;
-    const what = `entry ${index} of ${model.round} ${term}`;
-    const verb = old ? `replaced an entry of ${model.round} ${old.term} by` : "appended";
+    const what = `entry ${index} of ${model.era.round} ${term}`;
+    const verb = old ? `replaced an entry of ${model.era.round} ${old.term} by` : "appended";
     story.join(state, `${verb} ${what}`, (who) => `${who} ${verb} ${what}.`, { level: "detail" });
   }
   for (const { id, round, author, parents } of vertices) {
-    if (model.graph.byId.has(id)) continue;
-    const earlier = Math.max(0, ...parents.map((parent) => model.graph.byId.get(parent)?.round ?? 0));
-    const edges = `, with ${parents.length > 1 ? "edges to vertices" : "an edge to that"} of ${model.round} ${earlier}`;
+    if (model.era.graph.byId.has(id)) continue;
+    const earlier = Math.max(0, ...parents.map((parent) => model.era.graph.byId.get(parent)?.round ?? 0));
+    const edges = `, with ${parents.length > 1 ? "edges to vertices" : "an edge to that"} of ${model.era.round} ${earlier}`;
     const text = (/** @type {string} */ who) =>
-      `${who} made a vertex of ${model.round} ${round}${earlier > 0 ? edges : ""}.`;
+      `${who} made a vertex of ${model.era.round} ${round}${earlier > 0 ? edges : ""}.`;
     story.join({ time_ms: time, node: author }, `round ${round}`, text, { level: "detail" });
   }
-  const commits = marks.filter((mark) => mark.label === "committed" && !model.graph.hasMark(mark));
+  const commits = marks.filter((mark) => mark.label === "committed" && !model.era.graph.hasMark(mark));
   for (const mark of commits) {
     const text = () => commitText(model, { ...mark, time_ms: time, node });
     story.tell({ time, nodes: [node], text, tone: "quiet", mark });
@@ -52,15 +52,15 @@ export function tellEngine(story, state) {
 export function tellLeader(story, record) {
   const { model } = story;
   const { time_ms: time, view, primary } = record;
-  const last = model.views.values.at(-1);
+  const last = model.era.views.values.at(-1);
   const key = `view ${view} ${primary}`;
-  const leads = () => `${model.name(primary)} leads ${model.round} ${view}`;
+  const leads = () => `${model.name(primary)} leads ${model.era.round} ${view}`;
   // Some engines change their leader with every round.
   const isNews = !last || last.primary !== primary || last.view !== view;
   const since = isNews && last ? (story.troubledSince ?? firstViewChange(model, time)) : undefined;
   if (isNews) story.troubledSince = undefined;
   if (!last || since === undefined) {
-    const level = (!last && view === 0) || model.graph.vertices.times.length > 0 ? "routine" : undefined;
+    const level = (!last && view === 0) || model.era.graph.vertices.times.length > 0 ? "routine" : undefined;
     return story.join(record, key, () => `${leads()}.`, { level, tone: last && "quiet" });
   }
   const text = () => {
@@ -78,7 +78,7 @@ export function tellLeader(story, record) {
 
 /** For recordings without the states of engines. @param {Story["model"]} model @param {number} time */
 function firstViewChange(model, time) {
-  const since = Math.max(model.views.times.at(-1) ?? 0, time - CHANGE_MS_MAX);
+  const since = Math.max(model.era.views.times.at(-1) ?? 0, time - CHANGE_MS_MAX);
   return model.messages.all.between(since, time).find((it) => classOf(it) === "view change" && it.kind !== "new_view")
     ?.sent;
 }

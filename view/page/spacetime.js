@@ -37,8 +37,10 @@ export function happenings(model, nodes, from, to) {
     );
     each(
       engine,
-      ({ remark }, time, last) =>
-        remark && remark !== last?.remark && all.push({ time, node, text: remark.split(",")[0], kind: "note" }),
+      (state, time, last) =>
+        state?.remark &&
+        state.remark !== last?.remark &&
+        all.push({ time, node, text: state.remark.split(",")[0], kind: "note" }),
     );
   }
   for (const { time_ms: time, node, text, label = text, from: sender } of model.told.between(from, to).slice(-100)) {

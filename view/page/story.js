@@ -5,7 +5,7 @@ import { isMember } from "./model.js";
 import { tellEngine, tellHops, tellLeader } from "./protocol-story.js";
 import { messagesOf } from "./search.js";
 import { entry, Timeline } from "./timeline.js";
-import { capitalised, caption, coins, count, duration, isMinor, number, percent, short } from "./words.js";
+import { capitalised, caption, coins, count, duration, engineName, isMinor, number, percent, short } from "./words.js";
 
 /** The most lines that are shown. */
 const LINES_MAX = 200;
@@ -16,7 +16,8 @@ const JOIN_MS = { chain: 2000, classic: 1 };
 const AROUND_MS = 100;
 
 /** @param {import("./model.js").Model} model @param {Line} line */
-export const sentence = (model, line) => line.text(model.names(line.nodes.toSorted((one, other) => one - other)));
+export const sentence = (model, line) =>
+  model.inEraAt(line.time, () => line.text(model.names(line.nodes.toSorted((one, other) => one - other))));
 
 const STATES = new Map([
   ["stopped", "crashed"],
@@ -73,6 +74,8 @@ export class Story {
         return tell(`${record.text}.`, { level: model.header.lesson && "routine" });
       case "engine":
         return tellEngine(this, record);
+      case "era":
+        return this.#era(record);
       case "fault":
         // The steps of the attack tell why its node is cut off.
         return isAttacker ? undefined : this.#fault(record, node.fault.values.at(-1));
@@ -106,7 +109,10 @@ export class Story {
       case "state":
         if ((node.state.values.at(-1) ?? (isAttacker ? "stopped" : "running")) === record.state) return;
         if (isAttacker) return tell(`The attacker's own node has ${record.state === "running" ? "joined" : "left"}.`);
-        return this.join(record, record.state, (who) => `${who} ${STATES.get(record.state) ?? record.state}.`);
+        return this.join(record, record.state, (who) => `${who} ${STATES.get(record.state) ?? record.state}.`, {
+          // A simulated switch restarts all nodes at one instant.
+          isRedundant: () => model.eras.times.includes(time),
+        });
       case "story":
         return tell(`${record.text}.`, { nodes: node ? [record.node] : [] });
       case "tip": {
@@ -118,6 +124,22 @@ export class Story {
       case "view":
         return tellLeader(this, record);
     }
+  }
+
+  /** @param {At & EraFacts} record */
+  #era({ time_ms: time, nodes, engine }) {
+    const { model } = this;
+    this.troubledSince = undefined;
+    this.#byKey.clear();
+    this.#members(time, nodes);
+    const before = model.era;
+    const text = () => {
+      const { number: era, height, validators } = model.era;
+      const what =
+        era > before.number ? `Era ${era} begins at block ${number(height)}` : `The chain is back in era ${era}`;
+      return `${what}: ${engineName(engine)}${validators.length > 0 ? `, validated by ${model.names(validators)}` : ""}.`;
+    };
+    this.tell({ time, nodes: [], text, tone: "loud" });
   }
 
   /** @param {number} time @param {NodeFacts[]} all */
@@ -154,6 +176,8 @@ export class Story {
     const maker = model.maker(block);
     const sibling = model.firstChild.get(block.parent);
     const text = () => {
+      const start = model.eraStarts.get(block.id);
+      if (start) return `Block ${number(block.height)} is the first of era ${start.number}, and final.`;
       const step = model.attackAt(block.time_ms);
       const made = `Block ${number(block.height)}${maker === undefined ? "" : ` by ${model.name(maker)}`}`;
       const price = step?.price ? coins(step.price) : "the coins";
@@ -237,7 +261,8 @@ export class Story {
       const makers = model.names([...new Set(adopted.flatMap((block) => model.maker(block) ?? []))], 3);
       const isMerchants = model.attacks.values.some((step) => lost.includes(step.payment));
       const payments = ` That reverted ${count(lost.length, "transaction")}${isMerchants ? ", the merchant's included" : ""}.`;
-      const branch = `a heavier branch${makers && ` by ${makers}`}`;
+      const isSwitch = adopted.some((block) => model.eraStarts.has(block.id));
+      const branch = isSwitch ? "the new era" : `a heavier branch${makers && ` by ${makers}`}`;
       return `${who} dropped ${count(record.depth, "block")} for ${branch}.${lost.length > 0 ? payments : ""}`;
     };
     this.join(record, `from ${old.id}`, text, { block: old.id, tone: "loud" });

@@ -3,20 +3,35 @@
 
 declare const d3: typeof import("d3-force");
 
-interface Header {
+/** What a switch of the consensus changes. */
+interface EraFacts {
+  engine: string;
+  votes?: string[];
+  block_time_ms: number;
+  nodes: NodeFacts[];
+  strategies?: [string, string][];
+  /** All eras of the chain after the first. */
+  eras?: EraStart[];
+}
+
+/** The first block of an era. */
+interface EraStart {
+  number: number;
+  engine: string;
+  block: string;
+  height: number;
+}
+
+interface Header extends EraFacts {
   event: "network";
   name: string;
   about: string;
   is_simulated: boolean;
-  engine: string;
-  votes?: string[];
-  block_time_ms: number;
+  engines?: [string, string][];
   speed: number;
-  nodes: NodeFacts[];
   wallets: string[];
   modes: string[];
   behaviours: [string, string][];
-  strategies?: [string, string][];
   scenario?: string;
   theory: number[][];
   /** In a tour: when the lesson begins, the names and titles of all lessons, and its written text. */
@@ -209,6 +224,7 @@ type Entry = At &
     | { event: "connection"; peer: number; up: boolean }
     | { event: "end"; text: string }
     | ({ event: "engine" } & EngineState)
+    | ({ event: "era" } & EraFacts)
     | ({ event: "fault" } & Fault)
     | { event: "move"; text: string; nodes: number[]; begins: boolean }
     | { event: "nodes"; nodes: NodeFacts[] }

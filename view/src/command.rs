@@ -2,8 +2,9 @@
 
 use serde::Deserialize;
 use synod_collections::Collect;
+use synod_consensus::engine;
 use synod_localnet::control::faults::selection;
-use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
+use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 
 use crate::record::CONFIRMATIONS_MAX;
@@ -68,6 +69,10 @@ pub(crate) enum Command {
         node: usize,
         words: String,
     },
+    /// Begins a new era.
+    Switch {
+        engine: String,
+    },
 }
 
 /// The maximum number of attacks of one command.
@@ -80,7 +85,7 @@ impl Command {
     /// The nodes that the command names.
     pub(crate) fn nodes(&self) -> &[usize] {
         match self {
-            Self::Attack { .. } | Self::Heal | Self::Pace { .. } => &[],
+            Self::Attack { .. } | Self::Heal | Self::Pace { .. } | Self::Switch { .. } => &[],
             Self::Behave { nodes, .. } | Self::Delay { nodes, .. } | Self::Lose { nodes, .. } => {
                 nodes
             }
@@ -94,7 +99,7 @@ impl Command {
     /// Like [`nodes`](Self::nodes), to change them.
     pub(crate) fn nodes_mut(&mut self) -> &mut [usize] {
         match self {
-            Self::Attack { .. } | Self::Heal | Self::Pace { .. } => &mut [],
+            Self::Attack { .. } | Self::Heal | Self::Pace { .. } | Self::Switch { .. } => &mut [],
             Self::Behave { nodes, .. } | Self::Delay { nodes, .. } | Self::Lose { nodes, .. } => {
                 nodes
             }
@@ -109,7 +114,10 @@ impl Command {
     pub(crate) fn check(&self, node_count: usize) -> Result<(), String> {
         let require =
             |is_met: bool, message: &str| if is_met { Ok(()) } else { Err(message.to_owned()) };
-        let names_nodes = !matches!(self, Self::Attack { .. } | Self::Heal | Self::Pace { .. });
+        let names_nodes = !matches!(
+            self,
+            Self::Attack { .. } | Self::Heal | Self::Pace { .. } | Self::Switch { .. }
+        );
         require(!names_nodes || !self.nodes().is_empty(), "choose a node first")?;
         require(
             self.nodes().iter().all(|node| *node < node_count),
@@ -145,6 +153,9 @@ impl Command {
             Self::Search { words, .. } => {
                 require(words.contains(char::is_alphanumeric), "enter a word to search for")
             }
+            Self::Switch { engine } => {
+                require(engine::find(engine).is_some(), "there is no such engine")
+            }
             _ => Ok(()),
         }
     }
@@ -178,6 +189,7 @@ impl Command {
             Self::Restart { .. } => format!("Restart {who}"),
             Self::Resume { .. } => format!("Resume {who}"),
             Self::Search { words, .. } => format!("Search from {who} for “{words}”"),
+            Self::Switch { engine } => format!("Switch the consensus to {engine}"),
         }
     }
 
@@ -201,6 +213,12 @@ impl Command {
             Self::Pause { .. } => vec![Action::Pause { at, peers }],
             Self::Restart { .. } => vec![crash(peers.clone()), Action::Start { at, peers }],
             Self::Resume { .. } => vec![Action::Resume { at, peers }],
+            Self::Switch { ref engine } => {
+                let mut switch = Switch::default();
+                switch.at = at;
+                switch.engine = Some(engine.clone());
+                vec![Action::Switch(Box::new(switch))]
+            }
             Self::Attack { .. } | Self::Pace { .. } | Self::Pay { .. } | Self::Search { .. } => {
                 Vec::new()
             }
@@ -262,6 +280,7 @@ mod tests {
             (r#"{"do":"cut","nodes":[0,1]}"#, "leave at least one node on the other side"),
             (r#"{"do":"lose","nodes":[0],"loss":1.5}"#, "the loss must be from 0 to 100 %"),
             (r#"{"do":"search","node":0,"words":" -- "}"#, "enter a word to search for"),
+            (r#"{"do":"switch","engine":"--help"}"#, "there is no such engine"),
             (r#"{"do":"pace","speed":-1}"#, "this speed is out of range"),
         ] {
             assert_eq!(parse(text).check(2), Err(expected.to_owned()));

@@ -11,12 +11,13 @@ use crate::Feed;
 const INDEX: &str = include_str!("../page/index.html");
 
 /// The page's own modules. The last one starts the page.
-const MODULES: [(&str, &str); 36] = [
+const MODULES: [(&str, &str); 38] = [
     ("attacks.js", include_str!("../page/attacks.js")),
     ("branches.js", include_str!("../page/branches.js")),
     ("chain.js", include_str!("../page/chain.js")),
     ("diagram.js", include_str!("../page/diagram.js")),
     ("dom.js", include_str!("../page/dom.js")),
+    ("era.js", include_str!("../page/era.js")),
     ("facts.js", include_str!("../page/facts.js")),
     ("faults.js", include_str!("../page/faults.js")),
     ("graph.js", include_str!("../page/graph.js")),
@@ -43,6 +44,7 @@ const MODULES: [(&str, &str); 36] = [
     ("split.js", include_str!("../page/split.js")),
     ("spread.js", include_str!("../page/spread.js")),
     ("story.js", include_str!("../page/story.js")),
+    ("switch.js", include_str!("../page/switch.js")),
     ("time.js", include_str!("../page/time.js")),
     ("timeline.js", include_str!("../page/timeline.js")),
     ("waves.js", include_str!("../page/waves.js")),

@@ -23,9 +23,8 @@ use synod_node::api::types::FindMode;
 use self::members::Numbering;
 use crate::Feed;
 use crate::paths::Path;
-use crate::record::{FORMAT, Header, Note, strategies, success_by_theory};
+use crate::record::{EraFacts, FORMAT, Header, Note, engines, success_by_theory};
 use crate::sim::behaviours;
-use synod_scenario::attack::script::Target;
 
 /// How long the nodes are still followed after the last page has closed. A page that is loaded
 /// again misses nothing.
@@ -45,6 +44,8 @@ pub struct RealNetwork {
     chain: ChangeWatch,
     /// Whether the records must outlast a reset.
     is_recorded: AtomicBool,
+    /// Whether the network runs a protocol that this process has not loaded.
+    lacks_protocol: AtomicBool,
     /// The program that executes commands.
     program: PathBuf,
     /// Turns the arguments of a command into the line that a person would type.
@@ -81,6 +82,7 @@ impl RealNetwork {
             network: Mutex::new(Arc::new(network)),
             numbering,
             is_recorded: AtomicBool::new(false),
+            lacks_protocol: AtomicBool::new(false),
             program,
             command_line: Box::new(command_line),
             origin_ms: unix_ms(),
@@ -196,6 +198,18 @@ fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
     FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
 }
 
+/// The description stands in for a genesis that cannot be read.
+fn era_facts(network: &Network) -> EraFacts {
+    let described = &network.description().chain;
+    let about = described.consensus.about();
+    EraFacts {
+        engine: about.name,
+        votes: about.votes,
+        block_time_ms: described.block_time.as_millis() as u64,
+        ..network.chain().map(|chain| EraFacts::of(&chain)).unwrap_or_default()
+    }
+}
+
 fn header(network: &Network, numbering: Numbering) -> Header {
     let description = network.description();
     let wallets = Wallets::of(network.dir());
@@ -205,24 +219,18 @@ fn header(network: &Network, numbering: Numbering) -> Header {
     payers.shared_sort_by_key(|name| {
         description.chain.wallets.iter().all(|wallet| wallet.name != *name)
     });
-    let block_time_ms = description.chain.block_time.as_millis() as u64;
-    let about = description.chain.consensus.about();
     Header {
         format: FORMAT,
         name: description.chain.name.clone(),
         about: String::new(),
         is_simulated: false,
-        engine: about.name,
-        votes: about.votes,
-        block_time_ms,
+        era: era_facts(network),
+        engines: engines(),
         speed: 1.0,
         nodes: numbering.facts(network),
         wallets: payers,
         modes: modes(network).map(FindMode::name).collect(),
         behaviours: behaviours(),
-        strategies: network
-            .chain()
-            .map_or_else(|_| Vec::new(), |chain| strategies(&Target::new(chain, Vec::new(), 0))),
         theory: success_by_theory(),
     }
 }

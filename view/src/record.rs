@@ -2,12 +2,14 @@
 //! nodes. All name nodes by their index in the [`Header`].
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use serde::Serialize;
 use synod_collections::SharedSort;
-use synod_ledger::Address;
+use synod_consensus::{Chain, engine};
+use synod_ledger::{Address, Era, Height};
 use synod_localnet::attack::AttackStep;
-use synod_peer::observation::ShortId;
+use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::{DuelParams, Wait};
@@ -31,10 +33,10 @@ pub(crate) struct Header {
     pub(crate) name: String,
     pub(crate) about: String,
     pub(crate) is_simulated: bool,
-    pub(crate) engine: &'static str,
-    /// The kinds of messages that decide a block.
-    pub(crate) votes: &'static [&'static str],
-    pub(crate) block_time_ms: u64,
+    #[serde(flatten)]
+    pub(crate) era: EraFacts,
+    /// The engines that the chain can switch to, each with a description.
+    pub(crate) engines: Vec<(&'static str, &'static str)>,
     /// The factor on time at which a person can follow.
     pub(crate) speed: f64,
     pub(crate) nodes: Vec<NodeFacts>,
@@ -44,10 +46,49 @@ pub(crate) struct Header {
     pub(crate) modes: Vec<&'static str>,
     /// The behaviours that a node can be given, each with a description.
     pub(crate) behaviours: Vec<(&'static str, &'static str)>,
-    /// The strategies of double spends that apply, the default first, each with a description.
-    pub(crate) strategies: Vec<(&'static str, &'static str)>,
     /// See [`success_by_theory`].
     pub(crate) theory: Vec<Vec<f64>>,
+}
+
+/// What a switch of the consensus changes, besides the roles of the nodes.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct EraFacts {
+    pub(crate) engine: &'static str,
+    /// The kinds of messages that decide a block.
+    pub(crate) votes: &'static [&'static str],
+    pub(crate) block_time_ms: u64,
+    /// The strategies of double spends that apply, the default first, each with a description.
+    pub(crate) strategies: Vec<(&'static str, &'static str)>,
+    /// All eras of the chain after the first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) eras: Vec<EraStart>,
+}
+
+/// The first block of an era.
+#[derive(Debug, Serialize)]
+pub(crate) struct EraStart {
+    number: u32,
+    engine: String,
+    block: ShortId,
+    height: Height,
+}
+
+impl EraFacts {
+    pub(crate) fn of(chain: &Arc<Chain>) -> Self {
+        let start = |era: &Era| EraStart {
+            number: era.number(),
+            engine: era.engine.as_str().to_owned(),
+            block: short_id(era.block().id().0),
+            height: era.height(),
+        };
+        Self {
+            engine: chain.about().name,
+            votes: chain.about().votes,
+            block_time_ms: chain.block_time().as_millis() as u64,
+            strategies: strategies(&Target::new(Arc::clone(chain), Vec::new(), 0)),
+            eras: chain.genesis().eras().iter().map(start).collect(),
+        }
+    }
 }
 
 /// The field `lesson`, which a tour adds to the header of each lesson. The records of a tour are
@@ -104,6 +145,12 @@ pub(crate) enum Note {
     End {
         text: String,
     },
+    /// The chain is in another era. These facts and nodes take the place of the header's.
+    Era {
+        #[serde(flatten)]
+        facts: EraFacts,
+        nodes: Vec<NodeFacts>,
+    },
     /// A move of the scenario's schedule begins or ends. It may be recorded after later events.
     Move {
         text: String,
@@ -130,6 +177,10 @@ pub(crate) enum Note {
     State {
         node: usize,
         state: &'static str,
+    },
+    /// A line for the story.
+    Story {
+        text: String,
     },
     /// A node's position in the overlays, and the nodes in its tables by their role.
     Tables {
@@ -165,8 +216,13 @@ pub(crate) struct Search {
     pub(crate) path: Vec<Hop>,
 }
 
-/// See [`Header::strategies`].
-pub(crate) fn strategies(target: &Target) -> Vec<(&'static str, &'static str)> {
+/// See [`Header::engines`].
+pub(crate) fn engines() -> Vec<(&'static str, &'static str)> {
+    engine::all().map(|about| (about.name, about.summary)).collect()
+}
+
+/// See [`EraFacts::strategies`].
+fn strategies(target: &Target) -> Vec<(&'static str, &'static str)> {
     let params = Params::of(&target.chain);
     let mut all = Strategy::ALL.to_vec();
     all.retain(|strategy| Attack::new(strategy, target.clone(), params).is_ok());

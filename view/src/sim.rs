@@ -2,6 +2,7 @@
 //! would.
 
 mod attack;
+mod eras;
 mod lesson;
 mod live;
 mod moves;
@@ -17,17 +18,17 @@ use synod_peer::observation::{
     MessageFacts, Observation, Observed, ShortId, short_id, stored_block,
 };
 use synod_peer::{Behaviour, Command, Peer};
-use synod_scenario::attack::script::Target;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::{Scenario, ScenarioPlan, Trial};
 use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 
+use self::eras::{EraWatch, node_facts};
 pub use self::lesson::{Cue, Lesson, tour};
 pub use self::live::LiveRun;
 use self::moves::MoveWatch;
 use self::searches::SearchWatch;
 use self::tables::TableWatch;
-use crate::record::{FORMAT, Header, NodeFacts, Note, strategies, success_by_theory};
+use crate::record::{EraFacts, FORMAT, Header, Note, engines, success_by_theory};
 use crate::{Feed, ViewError};
 
 /// The maximum number of nodes of a simulation that is shown.
@@ -96,6 +97,7 @@ struct State {
     details_from_ms: f64,
     /// By node.
     engines: Vec<EngineWatch>,
+    eras: EraWatch,
     moves: MoveWatch,
     searches: SearchWatch,
     tables: TableWatch,
@@ -130,6 +132,7 @@ impl Recorder {
                 EngineWatch::default();
                 if peers <= DETAILED_PEERS_MAX { peers } else { 1 }
             ],
+            eras: EraWatch::new(plan),
             moves: MoveWatch::new(&scenario.schedule),
             searches: SearchWatch::default(),
             tables: TableWatch::new(peers),
@@ -168,6 +171,11 @@ impl Recorder {
 
 impl State {
     fn on_event(&mut self, at: Time, event: &NetEvent<'_, Peer>) {
+        match event {
+            NetEvent::Started(_) => self.eras.started_at = at,
+            NetEvent::State(_, node) => self.look_at_era(node),
+            _ => {}
+        }
         self.searches.on_event(at, event);
         let note = |note: Note| self.feed.note(millis(at), &note);
         self.searches.begun.take().into_iter().for_each(note);
@@ -261,6 +269,7 @@ impl State {
             (Effect::Broadcast { to, message }, _) if is_watched => send(to, message),
             (Effect::Send { to, message }, _) if is_watched => send(&[*to], message),
             (_, Some(block)) => {
+                self.eras.on_block(block);
                 self.blocks.insert(short_id(block.id().0)).then(|| Observation::Block(block.into()))
             }
             (_, None) => Observation::of_event(effect).filter(|what| match what {
@@ -271,7 +280,9 @@ impl State {
                 _ => true,
             }),
         };
-        what.into_iter().for_each(|what| self.observe(at, peer, what));
+        if let Some(what) = what {
+            self.observe_in_era(at, peer, what);
+        }
     }
 
     fn is_recorded(&self, message: &MessageFacts) -> bool {
@@ -330,31 +341,18 @@ fn speed(plan: &ScenarioPlan) -> f64 {
 }
 
 fn header(scenario: &Scenario, plan: &ScenarioPlan) -> Header {
-    let engine = plan.chain.about().name;
-    let keys = plan.chain.genesis().engine.validators();
-    let id_of = |node: usize| plan.validators().id_of(PeerId(node as u32));
-    let total: u64 = plan.power.iter().sum();
-    let node = |(node, power): (usize, &u64)| NodeFacts {
-        name: name(node),
-        address: id_of(node).map(|id| keys[usize::from(id.0)].key.address()),
-        share: (keys.is_empty() && total > 0)
-            .then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
-        role: id_of(node).map(|_| "validator"),
-    };
     Header {
         format: FORMAT,
         name: scenario.name.clone(),
         about: scenario.about.clone(),
         is_simulated: true,
-        engine,
-        votes: plan.chain.about().votes,
-        block_time_ms: plan.chain.block_time().as_millis() as u64,
+        era: EraFacts::of(&plan.chain),
+        engines: if plan.has_chain() { engines() } else { Vec::new() },
         speed: speed(plan),
-        nodes: plan.power.iter().enumerate().map(node).collect(),
+        nodes: node_facts(plan),
         wallets: Vec::new(),
         modes: modes(plan).iter().map(|mode| searches::find_mode(*mode).name()).collect(),
         behaviours: behaviours(),
-        strategies: strategies(&Target::new(plan.chain.clone(), Vec::new(), 0)),
         theory: success_by_theory(),
     }
 }

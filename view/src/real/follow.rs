@@ -93,6 +93,7 @@ impl RealNetwork {
         // The node tells all its connections again.
         self.note(&Note::Watch { node });
         let network = self.network();
+        self.check_protocol(&network);
         let ahead_ms = self.numbering.index(node).map_or(0.0, |it| network.clock_ahead_ms(it));
         let has_timers = network.nodes().count() <= TIMED_NODES_MAX;
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
@@ -155,14 +156,16 @@ impl RealNetwork {
 
     async fn follow_states(&self) {
         let mut states = BTreeMap::new();
-        for (index, entry) in self.network().nodes().iter() {
-            if let Some(name) = entry.adversary.clone() {
-                self.note(&Note::Behaviour { node: self.numbering.number(index), name });
-            }
-        }
+        let mut adversaries = BTreeMap::new();
         loop {
             let network = self.network();
             for index in network.indices() {
+                // A switch can make a node Byzantine, or honest again.
+                let adversary = network.nodes()[index].adversary.clone();
+                if adversaries.insert(index, adversary.clone()).flatten() != adversary {
+                    let name = adversary.unwrap_or_else(|| "honest".to_owned());
+                    self.note(&Note::Behaviour { node: self.numbering.number(index), name });
+                }
                 let state = match network.state(index) {
                     PeerState::Paused { .. } => "paused",
                     PeerState::Ready(_) => "running",

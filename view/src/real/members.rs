@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use synod_localnet::LocalnetError;
 use synod_localnet::nodes::network::Network;
 use synod_node::api::client::Client;
 
 use super::follow::STATE_INTERVAL;
-use super::{RealNetwork, lock};
+use super::{RealNetwork, era_facts, lock};
 use crate::record::{NodeFacts, Note};
 
 /// Maps a node's index in the network to its number in the records. The attacker's node follows
@@ -58,18 +60,38 @@ impl Numbering {
 }
 
 impl RealNetwork {
-    /// The network as it is now. A change is recorded before any record can name a new node.
+    /// The network as it is now. A change is recorded before any record can name a new node,
+    /// or come from a new era.
     pub(super) fn network(&self) -> Arc<Network> {
         let mut network = lock(&self.network);
         if let Some(new) = network.refreshed() {
             lock(&self.numbers).extend(self.numbering.by_peer_id(&new));
             let nodes = self.numbering.facts(&new);
-            if nodes != self.numbering.facts(&network) {
+            let before = &network.description().chain;
+            let after = &new.description().chain;
+            if after.id == before.id && after.era != before.era {
+                self.note(&Note::Era { facts: era_facts(&new), nodes });
+            } else if nodes != self.numbering.facts(&network) {
                 self.note(&Note::Nodes { nodes });
             }
             *network = Arc::new(new);
         }
         Arc::clone(&network)
+    }
+
+    /// Says once that the page cannot follow a switch to a protocol which is not loaded.
+    pub(super) fn check_protocol(&self, network: &Network) {
+        let is_missing = network.is_outdated()
+            && matches!(
+                Network::open(network.dir(), &self.program),
+                Err(LocalnetError::Protocol(_))
+            );
+        let was_missing = self.lacks_protocol.swap(is_missing, Ordering::Relaxed);
+        if is_missing && !was_missing {
+            let text = "The network has switched to a protocol that this page lacks; run \
+                        `synod view` with its `--protocol`";
+            self.note(&Note::Story { text: text.to_owned() });
+        }
     }
 
     /// The number of the node with a peer id. A guest has none.

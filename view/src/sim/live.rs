@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use synod_dht::search::Question;
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::config::Check;
+use synod_scenario::config::{Action, Check};
 use synod_scenario::oracle::Oracles;
 use synod_scenario::{Scenario, ScenarioPlan, Trial, advance};
 use synod_sim::model::Span;
@@ -199,7 +199,13 @@ impl Simulation {
         let (trial, net) = self.world.parts_mut();
         for action in &actions {
             let drawn = action.draw(self.scenario.peers, self.scenario.seed);
-            trial.execute(net, &drawn.map_err(|error| error.to_string())?);
+            match drawn.map_err(|error| error.to_string())? {
+                Action::Switch(_) if self.attack.is_some() => {
+                    return Err("an attack is running".to_owned());
+                }
+                Action::Switch(switch) => trial.switch(net, &switch)?,
+                drawn => trial.execute(net, &drawn),
+            }
             self.scenario.actions.push(action.clone());
         }
         if !matches!(command, Command::Pay { .. } | Command::Search { .. }) {

@@ -52,7 +52,8 @@ impl Network {
         is_stopped() && !self.is_changing() && self.refreshed().is_none() && is_stopped()
     }
 
-    fn is_outdated(&self) -> bool {
+    /// Whether its manifest has changed since it was opened.
+    pub fn is_outdated(&self) -> bool {
         Version::of(&self.dir) != self.version
     }
 }
