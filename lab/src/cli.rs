@@ -10,6 +10,8 @@ mod conformance;
 mod context;
 mod discover;
 mod down;
+mod engine_args;
+mod era_figures;
 mod experiment;
 mod fault;
 mod groups;
@@ -39,10 +41,12 @@ mod spelling_tests;
 mod stake;
 mod status;
 mod swarm;
+mod switch;
 mod timeline;
 mod tour;
 mod tx;
 mod up;
+mod validator;
 mod view;
 mod violation;
 mod wallet;
@@ -133,6 +137,14 @@ enum Command {
     Down,
     /// Delete the chain and begin a new one, with the same settings, nodes and wallets
     Reset(reset::ResetArgs),
+    /// Change the consensus engine, its parameters or its validators, and keep the ledger
+    Switch(switch::SwitchArgs),
+    /// Add, remove or list validators
+    #[command(
+        subcommand,
+        after_help = "Example:\n  synod validator list\n  synod validator add peer6"
+    )]
+    Validator(validator::ValidatorCommand),
     /// Show the height, tip, connections and hash rate of every node
     Status(status::StatusArgs),
     /// Show the network, or a recording, as a live page in the browser
@@ -407,6 +419,8 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Merchant(args) => merchant::run(context, args).await,
         Command::Up(args) => up::run(context, args).await,
         Command::Reset(args) => reset::run(context, args).await,
+        Command::Switch(args) => switch::run(context, args).await,
+        Command::Validator(command) => validator::run(context, command).await,
         Command::View(args) => view::run(context, args).await,
         Command::Tour(args) => tour::run(context.shell, args).await,
         Command::Logs(args) => logs::run(context, args).await,
@@ -460,7 +474,8 @@ fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
         write_remark("error", &usage_message(&error));
         return Exit::Usage;
     }
-    if quoted_arguments(&error).iter().any(|(_, text)| text.ends_with(" <ENGINE>")) {
+    let is_engine = |text: &str| text.ends_with(" <ENGINE>") || text == "[ENGINE]";
+    if quoted_arguments(&error).iter().any(|(_, text)| is_engine(text)) {
         let tip = vec![hints::LOAD_PROTOCOL.into()];
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tip));
     }

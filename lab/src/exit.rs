@@ -101,6 +101,7 @@ impl From<&LocalnetError> for Exit {
             | E::Running { .. }
             | E::Slurm { .. }
             | E::StoresDamaged { .. }
+            | E::Switch(_)
             | E::TimedOut { .. }
             | E::TooFewPeers { .. } => Self::Setup,
             E::NoPeerAnswers { .. } | E::WasReset => Self::Network,

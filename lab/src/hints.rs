@@ -27,7 +27,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
         E::Conflicted { .. } => "`synod tx show ID` names the other transaction",
-        E::Contradiction { option, .. } => of_contradiction(option),
+        E::Contradiction { option, got, .. } => return Some(of_contradiction(option, got)),
         E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
             "use --dir with an empty or new directory"
         }
@@ -38,7 +38,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             return Some(format!("`synod snapshot remove {name}` removes it"));
         }
         E::PortInUse { .. } => "choose another --api-port, or leave it out for free ports",
-        E::NoStakes { .. } => "`synod up --consensus pos` creates a proof-of-stake network",
+        E::NoStakes { .. } => "`synod switch pos` changes this network to proof of stake",
         E::Stake { .. } => {
             "`synod stake show` shows the locked coins; unconfirmed changes do not count yet"
         }
@@ -65,6 +65,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         }
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
         E::Removal(refusal) => return Some(refusal.hint()),
+        E::Switch(error) => return Some(error.hint()),
         E::Protocol(error) => of_protocol(error)?,
         E::StoresDamaged { peers, running, .. } => {
             let names = Vec::from_iter(peers.iter().map(|peer| peer.name.as_str()));
@@ -112,15 +113,25 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
     Some(hint.to_owned())
 }
 
-fn of_contradiction(option: &str) -> &'static str {
-    match option {
+fn of_contradiction(option: &str, wanted: &str) -> String {
+    const ANOTHER: &str = "to create another network, use another --dir";
+    let command = match option {
+        "block_time" => format!("`synod switch --block-time {wanted}`"),
+        "consensus" => format!("`synod switch {wanted}`"),
+        "lottery" => format!("`synod switch --lottery {wanted}`"),
+        "params" => "`synod switch --param NAME=VALUE`".to_owned(),
+        "validators" => format!("`synod switch --validators {wanted}`"),
         "nodes" => {
-            "`synod node add` and `synod node remove` change this network; to create another \
-             network, use another --dir"
+            return format!(
+                "`synod node add` and `synod node remove` change this network; {ANOTHER}"
+            );
         }
-        FOREIGN_GENESIS => "put the file back, or begin a new chain with `synod reset`",
-        _ => "to create another network, use another --dir",
-    }
+        FOREIGN_GENESIS => {
+            return "put the file back, or begin a new chain with `synod reset`".to_owned();
+        }
+        _ => return ANOTHER.to_owned(),
+    };
+    format!("{command} changes that, and keeps the ledger; {ANOTHER}")
 }
 
 /// The hint for damaged stores at the nodes `names`, beside which `running` nodes run.
@@ -141,8 +152,8 @@ fn of_damage(names: &str, running: usize) -> String {
 const fn of_protocol(error: &ProtocolError) -> Option<&'static str> {
     match error {
         ProtocolError::Changed { .. } => Some(
-            "undo the change, or begin anew: a network with `synod reset`, an experiment without \
-             --resume",
+            "undo the change. Or let a network go on with the new code by `synod down` and \
+             `synod switch`, and run an experiment without --resume",
         ),
         ProtocolError::Missing { .. } => Some(LOAD_PROTOCOL),
         ProtocolError::Failed(_) | ProtocolError::Load(_) => None,

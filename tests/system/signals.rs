@@ -22,9 +22,11 @@ const SHORT: &str = "\
     invite man-pages mempool new-classic new-engine new-overlay node-init node-set overlay peers \
     put reorg report reset scenario-export sim-list sim-schema snapshot-list snapshot-remove \
     snapshot-revert snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign \
-    wallet-balance wallet-export wallet-import wallet-list wallet-new wallet-show wallet-utxos";
-/// The commands that leave nodes running, and are signalled in the tests of membership.
-const CHANGES: [&str; 2] = ["node-add", "node-remove"];
+    validator-list wallet-balance wallet-export wallet-import wallet-list wallet-new wallet-show \
+    wallet-utxos";
+/// The commands that leave nodes running, and are signalled in the tests of membership and eras.
+const CHANGES: [&str; 5] =
+    ["node-add", "node-remove", "switch", "validator-add", "validator-remove"];
 
 /// A report whose field `interrupted` is true.
 const REPORT: Partial = Partial::new("/interrupted", "true", "interrupted");

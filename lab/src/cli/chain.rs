@@ -10,13 +10,13 @@ use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use serde_json::{Value, json};
 use synod_collections::Collect;
-use synod_ledger::Height;
+use synod_ledger::{BlockId, Height};
 use synod_localnet::inspect::block_tree::BlockTree;
 use synod_localnet::inspect::status::SafetyViolation;
 use synod_localnet::inspect::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
-    BlockInfo, BlockRef, BlockSummary, ChainQuery, IdBeginning, MempoolInfo, MempoolQuery,
+    BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, IdBeginning, MempoolInfo, MempoolQuery,
 };
 
 use super::context::{Context, PeerArg};
@@ -119,7 +119,9 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
         }
     }
     let violation = peer.violation();
-    Ok(show(context, value, violation.as_ref(), || chain_table(context, &blocks) + &note))
+    let eras = peer.eras().await?;
+    let text = || chain_table(context, &blocks, &eras) + &note + &era_table(context, &eras, limit);
+    Ok(show(context, value, &eras, violation.as_ref(), text))
 }
 
 async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandError> {
@@ -131,16 +133,21 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
     let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();
     let violation = SafetyViolation::find(peers.iter().map(|peer| &peer.status));
     let value = json!({ "tips": tips, "nodes": tree.blocks() });
-    Ok(show(context, value, violation.as_ref(), || tree::draw(&tree)))
+    let eras = peers[0].eras().await?;
+    Ok(show(context, value, &eras, violation.as_ref(), || tree::draw(&tree, &eras)))
 }
 
 /// Prints a result, and the safety violation if nodes report one. Returns the exit code.
 fn show(
     context: &Context,
     mut value: Value,
+    eras: &[EraInfo],
     violation: Option<&SafetyViolation>,
     text: impl FnOnce() -> String,
 ) -> Exit {
+    if !eras.is_empty() {
+        value["eras"] = json!(eras);
+    }
     if let Some(violation) = violation {
         value["violation"] = json!(violation.proof);
     }
@@ -156,7 +163,8 @@ pub(super) async fn block(context: &Context, command: BlockCommand) -> Result<()
         BlockArg::Id(beginning) => BlockRef::Id(peer.block_id(&beginning).await?),
     };
     let info = peer.client.block(block).await.map_err(|error| peer.error(error))?;
-    context.shell.result(&info, || block_text(context, &info));
+    let eras = peer.eras().await?;
+    context.shell.result(&info, || block_text(context, &info, &eras));
     Ok(())
 }
 
@@ -170,7 +178,7 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
     Ok(())
 }
 
-fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
+fn chain_table(context: &Context, blocks: &[BlockSummary], eras: &[EraInfo]) -> String {
     let mut rows = Vec::new();
     for (index, block) in blocks.iter().enumerate() {
         // The time since the parent, which is the next block in the list. The parent of the last
@@ -180,7 +188,7 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
             .map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
         let seconds = interval.map_or("-".to_owned(), |millis| format!("{:.1}", millis / 1_000.0));
         let miner = block.maker.clone().or_else(|| Some(block.miner?.to_string()));
-        let miner = miner.unwrap_or_else(|| "-".to_owned());
+        let miner = era_mark(eras, block.id).or(miner).unwrap_or_else(|| "-".to_owned());
         let height = block.height.to_string();
         let payments = block.payments.to_string();
         let bytes = block.bytes.to_string();
@@ -193,7 +201,34 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
     layout::table(context.shell, &header, &rows, &[maker])
 }
 
-fn block_text(context: &Context, info: &BlockInfo) -> String {
+/// Says that a block begins an era, if it does.
+fn era_mark(eras: &[EraInfo], block: BlockId) -> Option<String> {
+    let era = eras.iter().find(|era| era.block == block)?;
+    Some(format!("(era {} begins: {})", era.number, era.engine))
+}
+
+/// The latest eras, after an empty line. Their first blocks may lie far below the listed ones.
+fn era_table(context: &Context, eras: &[EraInfo], limit: u32) -> String {
+    if eras.is_empty() {
+        return String::new();
+    }
+    let mut table = context.shell.table(&["#ERA", "ENGINE", "#FIRST BLOCK", "#VALIDATORS"]);
+    for era in eras.iter().rev().take(limit.max(LIMIT) as usize) {
+        let validators = match era.validators.len() {
+            0 => "-".to_owned(),
+            count => count.to_string(),
+        };
+        table.add_row([
+            era.number.to_string(),
+            era.engine.clone(),
+            era.height.to_string(),
+            validators,
+        ]);
+    }
+    format!("\n\n{}", render(&table))
+}
+
+fn block_text(context: &Context, info: &BlockInfo, eras: &[EraInfo]) -> String {
     let summary = &info.summary;
     let active = if info.active { "on the active chain" } else { "not on the active chain" };
     let mut text = format!(
@@ -201,6 +236,10 @@ fn block_text(context: &Context, info: &BlockInfo) -> String {
          confirmations  {} ({active})\nsize           {} bytes\n",
         summary.id, summary.height, summary.parent, info.root, info.confirmations, summary.bytes
     );
+    if let Some(era) = eras.iter().find(|era| Some(era.number) == summary.era) {
+        let begins = if era.block == summary.id { ", which this block begins" } else { "" };
+        let _ = writeln!(text, "era            {} ({}){begins}", era.number, era.engine);
+    }
     for output in &info.coinbase.outputs {
         let _ = writeln!(text, "coinbase       {} to {}", output.amount, output.to);
     }

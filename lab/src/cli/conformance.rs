@@ -10,7 +10,7 @@ use super::context::program;
 use super::signals::is_interrupted;
 use super::signals::workers::Awaited;
 use super::sim::single;
-use super::{choices, up};
+use super::{choices, engine_args};
 use crate::check::conformance;
 use crate::error::CommandError;
 use crate::shell::{Shell, render};
@@ -37,7 +37,7 @@ pub(super) struct ConformanceArgs {
 pub(super) fn run(shell: Shell, args: ConformanceArgs) -> Result<(), CommandError> {
     let ConformanceArgs { consensus, params } = args;
     // A wrong parameter is the user's mistake, and no failure of the engine.
-    let fields = up::fields(&params);
+    let fields = engine_args::fields(&params);
     Settings { consensus, params: fields, validators: 4, ..Settings::default() }.describe()?;
     let engine = consensus.about().name;
     let program = program()?;

@@ -89,23 +89,46 @@ impl Context {
         if let Some(address) = selected.address() {
             return Ok(ReachablePeer::at(address).await?);
         }
-        let network = self.network()?;
-        Ok(match &selected.peer {
-            Some(name) => network.reach(network.find(name)?).await?,
-            None => network.witness().await?,
-        })
+        let reach = async |network: &Network| match &selected.peer {
+            Some(name) => network.reach(network.find(name)?).await,
+            None => network.witness().await,
+        };
+        let mut network = self.network()?;
+        let peer = reach(&network).await;
+        if !peer.as_ref().is_ok_and(|peer| peer.status.settled) && self.outwait(&mut network).await
+        {
+            return Ok(reach(&network).await?);
+        }
+        Ok(peer?)
     }
 
     /// Connects to the APIs of all nodes. Fails if none answers.
     pub(super) async fn reach_all(
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, CommandError> {
-        Ok(self.network()?.reach_all().await?)
+        let mut network = self.network()?;
+        let peers = network.reach_all().await;
+        if peers.is_err() && self.outwait(&mut network).await {
+            return Ok(network.reach_all().await?);
+        }
+        Ok(peers?)
     }
 
     /// Returns the nodes that answer. Fails if none does.
     pub(super) async fn reachable(&self) -> Result<Vec<ReachablePeer>, CommandError> {
         Ok(self.reach_all().await?.into_iter().filter_map(Result::ok).collect())
+    }
+
+    /// Waits for a change, such as a switch, for which nodes may be down. Returns whether there was
+    /// one.
+    async fn outwait(&self, network: &mut Network) -> bool {
+        let is_changing = network.is_changing();
+        if is_changing {
+            let spinner = self.shell.spinner("waiting for another command");
+            drop(Network::hold_off_changes(network.dir()).await);
+            spinner.finish_and_clear();
+        }
+        network.refresh() || is_changing
     }
 }
 

@@ -10,7 +10,7 @@ use synod_localnet::LocalnetError;
 use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::pay::minters::Minters;
 use synod_localnet::pay::stake::{
-    StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status,
+    StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, draws_by_stake, stake_status,
 };
 use synod_localnet::setup::miner::guest_key;
 use synod_text::counted;
@@ -113,7 +113,7 @@ async fn change(
     )
     .await?;
     context.shell.result(&receipt, || receipt_text(action, &receipt));
-    if action == StakeAction::Lock && !context.shell.json {
+    if action == StakeAction::Lock && !context.shell.json && !note_if_unused(&peer) {
         let network = context.network().ok();
         tokio::select! {
             minters = Minters::ask(&peer, network.as_ref()) => {
@@ -140,8 +140,11 @@ async fn show(context: &Context, name: Option<&str>, peer: &PeerArg) -> Result<(
         (Some(_), [stake]) => context.shell.result(stake, text),
         _ => context.shell.result(&json!({ "stakes": stakes }), text),
     }
+    if context.shell.json || note_if_unused(&peer) {
+        return Ok(());
+    }
     for ShownStake { status, .. } in &stakes {
-        if status.stake.locked > Amount::ZERO && !context.shell.json {
+        if status.stake.locked > Amount::ZERO {
             note_if_idle(context, &peer, &minters, status.wallet.as_deref(), status.address);
         }
     }
@@ -154,6 +157,17 @@ struct ShownStake<'a> {
     #[serde(flatten)]
     status: StakeStatus,
     minted_by: Vec<&'a str>,
+}
+
+/// Says so if the current engine has no use for stake, and returns whether it did.
+fn note_if_unused(peer: &ReachablePeer) -> bool {
+    let engine = &peer.status.chain.engine;
+    let is_unused = !draws_by_stake(engine);
+    if is_unused {
+        let note = format!("stake makes no blocks under {engine}, only after `synod switch pos`");
+        write_remark("note", &note);
+    }
+    is_unused
 }
 
 /// Says what to do if no node was seen to mint for a stake.

@@ -6,6 +6,7 @@ use clap::Args;
 use comfy_table::{Cell, Color};
 use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
 use synod_localnet::inspect::waiting;
+use synod_node::api::types::WaitingFor;
 
 use super::context::Context;
 use super::layout::{self, Screen};
@@ -91,8 +92,10 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         .chain(network.peers.iter().filter_map(|peer| {
             Some(clock_lead_line(&peer.name, peer.status.as_ref()?.clock_lead_ms?))
         }))
+        .chain(era_line(network))
         .chain(consensus_line(network))
         .chain(waiting::reasons(network))
+        .chain(remedy(network).map(str::to_owned))
         .chain(network.machines.iter().map(machines::status_line))
         .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
@@ -102,6 +105,28 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
 pub(super) fn clock_lead_line(name: &str, lead_ms: u64) -> String {
     let lead = format_duration(Duration::from_secs(lead_ms.saturating_add(500) / 1_000));
     format!("{name} is still {lead} ahead of its clock, because its time never runs backwards")
+}
+
+/// The current era. `None` before the first switch.
+pub(super) fn era_line(network: &NetworkStatus) -> Option<String> {
+    let reported = network.peers.iter().filter_map(|peer| peer.status.as_ref()?.era.as_ref());
+    match reported.max_by_key(|era| era.number) {
+        Some(era) => Some(format!("era {}: {} since block {}", era.number, era.engine, era.height)),
+        None => Some(format!("era {}: {}", network.era?, network.consensus.about().name)),
+    }
+}
+
+/// What revives a network whose commits conflict, or whose quorum is down.
+fn remedy(network: &NetworkStatus) -> Option<&'static str> {
+    if network.conflict.is_some() && network.violation().is_none() {
+        return Some(violation::REMEDY);
+    }
+    let mut reports = network.peers.iter().filter_map(|it| it.status.as_ref()?.waiting.as_ref());
+    let lacks_quorum = reports.any(|waiting| waiting.reason == WaitingFor::Quorum);
+    (lacks_quorum && network.peers.iter().any(|peer| peer.pid.is_none())).then_some(
+        "`synod fault restart NODES` brings validators back, or `synod switch` if their disks are \
+         lost;\n`synod validator remove NODES` goes on without them",
+    )
 }
 
 /// The latest round with its leader, and how far the chain is final. `None` if the engine has
@@ -212,6 +237,7 @@ mod tests {
             joined: Vec::new(),
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,
+            era: None,
             agree: false,
             conflict: None,
             cut: false,

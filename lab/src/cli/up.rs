@@ -22,7 +22,7 @@ use synod_localnet::setup::settings::{Settings, SettingsFile};
 use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
-pub(super) use self::args::{UpArgs, fields};
+pub(super) use self::args::UpArgs;
 use self::start::start;
 pub(super) use self::start::{progress_text, wait_for_leader, wait_usable};
 use self::watch::watch_status;

@@ -62,10 +62,14 @@ pub(super) fn conflict_text(conflict: &str) -> String {
 /// Appends the violation to a command's output, if there is one.
 pub(super) fn append(output: String, violation: Option<&SafetyViolation>) -> String {
     match violation {
-        Some(violation) => format!("{output}\n\n{}", text(&violation.proof)),
+        Some(violation) => format!("{output}\n\n{}\n{REMEDY}", text(&violation.proof)),
         None => output,
     }
 }
+
+/// How a chain goes on after a violation.
+pub(super) const REMEDY: &str =
+    "`synod switch --at BLOCK --yes` goes on from one side, and drops the other.";
 
 #[cfg(test)]
 mod tests {

@@ -165,8 +165,8 @@ fn attack(
     let invalid = |message: String| LocalnetError::InvalidRequest { message };
     let target = network.target()?;
     if !target.chain.has_finality() {
-        let message = "equivocation needs validators that make blocks final; create them with \
-                       `synod up --consensus pbft`";
+        let message = "equivocation needs validators that make blocks final; run `synod switch \
+                       pbft` first";
         return Err(invalid(message.to_owned()));
     }
     if colluders == Some(0) {

@@ -21,6 +21,9 @@ pub struct NetworkStatus {
     pub chain_id: String,
     /// How the nodes agree on blocks.
     pub consensus: Consensus,
+    /// The number of the current era, after the first switch.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub era: Option<u32>,
     /// Whether all nodes that answer have the same tip and no `conflict`; false if none answers.
     pub agree: bool,
     /// Conflicting commits of honest nodes, in a sentence that names them.
@@ -115,6 +118,7 @@ impl Network {
         NetworkStatus {
             chain_id: self.description().chain.id.clone(),
             consensus: self.description().chain.consensus,
+            era: Some(self.description().chain.era).filter(|era| *era > 1),
             agree: tip.is_some() && conflict.is_none(),
             conflict,
             tip,
@@ -217,7 +221,7 @@ impl SafetyViolation {
         LocalnetError::Check {
             what: format!(
                 "{peers} stopped: two blocks of height {height} were decided, so too many \
-                 validators are faulty; `synod reset` begins a new chain"
+                 validators are faulty; `synod switch --at BLOCK --yes` goes on from one of them"
             ),
         }
     }

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::BlockId;
 use synod_node::api::client::{Client, ClientError, ErrorCode};
-use synod_node::api::types::{BlockRef, Status};
+use synod_node::api::types::{BlockRef, EraInfo, Status};
 
 use crate::error::LocalnetError;
 use crate::nodes::network::{ChangeWatch, Network, PeerState};
@@ -45,6 +45,14 @@ impl ReachablePeer {
     /// Adds the node's name to an error of its API.
     pub fn error(&self, source: ClientError) -> LocalnetError {
         LocalnetError::api(&self.name, source)
+    }
+
+    /// The eras of the node's chain, the oldest first. Empty before the first switch.
+    pub async fn eras(&self) -> Result<Vec<EraInfo>, LocalnetError> {
+        if self.status.era.is_none() {
+            return Ok(Vec::new());
+        }
+        self.client.eras().await.map_err(|error| self.error(error))
     }
 
     /// The node's present status.

@@ -239,11 +239,13 @@ impl Network {
     /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
     /// validators beyond a partition are merely silent.
     pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
-        if !self.description().chain.consensus.about().is_final() {
+        if !self.description().chain.consensus.about().is_final() || self.is_changing() {
             return None;
         }
         let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;
-        side.check_quorum(self).err().map(|error| error.to_string())
+        let lack = side.check_quorum(self).err()?;
+        // A switch stops the validators for a moment, and may replace them.
+        (!self.is_changing() && self.refreshed().is_none()).then(|| lack.to_string())
     }
 }
 

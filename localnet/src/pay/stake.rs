@@ -1,4 +1,4 @@
-//! Locking and unlocking stake, on chains with proof of stake.
+//! Locking and unlocking stake, on chains that have or had proof of stake.
 
 use std::pin::pin;
 
@@ -104,8 +104,15 @@ pub async fn change_stake(
     on_confirmations: impl FnMut(u64),
 ) -> Result<StakeReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
-    if Consensus::of(&peer.status.chain).map(Consensus::makers) != Some(Makers::Stakers) {
-        return Err(no_stakes(peer));
+    if !draws_by_stake(&peer.status.chain.engine) {
+        // Stake stays in the ledger after its era.
+        let eras = tokio::select! {
+            eras = peer.eras() => eras?,
+            () = &mut interrupt => return Err(LocalnetError::Interrupted),
+        };
+        if !eras.iter().any(|era| draws_by_stake(&era.engine)) {
+            return Err(no_stakes(peer));
+        }
     }
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     let spender = Spender { peer, wallet, reservations, fee };
@@ -143,6 +150,11 @@ pub async fn stake_status(
     let info = peer.client.address(address, AddressQuery { coins: Some(1) }).await;
     let stake = info.map_err(|error| peer.error(error))?.stake.ok_or_else(|| no_stakes(peer))?;
     Ok(StakeStatus { wallet, address, peer: peer.name.clone(), height: peer.status.height, stake })
+}
+
+/// Whether locked coins make the blocks under the engine of this name.
+pub fn draws_by_stake(engine: &str) -> bool {
+    Consensus::named(engine).is_ok_and(|it| it.makers() == Makers::Stakers)
 }
 
 /// Builds the transaction from the wallet's unspent outputs.

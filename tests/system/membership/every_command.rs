@@ -9,7 +9,7 @@ use crate::outside::{NetDir, list, text};
 use crate::support::{Running, program, wait};
 
 /// A command line, and a text that its output has. It must fail if that text begins with `error`.
-type Case = (&'static str, &'static str);
+pub(crate) type Case = (&'static str, &'static str);
 
 const UP: &str =
     "up --detach --nodes 3 --block-time 500ms --hash-rate 2k --dht chord --search index";
@@ -119,6 +119,11 @@ const ON_DEMAND: &[Case] = &[
     ("snapshot remove two", "two"),
     ("fault crash peer2", "peer2"),
     ("mine", "3"),
+    ("switch tendermint --validators peer3", "Still down: peer2"),
+    ("validator add peer1", REMOVED),
+    ("validator remove peer1", REMOVED),
+    ("validator list", "peer3"),
+    ("fund bob 5", "confirmed"),
 ];
 
 const ATTACKS: &[Case] = &[
@@ -249,7 +254,7 @@ fn changed_network() -> NetDir {
 }
 
 /// Runs all cases, and then reports those that have failed.
-fn walk(net: &NetDir, cases: &[Case]) {
+pub(crate) fn walk(net: &NetDir, cases: &[Case]) {
     let mut failures = Vec::new();
     for (line, expected) in cases {
         let output = command(net, line).output().expect("the program runs");
@@ -280,7 +285,7 @@ async fn serve(net: &NetDir, (line, expected): &Case) {
 }
 
 /// A command that runs in the folder around the network's directory.
-fn command(net: &NetDir, line: &str) -> Command {
+pub(crate) fn command(net: &NetDir, line: &str) -> Command {
     let mut command = Command::new(program());
     command.args(line.split(' ')).env("SYNOD_DIR", &net.path).env("NO_COLOR", "1");
     command.current_dir(net.path.parent().expect("a folder")).stdin(Stdio::null());

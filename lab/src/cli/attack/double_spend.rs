@@ -42,8 +42,8 @@ Example:
   synod attack double-spend --sim --strategy eclipse --span 5,10,20 -z 1,3 --svg eclipse.svg
 
 With proof of work, the attacker is an additional node. With stake or validators, it is some of the
-nodes. A network with validators is copied for each attack, because a fork of final blocks halts it
-for good. Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
+nodes. A network with validators is copied for each attack, because a fork of final blocks halts it.
+Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
 code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
 theory. docs/how-to/mount-attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
@@ -63,7 +63,7 @@ pub(in crate::cli) struct DoubleSpendArgs {
     /// 6, with validators 2, with --sim several that suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
     confirmations: Vec<u64>,
-    /// With validators: attack the network itself instead of a copy; twins may halt it for good
+    /// With validators: attack the network itself instead of a copy; twins may halt it
     #[arg(long, conflicts_with = "sim")]
     in_place: bool,
     /// Simulate the attack; against pow and pos, repeat it many times and compare with theory

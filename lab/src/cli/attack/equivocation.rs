@@ -26,8 +26,8 @@ Example:
                         certificates prove
 
 This is `synod attack double-spend --strategy twins`, but on the network itself, not on a copy.
-Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5 if
-the chain forked.")]
+Afterwards the validators are honest again, but a forked chain stays halted until `synod switch`
+chooses a side. The exit code is 5 if the chain forked.")]
 pub(in crate::cli) struct EquivocationArgs {
     /// The number of colluding validators [default: the fewest that can fork the chain]
     #[arg(long, value_name = "N")]

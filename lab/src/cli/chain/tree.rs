@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_collections::SharedSort;
 use synod_ledger::BlockId;
 use synod_localnet::inspect::block_tree::{BlockTree, TreeBlock};
-use synod_node::api::types::{NodeStatus, TreeNode};
+use synod_node::api::types::{EraInfo, NodeStatus, TreeNode};
 
+use super::era_mark;
 use crate::shell::short;
 
 /// Draws the tree, lowest block first. The heaviest branch is not indented, the other branches are.
 /// Of the blocks below those that were asked for, only those are drawn at which branches join.
-pub(super) fn draw(tree: &BlockTree) -> String {
+pub(super) fn draw(tree: &BlockTree, eras: &[EraInfo]) -> String {
     let mut children: BTreeMap<BlockId, Vec<BlockId>> = BTreeMap::new();
     // For each block, the weight of the heaviest branch that contains it.
     let mut branch_weights: BTreeMap<BlockId, Weight> = BTreeMap::new();
@@ -30,7 +31,7 @@ pub(super) fn draw(tree: &BlockTree) -> String {
     for siblings in children.values_mut() {
         siblings.shared_sort_by_key(|id| (branch_weights.get(id).cloned(), *id));
     }
-    let mut drawing = Drawing { tree, children, lines: Vec::new() };
+    let mut drawing = Drawing { tree, eras, children, lines: Vec::new() };
     for root in tree.roots() {
         if !drawing.lines.is_empty() {
             drawing.lines.push("⋮  another branch, which joins further below:".to_owned());
@@ -42,6 +43,7 @@ pub(super) fn draw(tree: &BlockTree) -> String {
 
 struct Drawing<'a> {
     tree: &'a BlockTree,
+    eras: &'a [EraInfo],
     /// The children of each block. The one with the heaviest branch comes last.
     children: BTreeMap<BlockId, Vec<BlockId>>,
     lines: Vec<String>,
@@ -74,7 +76,7 @@ impl Drawing<'_> {
                 self.lines.push(format!("{prefix}⋮"));
                 prefix = rest;
             }
-            self.lines.push(format!("{prefix}{}", line(block)));
+            self.lines.push(format!("{prefix}{}", line(block, self.eras)));
             prefix = rest;
             let Some((main, sides)) = children.split_last() else { return };
             for side in sides {
@@ -96,7 +98,7 @@ fn weight(node: &TreeNode) -> Weight {
     Weight { length: node.weight.len(), digits: node.weight.clone() }
 }
 
-fn line(block: &TreeBlock) -> String {
+fn line(block: &TreeBlock, eras: &[EraInfo]) -> String {
     let status = match block.node.status {
         NodeStatus::Body => "  (not validated)",
         NodeStatus::Header => "  (header only)",
@@ -108,7 +110,8 @@ fn line(block: &TreeBlock) -> String {
     } else {
         format!("  <- {}", block.tip_of.join(", "))
     };
-    format!("{}  {}{status}{tips}", block.node.height, short(block.node.id))
+    let era = era_mark(eras, block.node.id).map_or_else(String::new, |mark| format!("  {mark}"));
+    format!("{}  {}{era}{status}{tips}", block.node.height, short(block.node.id))
 }
 
 #[cfg(test)]
@@ -144,7 +147,7 @@ mod tests {
         let expected = "4  010101010101\n5  020202020202\n├─ 6  030303030303\n│  7  \
                         040404040404\n│  8  050505050505  <- peer1\n6  060606060606\n7  \
                         070707070707  <- peer2";
-        assert_eq!(draw(&tree), expected);
+        assert_eq!(draw(&tree, &[]), expected);
         assert_eq!(tree.blocks().len(), 7);
         assert_eq!(tree.blocks()[6].active_at, ["peer1", "peer2"]);
     }
@@ -157,7 +160,7 @@ mod tests {
         tree.add("peer1", id(6), left.to_vec());
         tree.add("peer2", id(10), right.to_vec());
         assert_eq!(
-            draw(&tree),
+            draw(&tree, &[]),
             "8  050505050505\n9  060606060606  <- peer1\n⋮  another branch, which joins further \
              below:\n8  090909090909\n9  0a0a0a0a0a0a  <- peer2"
         );
@@ -174,7 +177,7 @@ mod tests {
         tree.add_lower(deeper);
         let expected = "5  020202020202\n├─ ⋮\n│  8  090909090909\n│  9  0a0a0a0a0a0a  <- \
                         peer2\n⋮\n8  050505050505\n9  060606060606  <- peer1";
-        assert_eq!(draw(&tree), expected);
+        assert_eq!(draw(&tree, &[]), expected);
         assert_eq!(tree.blocks().len(), 4, "only the requested blocks are listed");
     }
 
@@ -182,7 +185,7 @@ mod tests {
     fn a_block_that_is_its_own_parent_is_not_drawn() {
         let mut tree = BlockTree::default();
         tree.add("peer1", id(1), vec![node(1, 1, 9, "1")]);
-        assert_eq!(draw(&tree), "");
+        assert_eq!(draw(&tree, &[]), "");
     }
 
     #[test]
@@ -190,6 +193,6 @@ mod tests {
         let header = TreeNode { status: NodeStatus::Header, active: false, ..node(1, 0, 9, "1") };
         let mut tree = BlockTree::default();
         tree.add("peer1", id(9), vec![header]);
-        assert_eq!(draw(&tree), "9  010101010101  (header only)");
+        assert_eq!(draw(&tree, &[]), "9  010101010101  (header only)");
     }
 }

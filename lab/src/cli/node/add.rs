@@ -29,7 +29,8 @@ Example:
   synod node add --miner alice         # mines for alice, or mints with her stake
   synod node add --beside peer2        # on peer2's side of a partition
 
-Under an engine with validators, an added node follows the chain and does not vote.")]
+Under an engine with validators, an added node follows the chain. It votes after
+`synod validator add`.")]
 pub(in crate::cli) struct AddArgs {
     /// The number of nodes to add
     #[arg(long, value_name = "N", default_value_t = 1)]

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_localnet::membership::remove::{IdleStake, Removal, RemoveRequest};
+use synod_localnet::nodes::network::Network;
 use synod_text::{counted, escape, percent};
 
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::{switch, up};
 use crate::error::CommandError;
 use crate::shell::{warn_once, write_remark};
 use crate::units;
@@ -22,8 +24,8 @@ Example:
   synod node remove peer2 --force      # even if its store is damaged
 
 A node first hands on the transactions, blocks and files that only it has. Then it stops, and its
-folder is deleted. Its wallet stays, and its name is never used again. A validator and the last
-node that makes blocks cannot be removed.")]
+folder is deleted. Its wallet stays, and its name is never used again. The last node that makes
+blocks cannot be removed. If a validator leaves, a new era begins, as with `synod switch`.")]
 pub(in crate::cli) struct RemoveArgs {
     /// The nodes, such as peer3 or peer6,peer7
     #[arg(value_name = "NODES", required = true)]
@@ -51,21 +53,27 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
     if removal.running {
         spinner.set_message("the overlays are forming");
         // The nodes are removed, so a signal only ends the wait.
-        let settling = unless_interrupted(async { Ok(network.settle_overlays(limit).await) });
+        let settling = unless_interrupted(async {
+            if removal.switch.is_some() {
+                up::wait_for_leader(&network, limit).await;
+            }
+            Ok(network.settle_overlays(limit).await)
+        });
         let lacking = settling.await.unwrap_or_default();
         spinner.suspend(|| warn_unformed(&lacking));
     }
     spinner.finish_and_clear();
     warn_once(removal.stale.iter().map(ToString::to_string));
+    warn_once(removal.switch.iter().flat_map(|switched| &switched.warnings));
     for loss in removal.removed.iter().flat_map(|node| &node.lost) {
         write_remark("warning", &format!("removed by force, although {loss}"));
     }
-    context.shell.result(&removal, || text(&removal));
+    context.shell.result(&removal, || text(&network, &removal));
     Ok(())
 }
 
-fn text(removal: &Removal) -> String {
-    let mut lines = Vec::new();
+fn text(network: &Network, removal: &Removal) -> String {
+    let mut lines = Vec::from_iter(removal.switch.as_ref().map(|it| switch::text(network, it)));
     for node in &removal.removed {
         lines.push(format!("removed {}; the wallet {} stays", node.name, node.wallet));
         for (heir, count) in &node.transactions {

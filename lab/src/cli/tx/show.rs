@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 use synod_collections::SharedSort;
 use synod_ledger::Address;
 use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
-use synod_node::api::types::{AbandonedBlock, IdBeginning, TransactionInfo, TransactionStatus};
+use synod_node::api::types::{
+    AbandonedBlock, EraInfo, IdBeginning, TransactionInfo, TransactionStatus,
+};
 use synod_text::counted;
 
 use super::read_for;
@@ -61,8 +63,10 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
             (Inquiry::new(&peer, network.as_ref()).by_id(id).await?, peer)
         }
     };
-    context.shell.result(&to_json(&report, &peer.name), || {
-        let mut lines = outcome_lines(&report, &peer.name);
+    let eras = peer.eras().await?;
+    let era = report.info.height.and_then(|height| eras.iter().rfind(|era| era.height <= height));
+    context.shell.result(&to_json(&report, era, &peer.name), || {
+        let mut lines = outcome_lines(&report, era, &peer.name);
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
         let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
         lines.collect::<Vec<_>>().join("\n")
@@ -70,13 +74,16 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     Ok(())
 }
 
-fn to_json(report: &TransactionReport, node: &str) -> Value {
+fn to_json(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Value {
     let mut value = json!(report.info);
     value["peer"] = json!(node);
     value["proof_verified"] = json!(report.is_proven);
     value["outcome"] = json!(report.outcome);
     if report.outcome == Outcome::Unknown {
         value["status"] = json!(report.outcome);
+    }
+    if let Some(era) = era {
+        value["era"] = json!(era.number);
     }
     if let Some(conflict) = &report.conflict {
         value["conflict"] = json!(conflict);
@@ -93,13 +100,14 @@ fn to_json(report: &TransactionReport, node: &str) -> Value {
 /// A label and its text.
 type Line = (&'static str, String);
 
-fn outcome_lines(report: &TransactionReport, node: &str) -> Vec<Line> {
+fn outcome_lines(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Vec<Line> {
     let info = &report.info;
     let mut lines = vec![("transaction", info.id.to_string()), ("status", status(report, node))];
     if let (Some(block), Some(height)) = (info.block, info.height) {
         let confirmations = counted(info.confirmations, "confirmation");
         lines.push(("block", format!("{block} at height {height}, {confirmations}")));
     }
+    lines.extend(era.map(|era| ("era", format!("{} ({})", era.number, era.engine))));
     if report.is_proven {
         lines.push(("merkle proof", "valid for the block's root".to_owned()));
     }

@@ -1,25 +1,20 @@
 //! The options of `synod up`, and the settings that they choose.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use synod_collections::{Collect, SharedSort};
-use synod_consensus::PaymentRoute;
+use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
-use synod_consensus::engine::EngineType;
 use synod_dht::overlay::Quorum;
-use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::description::Nodes;
 use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
-use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind, adversaries, parse_hash_rate};
-use synod_scenario::config::read_stakes;
-use synod_scenario::input;
+use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
 
 use crate::cli::choices;
+use crate::cli::engine_args::{EngineArgs, fields, read_stakes_in};
 use crate::cli::machines::PlacementArgs;
 use crate::error::CommandError;
-use crate::shell::warn_once;
 use crate::units;
 
 /// `synod up`.
@@ -42,8 +37,8 @@ Example:
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # a devnet for your tests
 
 The first `up` creates the network's directory; later ones continue the same chain, until
-`synod reset` begins a new one. The wallets alice, bob, carol, dave and erin are for tests: everyone
-who can read the directory can spend their coins.")]
+`synod reset` begins a new one. `synod switch` changes its engine. The wallets alice, bob, carol,
+dave and erin are for tests: everyone who can read the directory can spend their coins.")]
 pub(in crate::cli) struct UpArgs {
     /// The number of nodes of a new network [default: 5]
     #[arg(long, value_name = "N")]
@@ -56,48 +51,11 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", help_heading = "Consensus")]
     prune: Option<bool>,
-    /// With --consensus pos: the source of randomness that chooses the next block producer
-    /// [default: epoch]
-    #[arg(long, value_parser = choices::lottery(), help_heading = "Consensus")]
-    lottery: Option<Lottery>,
-    /// Disable slashing: with --consensus pos, signing two blocks of one slot costs no stake
-    #[arg(long, help_heading = "Consensus")]
-    no_slasher: bool,
-    /// Set a parameter of the engine, such as timeout_ms=500 for jolteon; can be repeated.
-    /// docs/reference/parameters.md has the parameters of every engine, and an unknown name lists
-    /// those of this one
-    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
-    #[arg(help_heading = "Consensus")]
-    params: Vec<(String, String)>,
     /// The number of validators, unless --consensus is pow or pos [default: all nodes, up to 128]
     #[arg(long, value_name = "N", help_heading = "Consensus")]
     validators: Option<usize>,
-    /// Make a node Byzantine, such as peer1=silent, until a later `up` sets it to `honest`; can be
-    /// repeated
-    ///
-    /// With pow: selfish-miner.
-    ///
-    /// With pos: grinder, multi-minter.
-    ///
-    /// With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
-    /// lying-changer, lying-donor, replayer, selective, silent, slow.
-    ///
-    /// With other engines: replayer, silent, slow, twins, and their own.
-    ///
-    /// With overlays: saboteur.
-    ///
-    /// docs/reference/adversaries.md describes them.
-    #[arg(long = "adversary", value_name = "NODE=BEHAVIOUR", value_parser = adversary)]
-    #[arg(help_heading = "Consensus")]
-    adversaries: Vec<(String, String)>,
-    /// The hash rate of each node in hashes per second, with --consensus pow [default: 2k]
-    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
-    #[arg(help_heading = "Consensus")]
-    hash_rate: Option<u64>,
-    /// The average time between blocks [default: 2s]
-    #[arg(long, value_name = "TIME", value_parser = units::duration)]
-    #[arg(help_heading = "Consensus")]
-    block_time: Option<Duration>,
+    #[command(flatten)]
+    engine: EngineArgs,
     /// Make blocks at once when they are needed, for tests [default: by the engine's own pace, or
     /// `payments` with --seed]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
@@ -130,11 +88,6 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_parser = choices::gossip())]
     #[arg(help_heading = "Networking and overlays")]
     gossip: Option<Gossip>,
-    /// The dissemination of transactions: how they reach the nodes that make blocks [default:
-    /// batches]
-    #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
-    #[arg(help_heading = "Networking and overlays")]
-    payments: Option<PaymentRoute>,
     /// The distributed hash tables (DHTs): a list of chord, kademlia (libp2p's) and kademlia-lab
     /// (synod's), or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
@@ -192,14 +145,6 @@ pub(in crate::cli) struct UpArgs {
     pub(super) machines: PlacementArgs,
 }
 
-/// The parameters of `--param`.
-pub(in crate::cli) fn fields(params: &[(String, String)]) -> EngineFields {
-    let json = |text: &str| {
-        serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
-    };
-    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect_map()
-}
-
 impl UpArgs {
     /// A warning for each option that does not hold for all nodes, because some were added, removed
     /// or given a hash rate of their own.
@@ -217,7 +162,7 @@ impl UpArgs {
                 ));
             }
         }
-        if let Some(rate) = self.hash_rate {
+        if let Some(rate) = self.engine.hash_rate {
             let others = nodes
                 .values()
                 .filter(|it| !it.light && it.own_hash_rate.is_some_and(|own| own != rate));
@@ -230,7 +175,7 @@ impl UpArgs {
             }
         }
         for (_, node) in nodes.removed() {
-            if self.adversaries.iter().any(|(name, _)| *name == node.name) {
+            if self.engine.adversaries.iter().any(|(name, _)| *name == node.name) {
                 warnings.push(format!("`--adversary`: {} was removed", node.name));
             }
         }
@@ -244,39 +189,23 @@ impl UpArgs {
     ) -> Result<(), CommandError> {
         // A stored network has an engine that is not known yet.
         let consensus = self.consensus.or(from_file.as_ref().map(|settings| settings.consensus));
-        let weighs_stakes =
-            |it: Consensus| EngineType::named(it.about().name).is_ok_and(EngineType::weighs_stakes);
-        if !consensus.is_none_or(weighs_stakes) {
-            return Ok(());
-        }
-        let read_in = |params: &mut EngineFields, folder: &Path| {
-            let read = |name: &str| input::read_data(&folder.join(name));
-            read_stakes(params, read).map(warn_once).map_err(CommandError::usage)
-        };
         if let Some((settings, path)) = from_file.zip(self.config.as_deref()) {
-            read_in(&mut settings.params, path.parent().unwrap_or(path))?;
+            read_stakes_in(consensus, &mut settings.params, path.parent().unwrap_or(path))?;
         }
-        for param in &mut self.params {
-            let mut params = fields(std::slice::from_ref(param));
-            read_in(&mut params, Path::new(""))?;
-            if let Some(list) = params.get("stakes").filter(|stakes| stakes.is_array()) {
-                param.1 = list.to_string();
-            }
-        }
-        Ok(())
+        self.engine.read_stakes(consensus)
     }
 
     pub(super) fn apply(&self, mut settings: Settings) -> Settings {
         settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
         settings.consensus = self.consensus.unwrap_or(settings.consensus);
-        settings.params.extend(fields(&self.params));
+        settings.params.extend(fields(&self.engine.params));
         settings.light = self.light_clients.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
-        settings.slasher &= !self.no_slasher;
-        settings.lottery = self.lottery.unwrap_or(settings.lottery);
+        settings.slasher &= !self.engine.no_slasher;
+        settings.lottery = self.engine.lottery.unwrap_or(settings.lottery);
         settings.validators = self.validators.unwrap_or(settings.validators);
-        settings.hash_rate = self.hash_rate.unwrap_or(settings.hash_rate);
-        settings.block_time = self.block_time.unwrap_or(settings.block_time);
+        settings.hash_rate = self.engine.hash_rate.unwrap_or(settings.hash_rate);
+        settings.block_time = self.engine.block_time.unwrap_or(settings.block_time);
         if self.mine.is_some() || self.seed.is_some() || self.api_port.is_some() {
             let play = settings.play.get_or_insert_default();
             play.mine = self.mine.unwrap_or(play.mine);
@@ -284,7 +213,7 @@ impl UpArgs {
             play.api_port = self.api_port.or(play.api_port);
         }
         settings.transport = self.transport.unwrap_or(settings.transport);
-        settings.payments = self.payments.or(settings.payments);
+        settings.payments = self.engine.payments.or(settings.payments);
         settings.regions = self.regions.clone().unwrap_or(settings.regions);
         settings.regions.retain(|region| region != "none");
         settings.gossip = self.gossip.unwrap_or(settings.gossip);
@@ -295,7 +224,7 @@ impl UpArgs {
         settings.replicas = self.replicas.or(kept_replicas);
         settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
-        settings.adversaries.extend(self.adversaries.iter().cloned());
+        settings.adversaries.extend(self.engine.adversaries.iter().cloned());
         settings.adversaries.retain(|_, behaviour| behaviour != Behaviour::Honest.name());
         settings
     }
@@ -339,19 +268,4 @@ fn parse_kinds<T: Copy + Ord>(
     kinds.shared_sort();
     kinds.dedup();
     Ok(KindList(kinds))
-}
-
-/// Parses `NODE=BEHAVIOUR`. The node's name is checked later, when the settings are complete.
-fn adversary(text: &str) -> Result<(String, String), String> {
-    let (peer, behaviour) =
-        text.split_once('=').ok_or("expected NODE=BEHAVIOUR, such as peer3=equivocator")?;
-    let known: std::collections::BTreeSet<&str> = adversaries().collect();
-    if !known.contains(behaviour) {
-        let known = Vec::from_iter(known);
-        return Err(format!(
-            "unknown behaviour {behaviour}; expected one of: {}",
-            known.join(", ")
-        ));
-    }
-    Ok((peer.to_owned(), behaviour.to_owned()))
 }

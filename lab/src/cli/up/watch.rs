@@ -100,6 +100,7 @@ fn summary(network: &NetworkStatus) -> String {
     let failed = network.machines.iter().filter(|machine| machine.error.is_some());
     let reasons = waiting::reasons(network).into_iter().chain(failed.map(machines::status_line));
     let reasons = reasons.chain(network.conflict.as_deref().map(violation::conflict_text));
+    let reasons = status::era_line(network).into_iter().chain(reasons);
     let reasons: String = reasons.map(|reason| format!("; {reason}")).collect();
     format!(
         "{} of {} nodes, height {height}, {tip}, {} transactions pending{reasons}",

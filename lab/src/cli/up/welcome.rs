@@ -21,6 +21,10 @@ pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
         network.description().chain.id,
         describe_consensus(network),
     );
+    if let Some(era) = started.network.era {
+        text +=
+            &format!("It is in era {era}, with {}.\n", description.chain.consensus.about().name);
+    }
     let first = &network.nodes()[network.nodes().first()];
     text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());
     if network.spans_machines() {
@@ -102,7 +106,7 @@ fn describe_consensus(network: &Network) -> String {
 
 fn describe_stakes(network: &Network) -> &'static str {
     let Ok(chain) = network.chain() else { return "proof of stake" };
-    let stakes = chain.genesis().balances.iter().map(|balance| balance.stake);
+    let stakes = chain.genesis().created_stakes().into_values();
     let stakes = Vec::from_iter(stakes.filter(|stake| *stake > Amount::ZERO));
     if stakes.iter().min() == stakes.iter().max() { "equal stakes" } else { "unequal stakes" }
 }

@@ -9,6 +9,7 @@ use super::{Side, wait_followed};
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::wallets::Wallets;
+use crate::setup::settings::Consensus;
 
 /// The result of [`reorganise`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -32,7 +33,7 @@ pub async fn reorganise(
     replaced: Option<&IdBeginning>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = side.first();
-    if first.status.last_final.is_some() {
+    if Consensus::of(&first.status.chain).is_none_or(Consensus::has_validators) {
         let engine = &first.status.chain.engine;
         let what =
             format!("the blocks of {engine} are final; use `synod snapshot revert` to go back");
@@ -42,6 +43,16 @@ pub async fn reorganise(
         side.gather(first).await?;
     }
     let height = first.status_now().await?.height;
+    if let Some(era) = &first.status.era
+        && height.0.saturating_sub(depth) < era.height.0
+    {
+        let what = format!(
+            "`--depth {depth}`: block {} begins era {} and is final, and the chain's height is \
+             {height}; `synod mine` makes blocks that can be replaced",
+            era.height, era.number
+        );
+        return Err(LocalnetError::Check { what });
+    }
     let block_at = async |height: u64| {
         let block = first.client.block(BlockRef::Height(Height(height))).await;
         let block = block.map_err(|error| first.error(error))?.summary;

@@ -54,10 +54,7 @@ pub(super) const SIGNIFICANCE: f64 = 0.05;
 /// The needs of an attack by a staker.
 pub(super) fn needs_stake(target: &Target, _: &Params) -> Result<Needs, String> {
     if target.chain.about().makers() != Makers::Stakers {
-        return Err(
-            "this attack needs proof of stake; create a chain with `synod up --consensus pos`"
-                .to_owned(),
-        );
+        return Err("this attack needs proof of stake; run `synod switch pos` first".to_owned());
     }
     Ok(Needs::blocks("An attacker needs a node with a stake."))
 }

@@ -38,9 +38,8 @@ pub(super) static OPTIMAL: Strategy = Strategy {
 
 fn needs(target: &Target, _: &Params) -> Result<Needs, String> {
     if target.chain.about().makers() != Makers::Miners {
-        return Err("selfish mining needs a proof-of-work chain; create one with `synod up \
-                    --consensus pow`"
-            .to_owned());
+        let message = "selfish mining needs a proof-of-work chain; run `synod switch pow` first";
+        return Err(message.to_owned());
     }
     Ok(Needs::blocks("A pool needs a third of the hash rate, or less if it wins ties."))
 }

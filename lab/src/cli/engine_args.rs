@@ -1,0 +1,118 @@
+//! The options for an engine, which `synod up` and `synod switch` share.
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::Args;
+use synod_collections::Collect;
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::EngineType;
+use synod_ledger::{EngineFields, Lottery};
+use synod_localnet::setup::settings::Consensus;
+use synod_node::config::{adversaries, parse_hash_rate};
+use synod_scenario::config::read_stakes;
+use synod_scenario::input;
+
+use super::choices;
+use crate::error::CommandError;
+use crate::shell::warn_once;
+use crate::units;
+
+/// The options for an engine.
+#[derive(Debug, Args)]
+pub(super) struct EngineArgs {
+    /// With pos: the source of randomness that chooses the next block producer [default: epoch]
+    #[arg(long, value_parser = choices::lottery(), help_heading = "Consensus")]
+    pub(super) lottery: Option<Lottery>,
+    /// Disable slashing: with pos, signing two blocks of one slot costs no stake
+    #[arg(long, help_heading = "Consensus")]
+    pub(super) no_slasher: bool,
+    /// Set a parameter of the engine, such as timeout_ms=500 for jolteon; can be repeated.
+    /// docs/reference/parameters.md has the parameters of every engine, and an unknown name lists
+    /// those of this one
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
+    #[arg(help_heading = "Consensus")]
+    pub(super) params: Vec<(String, String)>,
+    /// Make a node Byzantine, such as peer1=silent, until it is set to `honest`; can be repeated
+    ///
+    /// With pow: selfish-miner.
+    ///
+    /// With pos: grinder, multi-minter.
+    ///
+    /// With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
+    /// lying-changer, lying-donor, replayer, selective, silent, slow.
+    ///
+    /// With other engines: replayer, silent, slow, twins, and their own.
+    ///
+    /// With overlays: saboteur.
+    ///
+    /// docs/reference/adversaries.md describes them.
+    #[arg(long = "adversary", value_name = "NODE=BEHAVIOUR", value_parser = adversary)]
+    #[arg(help_heading = "Consensus")]
+    pub(super) adversaries: Vec<(String, String)>,
+    /// The hash rate of each node in hashes per second, with pow [default: 2k]
+    #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
+    #[arg(help_heading = "Consensus")]
+    pub(super) hash_rate: Option<u64>,
+    /// The average time between blocks [default: 2s]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    #[arg(help_heading = "Consensus")]
+    pub(super) block_time: Option<Duration>,
+    /// The dissemination of transactions: how they reach the nodes that make blocks [default:
+    /// batches]
+    #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
+    #[arg(help_heading = "Consensus")]
+    pub(super) payments: Option<PaymentRoute>,
+}
+
+impl EngineArgs {
+    /// Replaces the path of a table of stakes by its list. `consensus` is `None` if it is unknown.
+    pub(super) fn read_stakes(&mut self, consensus: Option<Consensus>) -> Result<(), CommandError> {
+        for param in &mut self.params {
+            let mut params = fields(std::slice::from_ref(param));
+            read_stakes_in(consensus, &mut params, Path::new(""))?;
+            if let Some(list) = params.get("stakes").filter(|stakes| stakes.is_array()) {
+                param.1 = list.to_string();
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The parameters of `--param`.
+pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
+    let json = |text: &str| {
+        serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
+    };
+    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect_map()
+}
+
+/// Like [`EngineArgs::read_stakes`], for parameters whose paths start at `folder`.
+pub(super) fn read_stakes_in(
+    consensus: Option<Consensus>,
+    params: &mut EngineFields,
+    folder: &Path,
+) -> Result<(), CommandError> {
+    let weighs_stakes =
+        |it: Consensus| EngineType::named(it.about().name).is_ok_and(EngineType::weighs_stakes);
+    if !consensus.is_none_or(weighs_stakes) {
+        return Ok(());
+    }
+    let read = |name: &str| input::read_data(&folder.join(name));
+    read_stakes(params, read).map(warn_once).map_err(CommandError::usage)
+}
+
+/// Parses `NODE=BEHAVIOUR`. The node's name is checked later, when the settings are complete.
+fn adversary(text: &str) -> Result<(String, String), String> {
+    let (peer, behaviour) =
+        text.split_once('=').ok_or("expected NODE=BEHAVIOUR, such as peer3=equivocator")?;
+    let known: std::collections::BTreeSet<&str> = adversaries().collect();
+    if !known.contains(behaviour) {
+        let known = Vec::from_iter(known);
+        return Err(format!(
+            "unknown behaviour {behaviour}; expected one of: {}",
+            known.join(", ")
+        ));
+    }
+    Ok((peer.to_owned(), behaviour.to_owned()))
+}
