@@ -46,6 +46,11 @@ fn the_double_spend_works_as_written() {
 }
 
 #[test]
+fn swapping_the_consensus_works_as_written() {
+    follow(include_str!("../../docs/tutorials/swap-the-consensus.md"));
+}
+
+#[test]
 fn comparing_consensus_works_as_written() {
     follow(include_str!("../../docs/tutorials/compare-consensus.md"));
 }
