@@ -14,10 +14,11 @@ use crate::membership::reset::assert_resets;
 use crate::outside::{NetDir, get, list, text};
 use crate::support::{PATIENCE, Running, program};
 
-/// One test has both cases, because two copies of a network would find each other.
+/// One test has all cases, because two copies of a network would find each other.
 #[test]
 fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() {
-    for name in ["overlays", "pbft", "pos", "pow"] {
+    for (name, next) in [("overlays", "raft"), ("pbft", "pow"), ("pos", "pbft"), ("pow", "pos")] {
+        assert_switches(name, next);
         for kills in [0, 8] {
             let net = unpack(&sample(&format!("{name}.tar.gz")));
             let store = net.path.join("peer1/data/store.redb");
@@ -51,6 +52,7 @@ async fn a_payment_in_the_log_of_schema_6_is_still_known_and_logs_have_names() {
 /// Its four validators were killed, so their last commits are in their logs.
 #[test]
 fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
+    assert_switches("../schema-7/killed", "tendermint");
     let net = unpack(&sample("../schema-7/killed.tar.gz"));
     for peer in net.path.read_dir().expect("a folder").flatten().map(|entry| entry.path()) {
         if peer.join("node.toml").exists() {
@@ -60,6 +62,14 @@ fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
     assert_whole(&net, "../schema-7/killed");
     net.run("tx send --from alice --to bob --amount 1 --wait 1");
     assert_takes_a_node(&net, "../schema-7/killed");
+}
+
+/// Switches a network before any node has migrated its store.
+fn assert_switches(name: &str, engine: &str) {
+    let net = unpack(&sample(&format!("{name}.tar.gz")));
+    assert_eq!(net.run(&format!("switch {engine}"))["era"], 2, "{name}");
+    assert_whole(&net, name);
+    net.run("tx send --from alice --to bob --amount 1 --wait 1");
 }
 
 /// Adds a node, which must fetch the blocks of the release.
