@@ -27,6 +27,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
         E::Conflicted { .. } => "`synod tx show ID` names the other transaction",
+        E::Contradiction { is_ignored: true, .. } => "its engine ignores that; leave it out",
         E::Contradiction { option, got, .. } => return Some(of_contradiction(option, got)),
         E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
             "use --dir with an empty or new directory"

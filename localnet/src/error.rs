@@ -80,6 +80,8 @@ pub enum LocalnetError {
     Contradiction {
         /// Whether a switch may have changed the setting.
         is_switched: bool,
+        /// Whether the network's engine ignores the setting, so that a switch would refuse it.
+        is_ignored: bool,
         /// The setting's name.
         option: String,
         /// The network's value.

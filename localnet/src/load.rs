@@ -14,7 +14,9 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use synod_ledger::Amount;
-use synod_load::{ClientCoins, Counts, ReadyPart, Witness, distribute, unless_stopped};
+use synod_load::{
+    ChangeProbe, ClientCoins, Counts, ReadyPart, Witness, distribute, unless_stopped,
+};
 use synod_node::api::types::CoinInfo;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -114,14 +116,16 @@ impl Funded<'_> {
         let Self { plan, clients, witness, targets, mut workers } = self;
         let mut reset = JoinSet::new();
         reset.spawn(witness.clone().until_reset());
+        let is_changing = targets.change_probe();
         let sending = async {
             if workers.is_empty() {
                 let ready = sign(plan.clone(), clients, witness, stop.clone()).await;
-                let counts = send_from_here(ready, targets, out, stop, on_progress).await?;
+                let counts =
+                    send_from_here(ready, targets, is_changing, out, stop, on_progress).await?;
                 return Ok((counts, Vec::new()));
             }
             machines::hand_out(&mut workers, plan, &clients, targets.added_from, out.is_some())?;
-            machines::follow(workers, plan, out, stop, on_progress).await
+            machines::follow(workers, plan, is_changing, out, stop, on_progress).await
         };
         tokio::select! {
             _ = reset.join_next() => Err(LocalnetError::WasReset),
@@ -134,6 +138,7 @@ impl Funded<'_> {
 async fn send_from_here(
     ready: ReadyPart,
     targets: Targets,
+    is_changing: ChangeProbe,
     out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
     on_progress: &mut (dyn FnMut(LoadProgress) + Send),
@@ -142,7 +147,7 @@ async fn send_from_here(
     // A task of its own, because this one is woken for each transaction. It ends with the set.
     let mut following = JoinSet::new();
     following.spawn(targets.follow(updates));
-    ready.run(endpoints, out, stop, on_progress).await.map_err(out_error)
+    ready.run(endpoints, is_changing, out, stop, on_progress).await.map_err(out_error)
 }
 
 /// Signs the transactions of the clients that run in this process.

@@ -26,6 +26,8 @@ mod simulated;
 mod snapshots;
 #[path = "eras/validators.rs"]
 mod validators;
+#[path = "eras/watchers.rs"]
+mod watchers;
 
 use std::fs;
 

@@ -27,7 +27,7 @@ mod snapshots;
 #[path = "membership/under_load.rs"]
 pub(crate) mod under_load;
 #[path = "membership/watchers.rs"]
-mod watchers;
+pub(crate) mod watchers;
 
 use std::fs;
 use std::process::{Command, Stdio};

@@ -173,7 +173,7 @@ export function attacks(page) {
     if (last.is_on_copy) {
       return terms("merchant", [
         ["Attacker", `${model.names(last.attackers)}; strategy: ${last.strategy}`],
-        ["Target", "a copy of this network, because two conflicting final blocks halt a network for good"],
+        ["Target", "a copy of this network, because two conflicting final blocks halt a network"],
       ]);
     }
     const [paid, taken] = [last.payment, last.rival].map((id) => moment.confirmations(id, moment.tips[last.merchant]));

@@ -16,6 +16,7 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use synod_collections::SharedSort;
+use synod_ledger::ChainId;
 use synod_localnet::nodes::network::{ChangeWatch, Network};
 use synod_localnet::pay::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
@@ -39,6 +40,8 @@ type CommandLine = Box<dyn Fn(&[OsString]) -> String + Send + Sync>;
 pub struct RealNetwork {
     /// As it was last read.
     network: Mutex<Arc<Network>>,
+    /// The id of its era then. Snapshots can have different eras with the same number.
+    era_id: Mutex<Option<ChainId>>,
     numbering: Numbering,
     /// Tells when the chain of the first header is reset.
     chain: ChangeWatch,
@@ -79,6 +82,7 @@ impl RealNetwork {
         Arc::new(Self {
             feed: Feed::new(&header(&network, numbering)),
             chain: network.watch(),
+            era_id: Mutex::new(era_id(&network)),
             network: Mutex::new(Arc::new(network)),
             numbering,
             is_recorded: AtomicBool::new(false),
@@ -196,6 +200,10 @@ fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
         .chain(description.overlays.search.iter().map(|it| it.name()))
         .collect();
     FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
+}
+
+fn era_id(network: &Network) -> Option<ChainId> {
+    network.chain().ok().map(|chain| chain.genesis().era_id())
 }
 
 /// The description stands in for a genesis that cannot be read.

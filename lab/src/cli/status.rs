@@ -95,7 +95,7 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         .chain(era_line(network))
         .chain(consensus_line(network))
         .chain(waiting::reasons(network))
-        .chain(remedy(network).map(str::to_owned))
+        .chain(remedy(network))
         .chain(network.machines.iter().map(machines::status_line))
         .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
@@ -117,16 +117,17 @@ pub(super) fn era_line(network: &NetworkStatus) -> Option<String> {
 }
 
 /// What revives a network whose commits conflict, or whose quorum is down.
-fn remedy(network: &NetworkStatus) -> Option<&'static str> {
+fn remedy(network: &NetworkStatus) -> Option<String> {
     if network.conflict.is_some() && network.violation().is_none() {
-        return Some(violation::REMEDY);
+        return Some(violation::REMEDY.to_owned());
     }
     let mut reports = network.peers.iter().filter_map(|it| it.status.as_ref()?.waiting.as_ref());
     let lacks_quorum = reports.any(|waiting| waiting.reason == WaitingFor::Quorum);
-    (lacks_quorum && network.peers.iter().any(|peer| peer.pid.is_none())).then_some(
+    let commands = network.without_stopped.as_ref().filter(|_| lacks_quorum)?;
+    Some(format!(
         "`synod fault restart NODES` brings validators back, or `synod switch` if their disks are \
-         lost;\n`synod validator remove NODES` goes on without them",
-    )
+         lost;\nto go on without them, run {commands}"
+    ))
 }
 
 /// The latest round with its leader, and how far the chain is final. `None` if the engine has
@@ -238,6 +239,7 @@ mod tests {
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,
             era: None,
+            without_stopped: None,
             agree: false,
             conflict: None,
             cut: false,

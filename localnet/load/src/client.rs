@@ -184,7 +184,8 @@ impl Sender {
             }
             pace = self.pace();
             let now = Instant::now();
-            if now >= pace.origin + time_max && (pace.is_held || upcoming.peek().is_none()) {
+            let is_over = now >= pace.origin + time_max && !pace.awaits_change;
+            if is_over && (pace.is_held || upcoming.peek().is_none()) {
                 break;
             }
             if pace.is_held {
@@ -212,7 +213,7 @@ impl Sender {
             let end = pace.origin + self.common.plan.duration;
             let at = Instant::now();
             // If the silence is the pause of a switch, the end moves.
-            if pace.is_held && at < end + self.common.plan.settle {
+            if pace.awaits_change || pace.is_held && at < end + self.common.plan.settle {
                 next = at + HOLD_INTERVAL;
                 continue;
             }

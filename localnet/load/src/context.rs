@@ -36,6 +36,8 @@ pub(crate) struct Pace {
     pub(crate) origin: Instant,
     /// Whether they send nothing, because no node answers or a new era is starting.
     pub(crate) is_held: bool,
+    /// Whether they are held for a command that still runs. No time limit ends the load meanwhile.
+    pub(crate) awaits_change: bool,
     /// The number of transactions that a load without a rate leaves unconfirmed.
     pub(crate) backlog_max: usize,
 }
@@ -67,6 +69,7 @@ impl LoadContext {
         Pace {
             origin: self.start + eras.paused(),
             is_held: eras.is_held(),
+            awaits_change: eras.awaits_change(),
             backlog_max: self.plan.backlog_max.unwrap_or(eras.backlog_max()),
         }
     }

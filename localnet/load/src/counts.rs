@@ -81,7 +81,7 @@ pub struct Counts {
 /// The results of some clients in one era.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct EraCounts {
-    /// The era's part of the schedule.
+    /// The era's part of the schedule, or of the time after it if it began only then.
     pub span: EraSpan,
     /// Whether a confirmed transaction was final.
     pub is_final: bool,
@@ -160,11 +160,15 @@ impl Counts {
         self.confirmation += other.confirmation;
         self.spending.add(other.spending);
         self.interrupted |= other.interrupted;
+        // The eras stay in the order of time: after a snapshot, a number can come again.
+        let mut index = 0;
         for era in other.eras {
-            match self.eras.binary_search_by_key(&era.span.era, |own| own.span.era) {
-                Ok(index) => self.eras[index].add(era),
-                Err(index) => self.eras.insert(index, era),
+            index += self.eras[index..].iter().take_while(|it| it.span.era < era.span.era).count();
+            match self.eras.get_mut(index).filter(|own| own.span.era == era.span.era) {
+                Some(own) => own.add(era),
+                None => self.eras.insert(index, era),
             }
+            index += 1;
         }
         match (&mut self.timeline, other.timeline) {
             (Some(own), Some(other)) => own.add(&other),

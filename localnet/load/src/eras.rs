@@ -3,12 +3,14 @@
 //! The clients hold while no node answers. If the nodes return in the same era, that was an outage,
 //! and the transactions that were due meanwhile are late. If they return in another, the schedule
 //! goes on where it stopped, so that the new engine gets no backlog from the pause. The load only
-//! reads statuses for this, because it need not have the network's directory.
+//! reads statuses for this, because it need not have the network's directory. If it has, it also
+//! knows when a command is changing the network, and waits for that beyond its own time limits.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::engine;
+use synod_ledger::ChainId;
 use synod_machine::Time;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::Status;
@@ -17,13 +19,20 @@ use tokio::time::{sleep, timeout};
 
 use crate::context::LoadContext;
 
+/// Tells whether a command, such as a switch, is changing the network.
+pub type ChangeProbe = Arc<dyn Fn() -> bool + Send + Sync>;
+
 /// The eras that a load has seen. Times count from its start.
 pub(crate) struct Eras {
     past: Vec<LoggedEra>,
     current: LoggedEra,
+    /// The current era's id; `None` in the first.
+    id: Option<ChainId>,
     is_final: bool,
     block_time: Duration,
     phase: Phase,
+    /// Whether a command was changing the network at the last look.
+    is_changing: bool,
     /// When a node last answered in the current era.
     seen_at: Time,
     /// The most peers that a node had lately, and when.
@@ -48,6 +57,8 @@ enum Phase {
 #[derive(Clone, Copy)]
 pub(crate) struct Sighting<'a> {
     era: u32,
+    id: Option<ChainId>,
+    uptime: Duration,
     engine: &'a str,
     block_time: Duration,
     is_settled: bool,
@@ -58,6 +69,8 @@ impl<'a> From<&'a Status> for Sighting<'a> {
     fn from(status: &'a Status) -> Self {
         Self {
             era: status.era_number(),
+            id: status.era.as_ref().map(|era| era.id),
+            uptime: Duration::from_millis(status.uptime_ms),
             engine: &status.chain.engine,
             block_time: Duration::from_millis(status.block_time_ms),
             is_settled: status.settled,
@@ -71,9 +84,11 @@ impl Eras {
         Self {
             past: Vec::new(),
             current: LoggedEra::new(first.era, first.engine, Time::ZERO),
+            id: first.id,
             is_final: is_final(first.engine),
             block_time: first.block_time,
             phase: Phase::Running,
+            is_changing: false,
             seen_at: Time::ZERO,
             peers: first.peers,
             peers_at: Time::ZERO,
@@ -84,6 +99,16 @@ impl Eras {
     /// Whether the clients must send nothing.
     pub(crate) fn is_held(&self) -> bool {
         self.phase != Phase::Running
+    }
+
+    /// Whether the clients are held for a command that still runs.
+    pub(crate) fn awaits_change(&self) -> bool {
+        self.is_held() && self.is_changing
+    }
+
+    /// Since when such a command has kept all nodes down.
+    pub(crate) fn stopped_since(&self) -> Option<Time> {
+        (self.phase == Phase::Silent && self.is_changing).then_some(self.seen_at)
     }
 
     pub(crate) const fn paused(&self) -> Duration {
@@ -112,7 +137,10 @@ impl Eras {
     }
 
     pub(crate) fn on_status(&mut self, now: Time, seen: Sighting<'_>) {
-        if seen.era > self.current.number {
+        // A snapshot can bring back any era. A node that has only missed a switch is older than it.
+        let has_restarted = seen.uptime < now.since(self.current.span.start);
+        if seen.era > self.current.number || seen.id != self.id && has_restarted {
+            self.id = seen.id;
             self.current.span.end = self.seen_at;
             let next = LoggedEra::new(seen.era, seen.engine, self.seen_at);
             self.past.push(std::mem::replace(&mut self.current, next));
@@ -157,12 +185,19 @@ pub(crate) fn is_final(engine: &str) -> bool {
 }
 
 /// Asks the targets while the witness tells nothing, until the task is aborted.
-pub(crate) async fn watch(common: Arc<LoadContext>) {
+pub(crate) async fn watch(common: Arc<LoadContext>, is_changing: ChangeProbe) {
     loop {
         sleep(INTERVAL).await;
         let seen_at = common.eras().seen_at;
-        if common.now().since(seen_at) > INTERVAL && are_all_down(&common).await {
-            common.eras().on_silence();
+        // The nodes are asked once more after the change has ended.
+        let was_held = common.eras().is_held();
+        let was_changing = was_held && is_changing();
+        let are_down = common.now().since(seen_at) > INTERVAL && are_all_down(&common).await;
+        let is_changing = was_changing || are_down && is_changing();
+        let mut eras = common.eras();
+        eras.is_changing = is_changing;
+        if are_down {
+            eras.on_silence();
         }
     }
 }
@@ -192,16 +227,24 @@ async fn are_all_down(common: &LoadContext) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use synod_machine::Bytes;
+
     use super::*;
 
     const WORK: Sighting<'_> = Sighting {
         era: 1,
+        id: None,
+        uptime: Duration::ZERO,
         engine: "pow",
         block_time: Duration::from_secs(5),
         is_settled: true,
         peers: 3,
     };
-    const PBFT: Sighting<'_> = Sighting { era: 2, engine: "pbft", ..WORK };
+    const PBFT: Sighting<'_> = Sighting { era: 2, id: id(2), engine: "pbft", ..WORK };
+
+    const fn id(byte: u8) -> Option<ChainId> {
+        Some(ChainId(Bytes([byte; 8])))
+    }
 
     /// The last node has answered at 10 s, when its peers had stopped.
     fn silent() -> Eras {
@@ -211,6 +254,29 @@ mod tests {
         eras.on_silence();
         assert!(eras.is_held());
         eras
+    }
+
+    #[test]
+    fn a_snapshot_brings_back_any_era_but_a_node_that_missed_a_switch_does_not() {
+        let mut eras = Eras::new(PBFT);
+        eras.on_status(Time::from_secs(1), Sighting { uptime: Duration::from_secs(9), ..WORK });
+        eras.on_status(Time::from_secs(2), Sighting { id: id(3), engine: "raft", ..PBFT });
+        eras.on_status(Time::from_secs(3), WORK);
+        let engines = Vec::from_iter(eras.logged().into_iter().map(|era| era.engine));
+        assert_eq!(engines, ["pbft", "raft", "pow"]);
+    }
+
+    #[test]
+    fn a_change_is_awaited_only_while_it_holds_the_clients() {
+        let state = |eras: &Eras| (eras.awaits_change(), eras.stopped_since());
+        let mut eras = silent();
+        assert_eq!(state(&eras), (false, None));
+        eras.is_changing = true;
+        assert_eq!(state(&eras), (true, Some(Time::from_secs(10))));
+        eras.on_status(Time::from_secs(20), Sighting { is_settled: false, ..PBFT });
+        assert_eq!(state(&eras), (true, None));
+        eras.on_status(Time::from_secs(21), PBFT);
+        assert_eq!(state(&eras), (false, None));
     }
 
     #[test]

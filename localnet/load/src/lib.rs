@@ -35,6 +35,7 @@ pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
 pub use counts::{Acknowledged, Counts, EraCounts, LoadLimit, LoadProgress, Spending};
 pub use endpoints::Endpoint;
+pub use eras::ChangeProbe;
 pub use part::{ClientCoins, ReadyPart, TICK};
 pub use plan::{AMOUNT_DEFAULT, LoadPlan, PAYERS_MAX, coins_for, transaction_sizes};
 pub use schedule::Schedule;

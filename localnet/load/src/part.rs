@@ -11,13 +11,14 @@ use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use serde::{Deserialize, Serialize};
 use synod_ledger::SecretKey;
+use synod_machine::Time;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zeroize::Zeroize as _;
 
 use crate::context::LoadContext;
-use crate::eras::{self, Eras};
+use crate::eras::{self, ChangeProbe, Eras};
 use crate::signing::{self, Payers, SignedAhead};
 use crate::{
     CoinPool, Counts, Endpoint, LoadPlan, LoadProgress, OwnCoin, Witness, client, follow, tally,
@@ -90,6 +91,7 @@ impl ReadyPart {
     pub fn run<'a, 'out: 'a>(
         self,
         mut targets: watch::Receiver<Vec<Endpoint>>,
+        is_changing: ChangeProbe,
         out: Option<&'out mut (dyn Write + Send)>,
         stop: watch::Receiver<bool>,
         on_progress: &'a mut (dyn FnMut(LoadProgress) + Send),
@@ -109,7 +111,15 @@ impl ReadyPart {
             // These tasks end when the set is dropped.
             let mut senders = JoinSet::new();
             common.set_targets(&targets.borrow_and_update(), &mut senders);
-            let running = run_clients(Arc::clone(&common), witness, pools, out, stop, on_progress);
+            let running = run_clients(
+                Arc::clone(&common),
+                witness,
+                is_changing,
+                pools,
+                out,
+                stop,
+                on_progress,
+            );
             tokio::pin!(running);
             loop {
                 tokio::select! {
@@ -131,6 +141,7 @@ pub const TICK: Duration = Duration::from_millis(200);
 async fn run_clients(
     common: Arc<LoadContext>,
     witness: Witness,
+    is_changing: ChangeProbe,
     pools: Vec<(CoinPool, SignedAhead)>,
     mut out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
@@ -159,7 +170,7 @@ async fn run_clients(
     // The tasks end when the set is dropped.
     let mut follower = JoinSet::new();
     follower.spawn(follow::run(Arc::clone(&common), witness, listeners).boxed());
-    follower.spawn(eras::watch(Arc::clone(&common)).boxed());
+    follower.spawn(eras::watch(Arc::clone(&common), is_changing).boxed());
     let mut tally = tally::LoadTally::new(common.start);
     let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);
@@ -168,9 +179,10 @@ async fn run_clients(
         paused: common.eras().paused(),
         ..tally.progress()
     };
+    let is_before = |until| common.pace().awaits_change || elapsed() < until;
     let mut settle_until = None;
     while settle_until
-        .is_none_or(|until| elapsed() < until && !tally.is_settled() && !*stop.borrow())
+        .is_none_or(|until| is_before(until) && !tally.is_settled() && !*stop.borrow())
     {
         tokio::select! {
             biased;
@@ -184,8 +196,12 @@ async fn run_clients(
     }
     drop(follower);
     on_progress(progress(&tally));
+    // A pause that has not ended is no cost of the old engine either.
+    let end = common.eras().stopped_since().unwrap_or(common.now());
+    let paused = common.eras().paused();
     let times = tally::Times {
-        interrupted_after: stop.borrow().then(elapsed),
+        end,
+        interrupted_after: stop.borrow().then(|| end.since(Time::ZERO + paused)),
         processor: processor_time_used().saturating_sub(processor_time),
     };
     tally.eras = common.eras().logged();

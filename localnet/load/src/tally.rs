@@ -50,6 +50,8 @@ struct Accepted {
 /// How long a load has run.
 #[derive(Clone, Copy)]
 pub(crate) struct Times {
+    /// Its end, with the pauses that have ended.
+    pub(crate) end: Time,
     pub(crate) interrupted_after: Option<Duration>,
     /// The processor time that the load itself has used.
     pub(crate) processor: Duration,
@@ -157,7 +159,7 @@ impl LoadTally {
         &self,
         plan: &LoadPlan,
         scheduled: Option<u64>,
-        Times { interrupted_after, processor }: Times,
+        Times { end, interrupted_after, processor }: Times,
     ) -> Counts {
         let scheduled_for =
             interrupted_after.map_or(plan.duration, |time| time.max(TICK).min(plan.duration));
@@ -165,9 +167,8 @@ impl LoadTally {
         let accepted_until = log.unpaused(Time::ZERO + self.accepted_until);
         let elapsed = scheduled_for.max(accepted_until.since(Time::ZERO));
         log.window.end = self.with_pauses(Time::ZERO + scheduled_for);
-        let eras = log.measured_eras().map(|era| era_counts(&log, era)).collect();
-        let stall =
-            log.stall(Time::ZERO + self.start.elapsed(), plan.patience.unwrap_or(plan.settle));
+        let eras = self.eras.iter().filter_map(|era| era_counts(&mut log, era, end)).collect();
+        let stall = log.stall(end, plan.patience.unwrap_or(plan.settle));
         let timeline = plan.has_timeline.then(|| {
             // It includes the second of the last commit.
             let commits = log.transactions.iter().flatten().filter_map(|tx| tx.committed);
@@ -243,20 +244,30 @@ impl LoadTally {
     }
 }
 
-/// The window of `log` is the schedule.
-fn era_counts(log: &RunLog, era: &LoggedEra) -> EraCounts {
+/// The window of `log` is the schedule, and stays so. An era that begins after the schedule is
+/// measured up to the load's `end`.
+fn era_counts(log: &mut RunLog, era: &LoggedEra, end: Time) -> Option<EraCounts> {
+    let schedule_end = log.window.end;
+    if era.span.start >= schedule_end {
+        log.window.end = end;
+    }
+    let span = log.span_of(era);
     let mut own = log.of_era(era);
+    log.window.end = schedule_end;
+    if own.window.is_empty() {
+        return None;
+    }
     let confirmed_rate = own.throughput_by(Throughput::InWindow);
     own.window = era.span.clone();
-    EraCounts {
-        span: log.span_of(era),
+    Some(EraCounts {
+        span,
         is_final: eras::is_final(&era.engine),
         accepted: own.accepted_count() as u64,
         carried_over: own.carried_over_count() as u64,
         confirmed_rate,
         acceptance: own.acceptance_latencies(),
         confirmation: own.client_latencies(),
-    }
+    })
 }
 
 fn write_line(out: &mut dyn Write, line: &Acknowledged) -> io::Result<()> {
@@ -286,7 +297,7 @@ mod tests {
     }
 
     fn times(interrupted_after: Option<Duration>) -> Times {
-        Times { interrupted_after, processor: Duration::ZERO }
+        Times { end: Time::ZERO, interrupted_after, processor: Duration::ZERO }
     }
 
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {
@@ -382,6 +393,25 @@ mod tests {
             .iter()
             .map(|era| (era.carried_over, era.confirmed_rate, era.confirmation.max_micros()));
         assert_eq!(Vec::from_iter(eras), [(1, 0.0, None), (0, 2.0, Some(10e3))]);
+    }
+
+    #[test]
+    fn an_era_that_begins_after_the_schedule_is_listed_with_its_pause() {
+        let start = Instant::now();
+        let mut tally = LoadTally::new(start);
+        tally.eras = vec![
+            LoggedEra::new(1, "pow", Time::ZERO),
+            LoggedEra::new(2, "pbft", Time::from_secs(9)),
+        ];
+        tally.eras[0].span.end = Time::from_secs(4);
+        count(&mut tally, start, SubmissionResult::Accepted { id: id(1), peer: 0, at: start });
+        let at = start + Duration::from_secs(10);
+        tally.apply_step(&ChainStep::Connected { ids: vec![id(1)], at });
+        let times = Times { end: Time::from_secs(11), ..times(None) };
+        let eras = tally.counts(&plan(), Some(1), times).eras.into_iter().map(|era| {
+            (era.span.pause_seconds, era.span.until_seconds, era.carried_over, era.confirmed_rate)
+        });
+        assert_eq!(Vec::from_iter(eras), [(0.0, 2.0, 1, 0.0), (5.0, 11.0, 0, 0.5)]);
     }
 
     #[test]

@@ -46,6 +46,9 @@ pub struct NetworkStatus {
     /// Its machines, if it spans any.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub machines: Vec<MachineStatus>,
+    /// If validators are stopped, the commands with which the network goes on without them.
+    #[serde(skip)]
+    pub without_stopped: Option<String>,
 }
 
 /// A node that is connected to the network without being one of its peers.
@@ -126,8 +129,16 @@ impl Network {
             cut,
             joined,
             machines,
+            without_stopped: self.without_stopped(&peers),
             peers,
         }
+    }
+
+    fn without_stopped(&self, peers: &[PeerStatus]) -> Option<String> {
+        let all = || self.indices().into_iter().zip(peers);
+        all().find(|(index, peer)| peer.pid.is_none() && self.validators().contains(*index))?;
+        let usable = all().filter(|(_, peer)| peer.pid.is_some() && peer.state != "paused");
+        Some(self.commands_to_go_on_with(&Vec::from_iter(usable.map(|(index, _)| index))))
     }
 
     /// Whether a fault cuts a link of one of the first of these nodes.

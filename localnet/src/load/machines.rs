@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::sync::{Arc, mpsc};
 
 use serde::{Deserialize, Serialize};
-use synod_load::{ClientCoins, Counts, LoadPlan, LoadProgress, TICK};
+use synod_load::{ChangeProbe, ClientCoins, Counts, LoadPlan, LoadProgress, TICK};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
@@ -49,6 +49,8 @@ pub(crate) struct LoadPart {
 enum Order {
     Prepare,
     Run,
+    /// Run, while a command is changing the network.
+    RunDuringChange,
     Stop,
 }
 
@@ -122,6 +124,7 @@ pub(super) fn hand_out(
 pub(super) async fn follow(
     mut workers: Vec<Worker>,
     plan: &LoadPlan,
+    is_changing: ChangeProbe,
     mut out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
     mut on_progress: impl FnMut(LoadProgress),
@@ -132,6 +135,7 @@ pub(super) async fn follow(
         let order = match (*stop.borrow(), is_preparing) {
             (true, _) => Order::Stop,
             (false, true) => Order::Prepare,
+            (false, false) if is_changing() => Order::RunDuringChange,
             (false, false) => Order::Run,
         };
         let polling = tokio::task::spawn_blocking(move || {
@@ -189,6 +193,7 @@ pub(crate) fn serve(
     let targets = Targets::of(network, &[peers, others].concat(), added_from);
     let (stopping, stop) = watch::channel(false);
     let (starting, mut start) = watch::channel(false);
+    let (changing, change) = watch::channel(false);
     let (telling, progress) = watch::channel(None);
     let (lines, acknowledged) = mpsc::channel();
     let mut task = runtime.spawn(async move {
@@ -199,7 +204,8 @@ pub(crate) fn serve(
         let mut lines = Lines(lines);
         let out = lists_acknowledged.then_some(&mut lines as &mut (dyn Write + Send));
         let mut tell = |now| _ = telling.send_replace(Some(now));
-        send_from_here(ready, targets, out, stop, &mut tell).await
+        send_from_here(ready, targets, Arc::new(move || *change.borrow()), out, stop, &mut tell)
+            .await
     });
     let mut answer_orders = || {
         channel.answer(io::Result::Ok(()))?;
@@ -207,6 +213,7 @@ pub(crate) fn serve(
             let order = channel.receive()?;
             stopping.send_replace(Order::Stop == order);
             starting.send_replace(Order::Prepare != order);
+            changing.send_replace(Order::RunDuringChange == order);
             let has_ended = task.is_finished();
             let result = has_ended.then(|| runtime.block_on(&mut task)).transpose()?;
             channel.answer(result.transpose().map(|counts| News {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use synod_ledger::Height;
-use synod_load::Endpoint;
+use synod_load::{ChangeProbe, Endpoint};
 use synod_node::api::client::Client;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -85,6 +85,12 @@ impl Targets {
         let endpoint =
             |Target { name, client, is_near, .. }| Endpoint { name, client, is_preferred: is_near };
         self.present.iter().cloned().map(endpoint).collect()
+    }
+
+    /// It knows of no change if the node is known only by its address.
+    pub(super) fn change_probe(&self) -> ChangeProbe {
+        let changes = self.changes.clone();
+        Arc::new(move || changes.as_ref().is_some_and(ChangeWatch::is_changing))
     }
 
     /// Keeps `endpoints` up to date until the network is reset.

@@ -354,6 +354,7 @@ impl Network {
             let expected = self.description.chain.id.clone();
             return Err(LocalnetError::Contradiction {
                 is_switched: false,
+                is_ignored: false,
                 option: FOREIGN_GENESIS.to_owned(),
                 expected,
                 got: chain_id,

@@ -1,6 +1,9 @@
 //! A merchant that delivers goods when a payment has enough confirmations, and then monitors the
 //! payment.
 //!
+//! After a switch, a final payment needs no further confirmations: their number may have been
+//! chosen for another engine, and the new one may make no blocks without transactions.
+//!
 //! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one
 //! node and updates the book.
 
@@ -10,7 +13,7 @@ use std::time::{Duration, Instant};
 use synod_collections::Collect;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
-use synod_node::api::types::{AddressQuery, MempoolQuery, TransactionStatus};
+use synod_node::api::types::{AddressQuery, MempoolQuery, Status, TransactionStatus};
 use synod_scenario::attack::merchant::PaymentObservation;
 pub use synod_scenario::attack::merchant::{DeliveryBook, MerchantEvent, MerchantTotals};
 
@@ -30,6 +33,7 @@ pub struct Merchant {
     /// The node's name.
     peer: String,
     address: Address,
+    confirmations_min: u64,
     /// Payments from before the merchant opened, which are ignored.
     ignored: BTreeSet<TxId>,
     /// When the node last failed to answer.
@@ -50,6 +54,7 @@ impl Merchant {
             client,
             peer: peer.to_owned(),
             address,
+            confirmations_min: confirmations,
             ignored: BTreeSet::new(),
             away_at: None,
             book: DeliveryBook::new(confirmations),
@@ -103,6 +108,7 @@ impl Merchant {
         for id in self.book.ids() {
             paid.entry(id).or_default();
         }
+        let is_switched = !paid.is_empty() && self.status().await?.era.is_some();
         for (id, amount) in paid {
             let info = match self.client.transaction(id).await {
                 Ok(info) => Some(info),
@@ -118,13 +124,14 @@ impl Merchant {
             };
             let is_lost =
                 info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
+            let is_final = is_switched && info.as_ref().is_some_and(|info| info.is_final);
             let confirmations = info.map_or(0, |info| info.confirmations);
-            events.extend(self.book.observe(PaymentObservation {
-                id,
-                amount,
-                confirmations,
-                is_lost,
-            }));
+            let seen = PaymentObservation { id, amount, confirmations, is_lost };
+            events.extend(if is_final {
+                self.observe_final(seen)
+            } else {
+                self.book.observe(seen)
+            });
         }
         let mempool = self.client.mempool(MempoolQuery { limit: Some(LIST_MAX) }).await;
         let mempool = mempool.map_err(|error| LocalnetError::api(&self.peer, error))?;
@@ -134,11 +141,27 @@ impl Merchant {
         Ok(())
     }
 
+    /// Books a payment as if it had enough confirmations. The events have their true number.
+    fn observe_final(&mut self, seen: PaymentObservation) -> Vec<MerchantEvent> {
+        let confirmations = seen.confirmations.max(self.confirmations_min);
+        let mut events = self.book.observe(PaymentObservation { confirmations, ..seen });
+        for event in &mut events {
+            if let MerchantEvent::Delivered { confirmations, .. }
+            | MerchantEvent::Seen { confirmations, .. } = event
+            {
+                *confirmations = seen.confirmations;
+            }
+        }
+        events
+    }
+
     /// The height of the node's chain.
     pub async fn height(&self) -> Result<Height, LocalnetError> {
-        let status =
-            self.client.status().await.map_err(|error| LocalnetError::api(&self.peer, error))?;
-        Ok(status.height)
+        Ok(self.status().await?.height)
+    }
+
+    async fn status(&self) -> Result<Status, LocalnetError> {
+        self.client.status().await.map_err(|error| LocalnetError::api(&self.peer, error))
     }
 }
 

@@ -11,9 +11,9 @@ use synod_text::counted;
 
 use super::EraValidator;
 use crate::control::faults::selection;
-use crate::description::{Description, check_block_time, scenario_lottery};
+use crate::description::{Description, check_block_time, peer_name, scenario_lottery};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::network::{Network, PeerState};
 use crate::setup::settings::Consensus;
 
 /// What changes with a new era. What it leaves out stays as it is.
@@ -229,7 +229,14 @@ impl ValidatorChange {
         let min = engine.validators_min();
         if next.len() < min {
             let remedy = match self {
-                Self::Remove(_) => "first add another with `synod validator add`",
+                Self::Remove(_) => {
+                    let mut usable = network.nodes().full();
+                    if network.running_count() > 0 {
+                        usable.retain(|it| matches!(network.state(*it), PeerState::Ready(_)));
+                    }
+                    usable.retain(|index| !named.contains(index));
+                    &format!("to let others vote, run {}", network.commands_to_go_on_with(&usable))
+                }
                 _ if network.nodes().full().len() < min => "first run `synod node add`",
                 _ => "name more with `--validators`",
             };
@@ -259,6 +266,33 @@ impl ValidatorChange {
             Self::Add { nodes, .. } | Self::List(nodes) | Self::Remove(nodes) => {
                 network.full_nodes_in(nodes)
             }
+        }
+    }
+}
+
+impl Network {
+    /// The commands after which all validators are among the `usable` nodes, or are new. They make
+    /// one switch, because a step on the way could lack a quorum or have too few validators.
+    pub(crate) fn commands_to_go_on_with(&self, usable: &[usize]) -> String {
+        let nodes = self.nodes();
+        let min = self.description().chain.consensus.validators_min();
+        let (mut next, leaving): (Vec<_>, Vec<_>) =
+            self.validators().nodes().into_iter().partition(|index| usable.contains(index));
+        if next.len() >= min {
+            return format!("`synod validator remove {}`", nodes.list(&leaving));
+        }
+        let is_spare =
+            |index: &usize| usable.contains(index) && !self.validators().contains(*index);
+        next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
+        let missing = min - next.len();
+        let present = next.iter().map(|index| nodes[*index].name.clone());
+        let names =
+            Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
+        let switch = format!("`synod switch --validators {}`", names.join(","));
+        match missing {
+            0 => switch,
+            1 => format!("`synod node add` and then {switch}"),
+            _ => format!("`synod node add --count {missing}` and then {switch}"),
         }
     }
 }

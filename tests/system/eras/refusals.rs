@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::{assert_refused, confirm, era, switch};
 use crate::membership::node;
 use crate::outside::{NetDir, list};
+use crate::support::{synod_in, wait};
 
 fn pids(net: &NetDir) -> Vec<Value> {
     list(&net.run("status")["peers"]).iter().map(|peer| peer["pid"].clone()).collect()
@@ -40,6 +41,26 @@ fn a_wrong_request_stops_no_node() {
         assert_refused(&net, command, reason);
     }
     assert_eq!(pids(&net), before);
+}
+
+#[tokio::test]
+async fn the_advice_for_pbft_is_not_refused() {
+    const STEPS: [&str; 2] = ["node add --count 2", "switch --validators peer1,peer2,peer5,peer6"];
+    let advice = format!("`synod {}` and then `synod {}`", STEPS[0], STEPS[1]);
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft");
+    net.run("fault crash peer3,peer4");
+    let status = || String::from_utf8_lossy(&synod_in(&net.path, &["status"]).stdout).into_owned();
+    wait("the advice", async || status().contains(&advice)).await;
+    assert_refused(&net, "validator remove peer3 peer4", &advice);
+    for step in STEPS {
+        net.run(step);
+    }
+    confirm(&net);
+    net.run("down");
+    for option in ["--block-time 3s", "--lottery parent"] {
+        assert_refused(&net, &format!("up --detach {option}"), "leave it out");
+    }
 }
 
 #[test]

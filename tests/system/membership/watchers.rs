@@ -135,17 +135,17 @@ async fn the_actions_of_a_scenario_reach_added_nodes_and_leave_out_removed_ones(
 const NETWORK: i32 = 6;
 
 /// A command that keeps running, and what it has printed.
-struct Watcher {
+pub(crate) struct Watcher {
     process: Running,
     output: NamedTempFile,
 }
 
 impl Watcher {
-    fn start(net: &NetDir, line: &str) -> Self {
+    pub(crate) fn start(net: &NetDir, line: &str) -> Self {
         Self::start_text(net, &format!("{line} --json"))
     }
 
-    fn start_text(net: &NetDir, line: &str) -> Self {
+    pub(crate) fn start_text(net: &NetDir, line: &str) -> Self {
         let output = NamedTempFile::new().expect("a temporary file");
         let mut command = Command::new(program());
         command.args(line.split_whitespace()).env("SYNOD_DIR", &net.path);
@@ -164,11 +164,11 @@ impl Watcher {
         serde_json::Deserializer::from_str(&printed).into_iter().map_while(Result::ok).collect()
     }
 
-    fn last(&self) -> Value {
+    pub(crate) fn last(&self) -> Value {
         self.values().pop().unwrap_or_default()
     }
 
-    async fn prints(&self, words: &str) {
+    pub(crate) async fn prints(&self, words: &str) {
         wait(&format!("the output `{words}`"), async || self.printed().contains(words)).await;
     }
 
@@ -177,7 +177,7 @@ impl Watcher {
         kill(pid, Signal::SIGINT).expect("the command runs");
     }
 
-    async fn exit_code(&mut self) -> Option<i32> {
+    pub(crate) async fn exit_code(&mut self) -> Option<i32> {
         let child = &mut self.process.0;
         wait("the command to end", async || child.try_wait().expect("a child").is_some()).await;
         child.wait().expect("a child").code()

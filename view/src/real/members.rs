@@ -12,7 +12,7 @@ use synod_localnet::nodes::network::Network;
 use synod_node::api::client::Client;
 
 use super::follow::STATE_INTERVAL;
-use super::{RealNetwork, era_facts, lock};
+use super::{RealNetwork, era_facts, era_id, lock};
 use crate::record::{NodeFacts, Note};
 
 /// Maps a node's index in the network to its number in the records. The attacker's node follows
@@ -69,7 +69,9 @@ impl RealNetwork {
             let nodes = self.numbering.facts(&new);
             let before = &network.description().chain;
             let after = &new.description().chain;
-            if after.id == before.id && after.era != before.era {
+            let has_other_id =
+                era_id(&new).is_some_and(|id| lock(&self.era_id).replace(id) != Some(id));
+            if after.id == before.id && (has_other_id || after.era != before.era) {
                 self.note(&Note::Era { facts: era_facts(&new), nodes });
             } else if nodes != self.numbering.facts(&network) {
                 self.note(&Note::Nodes { nodes });

@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use super::{Network, PeerState};
+use super::{ChangeLock, Network, PeerState};
 use crate::error::LocalnetError;
 use crate::setup::manifest::MANIFEST;
 
@@ -85,6 +85,11 @@ impl ChangeWatch {
     /// Waits until the network has another chain.
     pub async fn until_reset(mut self) {
         while self.next().await.is_ok() {}
+    }
+
+    /// See [`Network::is_changing`].
+    pub(crate) fn is_changing(&self) -> bool {
+        ChangeLock::is_held(&self.dir)
     }
 
     fn open(&self) -> Option<Network> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_consensus::engine::Makers;
 use synod_text::duration::DurationForm;
 
 use super::{PlaySettings, Settings};
@@ -13,8 +14,19 @@ impl Settings {
     /// Settings that determine the genesis or the number of nodes are fixed.
     pub(crate) fn check_change(&self, new: &Self) -> Result<(), LocalnetError> {
         let contradiction = |option: &str, expected, got| {
+            let is_ignored = match option {
+                "block_time" => !self.consensus.has_block_time(),
+                "lottery" => self.consensus.makers() != Makers::Stakers,
+                _ => false,
+            };
             let option = option.to_owned();
-            Err(LocalnetError::Contradiction { is_switched: false, option, expected, got })
+            Err(LocalnetError::Contradiction {
+                is_switched: false,
+                is_ignored,
+                option,
+                expected,
+                got,
+            })
         };
         // The stored settings need not fit another engine, and that would hide the real obstacle.
         if new.consensus != self.consensus {

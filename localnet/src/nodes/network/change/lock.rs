@@ -34,10 +34,7 @@ pub struct ChangeLock {
 impl Network {
     /// Whether a command holds the [`ChangeLock`].
     pub fn is_changing(&self) -> bool {
-        let Ok(file) = File::open(self.dir().join(LOCK)) else { return false };
-        let is_held = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
-        let _ = file.unlock();
-        is_held
+        ChangeLock::is_held(self.dir())
     }
 
     /// Lets a change of the network in `dir` finish before its nodes are stopped, and keeps further
@@ -60,6 +57,14 @@ impl Network {
 const HOLD_OFF_TIME_MAX: Duration = Duration::from_secs(60);
 
 impl ChangeLock {
+    /// Whether a command holds the lock of the network in `dir`.
+    pub(crate) fn is_held(dir: &Path) -> bool {
+        let Ok(file) = File::open(dir.join(LOCK)) else { return false };
+        let is_held = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
+        let _ = file.unlock();
+        is_held
+    }
+
     /// Blocks until it has the lock, for a command that starts the whole network.
     pub(crate) fn for_start(dir: &Path) -> Result<Self, LocalnetError> {
         let path = dir.join(LOCK);

@@ -1,0 +1,54 @@
+//! Commands that keep running while the era changes.
+
+use std::fs;
+
+use serde_json::Value;
+
+use super::switch;
+use crate::membership::watchers::Watcher;
+use crate::outside::{NetDir, list};
+use crate::support::wait;
+
+#[tokio::test]
+async fn a_merchant_delivers_a_final_payment_early_only_after_a_switch() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --consensus raft --mine on-demand");
+    let merchant = Watcher::start_text(&net, "merchant --address bob --confirmations 6");
+    merchant.prints("Watching").await;
+    net.run("fund bob 1");
+    merchant.prints("seen ").await;
+    switch(&net, "tendermint");
+    merchant.prints("1 coins at 2 confirmations").await;
+}
+
+#[tokio::test]
+async fn the_page_tells_two_eras_with_one_number_apart() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand");
+    for line in ["snapshot save a", "switch raft", "snapshot save b", "snapshot revert a"] {
+        net.run(line);
+    }
+    switch(&net, "tendermint");
+    let file = net.path.with_file_name("page.jsonl");
+    let _view = Watcher::start(&net, &format!("view --no-open --record {}", file.display()));
+    let names = |engine: &str| {
+        let text = fs::read_to_string(&file).unwrap_or_default();
+        text.lines().flat_map(serde_json::from_str::<Value>).any(|it| it["engine"] == engine)
+    };
+    wait("the header", async || names("tendermint")).await;
+    net.run("snapshot revert b");
+    wait("the other era", async || names("raft")).await;
+}
+
+#[tokio::test]
+async fn a_load_reports_the_era_that_confirms_its_transactions_after_the_schedule() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --hash-rate 0");
+    let mut load = Watcher::start(&net, "load --rate 10 --duration 300ms --clients 1 --settle 9m");
+    wait("the transactions", async || net.run("mempool")["payments"] == 3).await;
+    switch(&net, "tendermint");
+    assert_eq!(load.exit_code().await, Some(0));
+    let report = load.last();
+    let last = list(&report["eras"]).last().expect("there was a switch");
+    assert!(last["engine"] == "tendermint" && last["pause_seconds"] != 0.0, "{report}");
+}
