@@ -8,6 +8,7 @@ mod blocks;
 mod error;
 mod liveness;
 mod pause;
+mod pending;
 mod plan;
 mod request;
 pub(crate) mod stores;
@@ -20,6 +21,7 @@ use synod_ledger::{Amount, BlockId, Height};
 
 pub use self::error::SwitchError;
 use self::pause::Pause;
+use self::pending::Pending;
 use self::plan::Plan;
 pub(crate) use self::request::STAKES;
 pub use self::request::{SwitchRequest, ValidatorChange};
@@ -121,6 +123,7 @@ impl Network {
     ) -> Result<Switched, LocalnetError> {
         on_step("checking the new era".to_owned());
         let mut plan = Plan::new(self, base, request).await?;
+        let pending = Pending::save(self, &plan, request.limit).await;
         on_step("stopping the nodes".to_owned());
         let begin = Instant::now();
         let mut pause = Pause::new(self, &plan.nodes)?;
@@ -140,6 +143,7 @@ impl Network {
             let warning = entered.map_err(|it| SwitchError::Start { era, cause: Box::new(it) })?;
             switched.warnings.extend(warning);
             switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
+            switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
             pause.report_states(&mut switched);
         }
         Ok(switched)

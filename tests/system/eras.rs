@@ -14,6 +14,8 @@ mod interrupted;
 mod load;
 #[path = "eras/machines.rs"]
 mod machines;
+#[path = "eras/pending.rs"]
+mod pending;
 #[path = "eras/recovery.rs"]
 mod recovery;
 #[path = "eras/refusals.rs"]

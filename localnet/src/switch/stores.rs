@@ -9,7 +9,7 @@ use synod_ledger::BlockId;
 use synod_node::api::types::Faults;
 use synod_node::config::{SABOTEUR, stake_key};
 use synod_node::net::Identity;
-use synod_node::store::{BlockBatch, StoppedStore};
+use synod_node::store::{BlockBatch, StoppedStore, StoreIdentity};
 use synod_parallel::ParallelMap;
 
 use crate::control::faults;
@@ -32,6 +32,8 @@ pub(crate) enum StoreTask {
     Inspect,
     /// Read as many of these blocks as one batch takes.
     ReadBlocks(Vec<BlockId>),
+    /// Read the acknowledged transactions. This is done after the commit.
+    ReadTransactions,
     /// Summarise the headers.
     Summary,
 }
@@ -45,6 +47,7 @@ pub(crate) enum StoreAnswer {
     HasBody(bool),
     /// `None` if there is no store.
     Summary(Option<Box<StoreSummary>>),
+    Transactions(Vec<String>),
 }
 
 /// What the files beside a store tell.
@@ -134,6 +137,10 @@ impl Network {
             StoreTask::HasBody(id) => store()?.has_body(id).map(StoreAnswer::HasBody),
             StoreTask::Inspect => Ok(StoreAnswer::Folder(Box::new(self.inspect_folder(index)))),
             StoreTask::ReadBlocks(ids) => store()?.read_blocks(ids).map(StoreAnswer::Blocks),
+            StoreTask::ReadTransactions => {
+                let owner = StoreIdentity::new(self.chain()?.genesis(), self.public_key(index)?);
+                self.stored_transactions(index, &owner).map(StoreAnswer::Transactions)
+            }
             StoreTask::Summary => {
                 let summary = store()?.summary(self.nodes()[index].light);
                 summary.map(|summary| StoreAnswer::Summary(summary.map(Box::new)))

@@ -1,15 +1,18 @@
 //! The simulator's switch. As on real nodes, all nodes stop, their disks decide the terminal block,
 //! and they start again with the next era's chain. Here that takes no time.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use synod_consensus::Record as ReplicaRecord;
 use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
+use synod_ledger::{Tx, TxId};
 use synod_machine::PeerId;
 use synod_peer::{Behaviour, Record};
 use synod_sim::model::Span;
 use synod_sim::{NetOf, UnsyncedWrites};
 
-use super::{Trial, body, mining_pace};
+use super::{FullPeers, Trial, body, mining_pace};
 use crate::config::{Action, Boundary, PeerSelection, PlannedEra, Switch};
 
 impl Trial {
@@ -24,7 +27,12 @@ impl Trial {
         let paused = running.iter().copied().filter(|peer| self.starts.paused.contains(peer));
         let pause = Action::Pause { at: switch.at, peers: PeerSelection::of(paused) };
         for peer in &running {
+            let unstored = self.unstored_transactions(net, *peer);
             self.stop_peer(net, *peer, UnsyncedWrites::Kept);
+            for (id, tx) in unstored {
+                let record = Record::Replica(ReplicaRecord::Payment(tx));
+                net.put(*peer, ReplicaRecord::payment_key(id), record);
+            }
         }
         // A start is only scheduled here, so the node gets the chain and the disk from below.
         self.start(net, &running);
@@ -54,6 +62,29 @@ impl Trial {
             let at = Span::from_nanos(net.now().0);
             self.refused_switch.get_or_insert(format!("the switch at {at} was refused: {reason}"));
         }
+    }
+
+    /// The transactions in an honest node's mempool that are no longer on the disk of the full node
+    /// that acknowledged them, and their ancestors. A restart of all nodes would lose them.
+    fn unstored_transactions(&self, net: &NetOf<Self>, peer: PeerId) -> BTreeMap<TxId, Tx> {
+        let mut unstored = BTreeMap::new();
+        let is_honest = !self.plan.adversaries.contains_key(&peer)
+            && self.dishonest.get(&peer).is_none_or(|it| *it == Behaviour::Honest);
+        let Some(host) = net.full_peer(peer).filter(|_| is_honest) else { return unstored };
+        let mempool = host.replica().mempool();
+        let is_unstored = |tx: &&Tx| {
+            let key = ReplicaRecord::payment_key(tx.id());
+            let acknowledged = self.acknowledged.get(&tx.id());
+            acknowledged
+                .is_some_and(|it| self.plan.is_full(it.by) && net.disk(it.by).get(&key).is_none())
+        };
+        let mut rest = Vec::from_iter(mempool.iter().filter(is_unstored));
+        while let Some(tx) = rest.pop() {
+            if unstored.insert(tx.id(), tx.clone()).is_none() {
+                rest.extend(tx.inputs.iter().filter_map(|input| mempool.get(&input.coin.tx)));
+            }
+        }
+        unstored
     }
 
     /// Chooses the terminal block from the disks of the honest nodes, or of all if no full node is

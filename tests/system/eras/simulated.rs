@@ -41,6 +41,26 @@ fn a_switch_revives_a_chain_that_has_lost_two_of_four_disks() {
 }
 
 #[test]
+fn transactions_of_a_wiped_node_stay_if_others_have_them_in_memory() {
+    let world = passing(
+        "chain.engine = { kind = 'pbft', validators = 4 }
+        actions = [
+            { at = '1 s', do = 'wipe', peers = [0, 1] },
+            { at = '6 s', do = 'wipe', peers = [2, 4, 5] },
+            { at = '7 s', do = 'switch' },
+        ]",
+    );
+    let block = |id| stored_block(&world, 3, id);
+    let tip = block(replica(&world, 3).tip());
+    let chain = std::iter::successors(tip, |child| block(child.header().parent));
+    let confirmed = BTreeSet::from_iter(chain.flat_map(Block::payments).map(|tx| tx.id()));
+    let stall = Time::from_millis(1_000)..Time::from_millis(5_000);
+    let mut waiting = Vec::from_iter(world.experiment().acknowledged().values());
+    waiting.retain(|it| it.by != PeerId(3) && stall.contains(&it.at));
+    assert!(!waiting.is_empty() && waiting.iter().all(|it| confirmed.contains(&it.tx.id())));
+}
+
+#[test]
 fn the_best_block_stays_although_only_crashed_nodes_have_it() {
     let world = passing(
         "chain.engine = { kind = 'pbft', validators = 4 }

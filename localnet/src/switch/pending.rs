@@ -1,0 +1,241 @@
+//! Hands on the pending transactions of nodes that were wiped, or stay down.
+//!
+//! A transaction is only on the disk of the node that has acknowledged it. So before the running
+//! nodes stop, they acknowledge what they have only in memory. What only a crashed node has is safe
+//! in its store, and is submitted in the new era: in the old one, it could cause a block that
+//! competes with that node's. A failure is a warning, because it must not prevent a revival.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures::future::join_all;
+use synod_consensus::Record as ReplicaRecord;
+use synod_ledger::{Tx, TxId};
+use synod_machine::wire;
+use synod_node::api::client::{ApiError, ClientError, ErrorCode};
+use synod_node::api::submit::decode;
+use synod_node::api::types::{MempoolInfo, MempoolQuery, hex};
+use synod_node::store::{Store, StoreError, StoreIdentity, wait_unlocked};
+use synod_peer::Record;
+use synod_text::counted;
+
+use super::plan::Plan;
+use super::stores::{StoreAnswer, StoreTask};
+use crate::control::faults;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+use crate::pay::resubmit::submit;
+use crate::setup::create::STORE;
+use crate::setup::files;
+
+/// What is left to do for pending transactions once the new era runs.
+pub(super) struct Pending {
+    /// The transactions that each node had in memory and did not store, as when it had halted.
+    unstored: BTreeMap<usize, Vec<Tx>>,
+    warnings: Vec<String>,
+}
+
+impl Pending {
+    /// Makes an honest node on each side of a partition store what that side has only in memory.
+    /// Asks no node unless one is down or paused, or was wiped in this era.
+    pub(super) async fn save(network: &Network, plan: &Plan, limit: Duration) -> Self {
+        let mut pending = Self { unstored: read_unstored(network), warnings: Vec::new() };
+        let answers = |index: &usize| {
+            let node = &plan.nodes[index];
+            node.has_process() && !node.is_paused()
+        };
+        let is_whole = plan.nodes.keys().all(answers);
+        if !plan.is_running || is_whole && !network.has_wipe_in_era() {
+            return pending;
+        }
+        for mut side in plan.sides() {
+            side.retain(|index| plan.nodes[index].is_honest && answers(index));
+            let lists = side.iter().map(|index| within(limit, list_mempool(network, *index)));
+            let lists = join_all(lists).await;
+            let entries = lists.iter().flatten().flat_map(|(_, mempool)| &mempool.entries);
+            let mut saved = BTreeSet::from_iter(entries.filter(|it| it.pinned).map(|it| it.id));
+            for (&index, list) in side.iter().zip(lists) {
+                let unstored = pending.unstored.entry(index).or_default();
+                let saving = async {
+                    let (peer, mempool) = list?;
+                    save_mempool(&peer, &mempool, &mut saved, unstored).await
+                };
+                if let Err(error) = within(limit, saving).await {
+                    pending.warn_of_loss(network, index, &error);
+                }
+            }
+        }
+        if let Err(error) = write_unstored(network, &pending.unstored) {
+            pending.warnings.push(error.to_string());
+        }
+        pending
+    }
+
+    /// Submits the rest, and the transactions of honest nodes that stay down. Returns all warnings.
+    pub(super) async fn hand_on(
+        mut self,
+        network: &Network,
+        plan: &Plan,
+        limit: Duration,
+    ) -> Vec<String> {
+        for (index, txs) in std::mem::take(&mut self.unstored) {
+            if let Err(error) = within(limit, give(network, index, txs)).await {
+                self.warn_of_loss(network, index, &error);
+            }
+        }
+        let _ = fs::remove_file(unstored_path(network));
+        for (index, node) in plan.new.nodes.iter() {
+            if plan.starting.contains(&index) || !plan.nodes[&index].is_honest || node.light {
+                continue;
+            }
+            let Some(heir) = find_heir(plan, index) else { continue };
+            // A store that cannot be read has its warning already.
+            let answer = network.on_store(index, &StoreTask::ReadTransactions);
+            let Ok(StoreAnswer::Transactions(texts)) = answer else { continue };
+            let txs = texts.iter().flat_map(|text| decode(text)).collect();
+            if let Err(error) = within(limit, give(network, heir, txs)).await {
+                let name = &node.name;
+                self.warnings.push(format!(
+                    "transactions of {name} may wait until `synod fault restart {name}`: {error}"
+                ));
+            }
+        }
+        self.warnings
+    }
+
+    fn warn_of_loss(&mut self, network: &Network, index: usize, error: &LocalnetError) {
+        let name = &network.nodes()[index].name;
+        self.warnings.push(format!(
+            "transactions that {name} had only in memory may have to be sent again: {error}"
+        ));
+    }
+}
+
+impl Network {
+    /// The transactions that a stopped node of this machine has acknowledged, in hexadecimal.
+    pub(super) fn stored_transactions(
+        &self,
+        index: usize,
+        owner: &StoreIdentity,
+    ) -> Result<Vec<String>, StoreError> {
+        let path = self.data_path(index).join(STORE);
+        let records = wait_unlocked(|| Store::preview(&path, owner))?.hot_of_peer()?;
+        let texts = records.iter().filter_map(|(_, record)| match record {
+            Record::Replica(ReplicaRecord::Payment(tx)) => Some(hex::encode(&wire::encode(tx))),
+            _ => None,
+        });
+        Ok(texts.collect())
+    }
+}
+
+/// The file that keeps [`Pending::unstored`] for the next try, because a refused switch restarts
+/// the nodes, too. Each line has a node's index and a transaction.
+fn unstored_path(network: &Network) -> PathBuf {
+    network.dir().join(format!(".pending-{}", network.description().chain.id))
+}
+
+fn write_unstored(
+    network: &Network,
+    unstored: &BTreeMap<usize, Vec<Tx>>,
+) -> Result<(), LocalnetError> {
+    let mut text = String::new();
+    for (index, txs) in unstored {
+        text.extend(txs.iter().map(|tx| format!("{index} {}\n", hex::encode(&wire::encode(tx)))));
+    }
+    if text.is_empty() { Ok(()) } else { files::write(&unstored_path(network), text.as_bytes()) }
+}
+
+fn read_unstored(network: &Network) -> BTreeMap<usize, Vec<Tx>> {
+    let text = fs::read_to_string(unstored_path(network)).unwrap_or_default();
+    let mut unstored: BTreeMap<usize, Vec<Tx>> = BTreeMap::new();
+    for (index, tx) in text.lines().filter_map(|line| line.split_once(' ')) {
+        if let Some(index) = index.parse().ok().filter(|it| network.nodes().contains(*it)) {
+            unstored.entry(index).or_default().extend(decode(tx));
+        }
+    }
+    unstored
+}
+
+/// The longest list that the API gives, with the highest fee rates.
+async fn list_mempool(
+    network: &Network,
+    index: usize,
+) -> Result<(ReachablePeer, MempoolInfo), LocalnetError> {
+    let peer = network.reach(index).await?;
+    let mempool = peer.client.mempool(MempoolQuery { limit: Some(u32::MAX) }).await;
+    let mempool = mempool.map_err(|error| peer.error(error))?;
+    Ok((peer, mempool))
+}
+
+/// Submits a node's transactions to itself, but for those that are `saved`. However this ends,
+/// `unstored` has those that were read and may not be on its disk.
+async fn save_mempool(
+    peer: &ReachablePeer,
+    mempool: &MempoolInfo,
+    saved: &mut BTreeSet<TxId>,
+    unstored: &mut Vec<Tx>,
+) -> Result<(), LocalnetError> {
+    let ids = mempool.entries.iter().map(|entry| entry.id);
+    let ids = Vec::from_iter(ids.filter(|id| !saved.contains(id)));
+    for ids in ids.chunks(OPEN_REQUESTS_MAX) {
+        for answer in join_all(ids.iter().map(|id| peer.client.transaction(*id))).await {
+            match answer {
+                Ok(info) => unstored.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
+                // It has left the mempool meanwhile.
+                Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}
+                Err(error) => return Err(peer.error(error)),
+            }
+        }
+    }
+    saved.extend(unstored.iter().map(Tx::id));
+    if let Ok(refused) = submit(peer, unstored.clone()).await {
+        *unstored = refused.into_iter().map(|(tx, _)| tx).collect();
+    }
+    let listed = mempool.entries.len();
+    if (listed as u64) < mempool.payments {
+        let what = format!("it lists only {listed} of {}", mempool.payments);
+        return Err(LocalnetError::Check { what });
+    }
+    Ok(())
+}
+
+/// So many transactions are asked of a node at the same time.
+const OPEN_REQUESTS_MAX: usize = 16;
+
+/// An honest full node that runs, on the largest side that a node would join if it started.
+fn find_heir(plan: &Plan, index: usize) -> Option<usize> {
+    let is_linked = |other: &usize| {
+        let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
+        faults::sides(&plan.new.nodes, &pair.into()).len() == 1
+    };
+    let side = plan.sides().into_iter().filter(|it| it.iter().any(is_linked)).max_by_key(Vec::len);
+    let honest = side?.into_iter().filter(|it| plan.nodes[it].is_honest);
+    honest.min_by_key(|it| (plan.configs[it].adversary.is_some(), plan.nodes[it].is_impaired()))
+}
+
+/// Submits transactions to a node. It is no error if another transaction has won against one.
+async fn give(network: &Network, heir: usize, txs: Vec<Tx>) -> Result<(), LocalnetError> {
+    if txs.is_empty() {
+        return Ok(());
+    }
+    let peer = network.reach(heir).await?;
+    let has_lost = |it: &ApiError| it.is(ErrorCode::TxConflict) || it.is(ErrorCode::TxMissingCoin);
+    let mut refused = submit(&peer, txs).await?;
+    refused.retain(|(_, error)| !has_lost(error));
+    let Some((tx, error)) = refused.first() else { return Ok(()) };
+    let count = counted(refused.len(), "transaction");
+    let what = format!("{} refuses {count}; {}: {error}", peer.name, tx.id());
+    Err(LocalnetError::Check { what })
+}
+
+async fn within<T>(
+    limit: Duration,
+    step: impl Future<Output = Result<T, LocalnetError>>,
+) -> Result<T, LocalnetError> {
+    let what = "handing on transactions".to_owned();
+    let overdue = LocalnetError::TimedOut { what, limit, log: Vec::new() };
+    tokio::time::timeout(limit, step).await.unwrap_or(Err(overdue))
+}

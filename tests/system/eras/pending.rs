@@ -1,0 +1,47 @@
+//! Pending transactions outlive the nodes that have acknowledged them.
+
+use serde_json::json;
+
+use super::switch;
+use crate::membership::{api, wait_confirmed};
+use crate::outside::{NetDir, get, text};
+use crate::support::wait;
+
+#[tokio::test]
+async fn a_switch_hands_on_the_transactions_of_wiped_and_crashed_nodes_but_not_across_a_cut() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --mine on-demand");
+    let send = |from: &str| {
+        let sent = net.run(&format!("tx send --from {from} --to carol --amount 1 --peer peer2"));
+        text(&sent["id"]).to_owned()
+    };
+    let is_pending = |id: &str| {
+        get(&api(&net, "peer1"), &format!("/v1/transactions/{id}"))["status"] == "pending"
+    };
+    let in_memory = send("alice");
+    wait("peer1 to get the transaction", async || is_pending(&in_memory)).await;
+    net.run("fault wipe peer2");
+    net.run("fault restart peer2");
+    switch(&net, "");
+    assert!(is_pending(&in_memory));
+
+    let of_paused = send("dave");
+    wait("peer1 to get the transaction", async || is_pending(&of_paused)).await;
+    net.run("fault pause peer2");
+    switch(&net, "");
+    assert!(is_pending(&of_paused));
+    net.run("fault resume peer2");
+
+    net.run("fault partition peer2");
+    let on_disk = send("bob");
+    net.run("fault crash peer2");
+    switch(&net, "");
+    assert!(!is_pending(&on_disk));
+
+    net.run("fault heal");
+    assert_eq!(switch(&net, "raft --validators 1")["stopped"], json!(["peer2"]));
+    net.run("mine");
+    for id in [&in_memory, &of_paused, &on_disk] {
+        wait_confirmed(&net, "peer1", id).await;
+    }
+}
