@@ -4,6 +4,7 @@
 //! deletes them, and names that era in the same step. Before a switch, a host
 //! [summarises](StoreSummary) the disks and [chooses the terminal block](choose_terminal).
 
+mod stakes;
 mod summary;
 mod terminal;
 #[cfg(test)]
@@ -15,6 +16,7 @@ use alloc::vec::Vec;
 use synod_ledger::{BlockId, ChainId};
 use synod_machine::{Bytes, Key, Out, Protocol, wire};
 
+pub use self::stakes::stakes_after;
 pub use self::summary::StoreSummary;
 pub use self::terminal::{Terminal, TerminalError, choose_terminal};
 use crate::record::KEYSPACE_ERA;

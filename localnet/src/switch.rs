@@ -10,6 +10,7 @@ mod liveness;
 mod pause;
 mod pending;
 mod plan;
+mod quorum;
 mod request;
 pub(crate) mod stores;
 mod terminal;
@@ -104,12 +105,12 @@ impl Network {
     }
 
     /// Makes the checks of [`switch_from`](Self::switch_from) for which no node must stop.
-    pub(crate) async fn check_switch(
+    pub(crate) fn check_switch(
         &self,
         base: Description,
         request: &SwitchRequest,
     ) -> Result<(), LocalnetError> {
-        Plan::new(self, base, request).await.map(drop)
+        Plan::new(self, base, request).map(drop)
     }
 
     /// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
@@ -122,7 +123,7 @@ impl Network {
         on_step: &(dyn Fn(String) + Sync),
     ) -> Result<Switched, LocalnetError> {
         on_step("checking the new era".to_owned());
-        let mut plan = Plan::new(self, base, request).await?;
+        let mut plan = Plan::new(self, base, request)?;
         let pending = Pending::save(self, &plan, request.limit).await;
         on_step("stopping the nodes".to_owned());
         let begin = Instant::now();
@@ -163,8 +164,9 @@ async fn begin_era(
     on_step("reading the stores".to_owned());
     let stores = Stores::read(network, plan);
     let terminal = stores.choose_terminal(network, plan, request.at.as_deref())?;
+    plan.set_terminal(network, &stores, &terminal)?;
     let copies = blocks::find_copies(network, plan, &stores, &terminal)?;
-    // Some nodes may have turned out to be unable to run.
+    // Some nodes may have turned out to be unable to run, or to have no stake.
     let stall = plan.check_liveness()?;
     let genesis = plan.genesis_after(&terminal)?;
 

@@ -26,6 +26,8 @@ mod scenarios;
 mod simulated;
 #[path = "eras/snapshots.rs"]
 mod snapshots;
+#[path = "eras/stakes.rs"]
+mod stakes;
 #[path = "eras/validators.rs"]
 mod validators;
 #[path = "eras/watchers.rs"]

@@ -18,6 +18,7 @@ use crate::{Chain, Record, StoredHeader};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoreSummary {
     is_light: bool,
+    has_lost_disk: bool,
     blocks: BTreeMap<BlockId, KnownBlock>,
     tip: BlockId,
     /// The total weight up to the tip, big endian.
@@ -58,6 +59,12 @@ impl StoreSummary {
     /// Whether the node is a light client.
     pub const fn is_light(&self) -> bool {
         self.is_light
+    }
+
+    /// Whether the disk replaces one that was lost in the current era, and its engine has not
+    /// recovered from that.
+    pub const fn has_lost_disk(&self) -> bool {
+        self.has_lost_disk
     }
 
     /// The best block that the node has connected, or the best header of a light client.
@@ -200,7 +207,8 @@ impl StoreSummary {
                 play_time = time;
             }
         }
-        stored_era(chain, era.record.as_ref())?;
+        let is_current = stored_era(chain, era.record.as_ref())? == chain.genesis().era_number();
+        let has_lost_disk = is_current && era.engine_keys.contains(&Record::disk_loss_marker().0);
         let is_followed: fn(BlockStatus) -> bool = if is_light {
             |status| status != BlockStatus::Invalid
         } else {
@@ -211,7 +219,8 @@ impl StoreSummary {
         // A guest may not have reached the era block since it was told to keep its final block.
         let is_later = |kept: &BlockId| tree.is_on_chain(&tree.last_final().id(), kept);
         let last_final = era.kept.filter(is_later).unwrap_or(tree.last_final().id());
-        Ok(Self { last_final, snapshot, play_time, ..Self::from_headers(headers, is_light) })
+        let summary = Self::from_headers(headers, is_light);
+        Ok(Self { has_lost_disk, last_final, snapshot, play_time, ..summary })
     }
 
     fn from_headers(mut headers: Headers, is_light: bool) -> Self {
@@ -242,6 +251,7 @@ impl StoreSummary {
         let tip = if is_light { tree.best_header() } else { last_tip(&headers) };
         Self {
             is_light,
+            has_lost_disk: false,
             blocks: tree.iter().map(|node| (node.id(), summarise(node))).collect_map(),
             tip: tip.id(),
             weight: Bytes(tip.weight().to_be_bytes()),

@@ -125,6 +125,11 @@ pub fn choose_terminal(
 }
 
 impl Terminal {
+    /// Whether a block is this one or an ancestor.
+    pub fn keeps(&self, block: &BlockId) -> bool {
+        self.chain.contains(block)
+    }
+
     /// Its chain without the era blocks at the end, which no node may have stored yet.
     pub(super) fn stored_blocks(&self) -> &[BlockId] {
         &self.chain[..self.chain.len() - self.derived_count]

@@ -101,7 +101,7 @@ impl Network {
         let mut staying = self.indices();
         staying.retain(|index| !leaving.contains(index));
         let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
-        checks::check_validators(self, &plan).await?;
+        checks::check_validators(self, &plan)?;
         checks::check_roles(self.description(), &plan)?;
         self.check_files(&plan.staying)?;
 

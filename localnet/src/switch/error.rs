@@ -1,5 +1,7 @@
 //! Why a switch has failed, and what the user can do about it.
 
+use std::path::PathBuf;
+
 use synod_consensus::eras::TerminalError;
 use synod_ledger::{BlockId, Height};
 
@@ -59,6 +61,16 @@ pub enum SwitchError {
         /// What has failed.
         cause: Box<LocalnetError>,
     },
+    /// A node would wait for ever for a block that the new era lacks.
+    #[error("{node} could not follow the new era, which lacks its `trusted_block` {block}")]
+    Trusted {
+        /// The node.
+        node: String,
+        /// The block.
+        block: BlockId,
+        /// The file with the setting.
+        config: PathBuf,
+    },
     /// A final block may be missing from the stores that count.
     #[error("{reason}")]
     Unsure {
@@ -75,7 +87,9 @@ impl SwitchError {
         match self {
             Self::At { .. } => "terminal_invalid",
             Self::Conflict { .. } | Self::Unsure { .. } => "terminal_unsure",
-            Self::Disturbed { .. } | Self::ProtocolChanged { .. } => "switch_refused",
+            Self::Disturbed { .. } | Self::ProtocolChanged { .. } | Self::Trusted { .. } => {
+                "switch_refused"
+            }
             Self::Lost(_) | Self::Pruned { .. } => "blocks_missing",
             Self::NoMaker { .. } => "no_block_maker",
             Self::Start { .. } => "era_not_started",
@@ -101,10 +115,16 @@ impl SwitchError {
             Self::ProtocolChanged { .. } => {
                 "run `synod down` first, and `synod up` after the switch".to_owned()
             }
-            Self::Pruned { node } => format!("`synod node remove {node} --force` gives it up"),
+            Self::Pruned { node } => format!(
+                "a running network switches without it after `synod fault crash {node}`, and \
+                 `synod node remove {node} --force` then gives it up"
+            ),
             Self::Start { .. } => {
                 "`synod fault restart all` tries again, and `synod switch` begins another era"
                     .to_owned()
+            }
+            Self::Trusted { config, .. } => {
+                format!("remove `trusted_block` from {}, and repeat the command", config.display())
             }
             Self::Unsure { best, .. } => {
                 format!("with {}, `synod switch` takes the best block that is left", at(best))

@@ -2,23 +2,21 @@
 
 use synod_collections::Collect;
 use synod_consensus::engine::Makers;
-use synod_ledger::Amount;
-use synod_node::api::types::AddressQuery;
+use synod_ledger::Address;
 
-use super::SwitchError;
 use super::plan::Plan;
+use super::{SwitchError, quorum};
 use crate::control::faults;
-use crate::nodes::network::Network;
 
 impl Plan {
     /// The validators of the new era, or the nodes with a hash rate or a stake.
-    pub(super) async fn find_makers(&self, network: &Network) -> Vec<usize> {
+    pub(super) fn find_makers(&self) -> Vec<usize> {
         let mut makers = self.new.makers();
         match self.chain.about().makers() {
             Makers::Miners if !self.new.is_play() => makers.retain(|index| {
                 self.configs[index].mining.as_ref().is_some_and(|mining| mining.hash_rate > 0)
             }),
-            Makers::Stakers => return self.find_stakers(network).await,
+            Makers::Stakers => return self.find_stakers(),
             _ => {}
         }
         makers
@@ -58,7 +56,7 @@ impl Plan {
             return self.makers.iter().any(|index| nodes.contains(index));
         }
         let voters = nodes.iter().filter_map(|index| self.new.validators.id_of(*index));
-        self.chain.stakes().sum(voters) >= self.chain.quorum_stake()
+        quorum::can_begin(&self.chain, &Vec::from_iter(voters), self.first_height)
     }
 
     /// Why these nodes are not enough, and what to do.
@@ -73,7 +71,7 @@ impl Plan {
                 "add `--hash-rate 2k` to the switch".to_owned(),
             ),
             Makers::Stakers if down.is_empty() => (
-                "no node is known to have a stake".to_owned(),
+                "no node has a stake".to_owned(),
                 "`synod switch pos --validators all` gives each node a new stake".to_owned(),
             ),
             Makers::Validators => (
@@ -84,27 +82,15 @@ impl Plan {
         }
     }
 
-    /// Stakes change with transactions, so a running node is asked. Without one, the stakes count
-    /// that were created, and the wallets whose keys nodes have got.
-    async fn find_stakers(&self, network: &Network) -> Vec<usize> {
-        let genesis = self.chain.genesis();
-        let new_stakes = &genesis.era().expect("an era was added").stakes;
-        let ever_created = genesis.created_stakes();
-        let can_ask = self.is_running && self.old.genesis().stake_rules().is_some();
-        let witness = if can_ask { network.witness().await.ok() } else { None };
-        let mut stakers = Vec::new();
-        for (index, node) in self.new.nodes.iter() {
-            let mut has_stake = ever_created.contains_key(&node.miner)
-                || node.miner_wallet.is_some() && self.nodes[&index].folder.has_stake_key;
-            if let Some(witness) = &witness
-                && new_stakes.iter().all(|stake| stake.address != node.miner)
-                && let Ok(info) = witness.client.address(node.miner, AddressQuery::default()).await
-                && let Some(stake) = info.stake
-            {
-                has_stake = stake.locked > Amount::ZERO;
-            }
-            stakers.extend(has_stake.then_some(index));
-        }
-        stakers
+    /// The nodes that have a stake or get one. Until a store has told, any node may have one.
+    fn find_stakers(&self) -> Vec<usize> {
+        let new_stakes = &self.chain.genesis().era().expect("an era was added").stakes;
+        let has_stake = |owner: Address| match &self.stakes {
+            _ if new_stakes.iter().any(|stake| stake.address == owner) => true,
+            Some(stakes) => stakes.iter().any(|(staker, _)| *staker == owner),
+            None => self.inherits_stakes(),
+        };
+        let stakers = self.new.nodes.iter().filter(|(_, node)| has_stake(node.miner));
+        stakers.map(|(index, _)| index).collect()
     }
 }

@@ -7,7 +7,7 @@ use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, params_of};
 use synod_consensus::eras::Terminal;
-use synod_ledger::{BlockId, EngineFields, Height, VersionedGenesis};
+use synod_ledger::{Address, Amount, BlockId, EngineFields, Height, VersionedGenesis};
 use synod_machine::{PeerId, Time};
 use synod_node::config::Config;
 use synod_scenario::config::{
@@ -18,6 +18,7 @@ use synod_sim::model::Span;
 
 use super::request::invalid;
 use super::stores::NodeState;
+use super::terminal::Stores;
 use super::{SwitchError, SwitchRequest, ValidatorChange};
 use crate::control::episode::now_unix_ms;
 use crate::description::{ChainDescription, Description, MINER_PREFIX, scenario_lottery};
@@ -43,6 +44,10 @@ pub(super) struct Plan {
     pub(super) starting: BTreeSet<usize>,
     /// The nodes that may make blocks in the new era.
     pub(super) makers: Vec<usize>,
+    /// The height of the new era's first block, or the lowest that it can have.
+    pub(super) first_height: Height,
+    /// The stakes after the terminal block, once they are read.
+    pub(super) stakes: Option<Vec<(Address, Amount)>>,
     pub(super) is_running: bool,
     /// Whether a scenario's later actions may start the nodes that the era needs.
     pub(super) is_scheduled: bool,
@@ -52,7 +57,7 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) async fn new(
+    pub(super) fn new(
         network: &Network,
         mut base: Description,
         request: &SwitchRequest,
@@ -94,6 +99,8 @@ impl Plan {
             starting: new.nodes.indices().into_iter().filter(starts).collect(),
             configs: BTreeMap::new(),
             makers: Vec::new(),
+            first_height: chain.era_block().height(),
+            stakes: None,
             warnings: Vec::new(),
             old,
             chain,
@@ -108,10 +115,50 @@ impl Plan {
         plan.set_minters()?;
         plan.new.check()?;
         plan.configs = network.configs_after(&plan.new)?;
-        plan.makers = plan.find_makers(network).await;
+        plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
         Ok(plan)
+    }
+
+    /// Adds and checks what depends on the terminal block.
+    pub(super) fn set_terminal(
+        &mut self,
+        network: &Network,
+        stores: &Stores,
+        terminal: &Terminal,
+    ) -> Result<(), LocalnetError> {
+        for (index, config) in &self.configs {
+            if let Some(block) = config.network.trusted_block.filter(|id| !terminal.keeps(id)) {
+                let node = self.new.nodes[*index].name.clone();
+                let config = network.config_path(*index);
+                return Err(SwitchError::Trusted { node, block, config }.into());
+            }
+        }
+        self.first_height = terminal.height.next();
+        if self.inherits_stakes() {
+            self.set_stakes(stores.stakes_after(network, &self.old, terminal)?);
+        }
+        Ok(())
+    }
+
+    /// Whether stakes of earlier eras make blocks in the new one.
+    pub(super) fn inherits_stakes(&self) -> bool {
+        self.chain.about().makers() == Makers::Stakers && self.old.genesis().stake_rules().is_some()
+    }
+
+    fn set_stakes(&mut self, stakes: Vec<(Address, Amount)>) {
+        self.context.staked = Amount::checked_sum(stakes.iter().map(|(_, stake)| *stake));
+        self.stakes = Some(stakes);
+        self.makers = self.find_makers();
+        let mut idle = self.new.nodes.full();
+        idle.retain(|index| !self.makers.contains(index));
+        if self.old.about().makers() != Makers::Stakers && !idle.is_empty() {
+            self.warnings.push(format!(
+                "nodes without a stake make no blocks; `synod validator add {}` creates stakes",
+                self.new.nodes.list(&idle)
+            ));
+        }
     }
 
     /// The genesis with the new era.
@@ -206,15 +253,6 @@ impl Plan {
         if !is_listed && old.engine.validators().is_empty() && !self.new.validators.is_empty() {
             self.warnings.extend(validator_limit_warning(self.context.full.len(), "--validators"));
         }
-        let [had_stakers, has_stakers] = [old, new].map(|it| it.engine.stake_rules().is_some());
-        let mut idle = self.new.nodes.full();
-        idle.retain(|index| !self.makers.contains(index));
-        if has_stakers && !had_stakers && old.stake_rules().is_some() && !idle.is_empty() {
-            self.warnings.push(format!(
-                "nodes without a stake make no blocks; `synod validator add {}` creates stakes",
-                self.new.nodes.list(&idle)
-            ));
-        }
         if let Some(rate) = request.hash_rate {
             let mut others = self.new.nodes.full();
             others.retain(|index| self.new.hash_rate(*index) != rate);
@@ -226,7 +264,7 @@ impl Plan {
                 ));
             }
         }
-        // Lists name validators by their places, as planned changes of members do.
+        // Lists may name heights, or validators by their places.
         let [before, after] = [old, new].map(params_of);
         let has_items = |params: &EngineFields, name: &str| {
             params.get(name).and_then(|it| it.as_array()).is_some_and(|list| !list.is_empty())
@@ -281,6 +319,7 @@ fn context(
         slasher: chain.slasher,
         lottery: scenario_lottery(chain.lottery),
         params: chain.chosen_params(),
+        staked: None,
     })
 }
 

@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::eras::StoreSummary;
-use synod_ledger::BlockId;
+use synod_ledger::{Address, Amount, BlockId};
 use synod_node::api::types::Faults;
 use synod_node::config::{SABOTEUR, stake_key};
 use synod_node::net::Identity;
@@ -34,6 +34,8 @@ pub(crate) enum StoreTask {
     ReadBlocks(Vec<BlockId>),
     /// Read the acknowledged transactions. This is done after the commit.
     ReadTransactions,
+    /// Find the stakes after this block.
+    Stakes(BlockId),
     /// Summarise the headers.
     Summary,
 }
@@ -45,6 +47,8 @@ pub(crate) enum StoreAnswer {
     Done,
     Folder(Box<Folder>),
     HasBody(bool),
+    /// `None` if the blocks for that were pruned.
+    Stakes(Option<Vec<(Address, Amount)>>),
     /// `None` if there is no store.
     Summary(Option<Box<StoreSummary>>),
     Transactions(Vec<String>),
@@ -141,6 +145,7 @@ impl Network {
                 let owner = StoreIdentity::new(self.chain()?.genesis(), self.public_key(index)?);
                 self.stored_transactions(index, &owner).map(StoreAnswer::Transactions)
             }
+            StoreTask::Stakes(id) => store()?.stakes_after(*id).map(StoreAnswer::Stakes),
             StoreTask::Summary => {
                 let summary = store()?.summary(self.nodes()[index].light);
                 summary.map(|summary| StoreAnswer::Summary(summary.map(Box::new)))

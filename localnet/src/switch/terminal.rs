@@ -1,15 +1,18 @@
 //! Reads the stores of the stopped nodes, and finds the block with which the era ends.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use synod_collections::Collect;
+use synod_consensus::Chain;
 use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
-use synod_ledger::{BlockId, Height};
+use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
-use super::SwitchError;
 use super::plan::Plan;
 use super::stores::{StoreAnswer, StoreTask};
+use super::{SwitchError, quorum};
+use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 
 /// The stores of all nodes.
@@ -22,6 +25,8 @@ pub(super) struct Stores {
     honest_count: usize,
     /// The nodes without a store.
     pub(super) missing: Vec<usize>,
+    /// The full nodes that have lost a store in this era, also if they have run since.
+    wiped: Vec<usize>,
     /// The errors of the stores that cannot be read, by node.
     unreadable: BTreeMap<usize, String>,
 }
@@ -53,9 +58,17 @@ impl Stores {
                     continue;
                 }
             };
+            if !node.light && (plan.nodes[&index].is_wiped() || summary.has_lost_disk()) {
+                stores.wiped.push(index);
+            }
             stores.honest_count += usize::from(plan.nodes[&index].is_honest);
             stores.nodes.push(index);
             stores.summaries.push(summary);
+        }
+        if !stores.wiped.is_empty() {
+            stores.wiped.sort_unstable();
+            let names = network.nodes().list(&stores.wiped);
+            plan.warnings.push(format!("any block that only wiped nodes had ({names}) is gone"));
         }
         stores
     }
@@ -78,7 +91,9 @@ impl Stores {
         let has_honest_store = (self.iter().take(self.honest_count))
             .any(|(index, store)| !store.is_light() && !self.missing.contains(&index));
         let is_untrusted = !has_honest_store && byzantine.iter().any(has_blocks);
-        let stores = if is_untrusted { &self.summaries } else { honest };
+        // A scenario cannot choose a block, and goes on as in the simulator.
+        let may_be_lost = !plan.is_scheduled && self.may_have_lost_chain(network, plan);
+        let stores = if is_untrusted || may_be_lost { &self.summaries } else { honest };
         let best = eras::choose_terminal(&plan.old, stores, None);
         if let Some(text) = at {
             let chosen = eras::choose_terminal(&plan.old, stores, Some(find_block(stores, text)?));
@@ -92,9 +107,49 @@ impl Stores {
                 network.nodes()[*index].name
             ),
             None if is_untrusted => "only Byzantine nodes have blocks".to_owned(),
+            None if may_be_lost => format!(
+                "confirmed blocks may be lost, because the wiped nodes ({}) may have been the \
+                 only honest ones that had them",
+                network.nodes().list(&self.wiped)
+            ),
             None => return Ok(best),
         };
         Err(SwitchError::Unsure { reason, best: best.id })
+    }
+
+    /// The stakes after the terminal block, from the first store that can tell.
+    pub(super) fn stakes_after(
+        &self,
+        network: &Network,
+        chain: &Arc<Chain>,
+        terminal: &Terminal,
+    ) -> Result<Vec<(Address, Amount)>, LocalnetError> {
+        let mut failure = None;
+        for index in terminal.holders.iter().map(|holder| self.nodes[*holder]) {
+            failure = Some(match network.on_store(index, &StoreTask::Stakes(terminal.id)) {
+                Ok(StoreAnswer::Stakes(Some(stakes))) => return Ok(stakes),
+                Ok(_) => SwitchError::Pruned { node: network.nodes()[index].name.clone() }.into(),
+                Err(error) => error,
+            });
+        }
+        if let Some(error) = failure {
+            return Err(error);
+        }
+        let stakes = eras::stakes_after(chain, terminal.id, &mut std::iter::empty(), &mut |_| None);
+        Ok(stakes.expect("a terminal block without holders follows from the genesis"))
+    }
+
+    /// Whether a wipe has left a quorum of the old era without an honest store, or no full node
+    /// with any store.
+    fn may_have_lost_chain(&self, network: &Network, plan: &Plan) -> bool {
+        let has_no_past = |index| self.wiped.contains(&index) || self.missing.contains(&index);
+        let are_all = self.iter().all(|(index, store)| store.is_light() || has_no_past(index));
+        let validators = &network.description().validators;
+        let honest = &self.nodes[..self.honest_count];
+        let mut unheard = network.indices();
+        unheard.retain(|index| self.wiped.contains(index) || !honest.contains(index));
+        let voters = Vec::from_iter(unheard.iter().filter_map(|index| validators.id_of(*index)));
+        !self.wiped.is_empty() && (are_all || quorum::may_have_decided(&plan.old, &voters))
     }
 
     fn explain(&self, network: &Network, error: TerminalError) -> SwitchError {
@@ -102,7 +157,12 @@ impl Stores {
             TerminalError::Conflict { height, tips } => {
                 let mut holders: BTreeMap<(Height, BlockId), Vec<usize>> = BTreeMap::new();
                 let lowest = undisputed_height(height, &tips);
-                for (store, id, height) in tips.into_iter().filter(|tip| tip.2 >= lowest) {
+                let common = last_final_up_to(&self.summaries[..self.honest_count], lowest);
+                let is_side = |(store, _, height): &(usize, BlockId, Height)| {
+                    let has = |(height, id)| self.summaries[*store].block_at(height) == Some(id);
+                    *height >= lowest && common.is_none_or(has)
+                };
+                for (store, id, height) in tips.into_iter().filter(is_side) {
                     holders.entry((height, id)).or_default().push(self.nodes[store]);
                 }
                 let sides = holders.into_iter().rev();
@@ -127,11 +187,13 @@ fn check_choice(
     chosen: &Terminal,
     doubt: Option<TerminalError>,
 ) -> Result<(), SwitchError> {
+    let keeps_up_to = |limit| last_final_up_to(stores, limit).is_none_or(|it| chosen.keeps(&it.1));
     let is_allowed = match doubt {
         Some(TerminalError::Conflict { height, tips }) => {
-            chosen.height >= undisputed_height(height, &tips)
+            let lowest = undisputed_height(height, &tips);
+            chosen.height >= lowest && keeps_up_to(lowest)
         }
-        Some(_) => stores.iter().all(|it| it.is_light() || it.last_final().1 <= chosen.height),
+        Some(_) => keeps_up_to(Height(u64::MAX)),
         None => false,
     };
     if is_allowed || chosen.dropped_final == 0 {
@@ -142,6 +204,15 @@ fn check_choice(
         chosen.height
     );
     Err(SwitchError::At { reason })
+}
+
+/// The highest block, at most at `limit`, that a full node holds final.
+fn last_final_up_to(stores: &[StoreSummary], limit: Height) -> Option<(Height, BlockId)> {
+    let blocks = stores.iter().filter(|store| !store.is_light()).filter_map(|store| {
+        let height = store.last_final().1.min(limit);
+        Some((height, store.block_at(height)?))
+    });
+    blocks.max()
 }
 
 /// The height of the last block below a conflict that a node has.

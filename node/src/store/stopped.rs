@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::eras::{self, StoreSummary};
 use synod_consensus::{Chain, Record as ReplicaRecord};
-use synod_ledger::{Block, BlockId};
+use synod_ledger::{Address, Amount, Block, BlockId};
 use synod_machine::{Bytes, Effect, Key, wire};
 use synod_peer::{Record, codec};
 
@@ -86,6 +86,20 @@ impl StoppedStore {
         self.summarise(&self.preview()?, is_light).map(Some)
     }
 
+    /// The stakes after a block that the node has connected, or `None` if it has pruned the way
+    /// there. Changes nothing.
+    pub fn stakes_after(&self, id: BlockId) -> Result<Option<Vec<(Address, Amount)>>, StoreError> {
+        if files::is_absent(&self.path())? {
+            return Ok(eras::stakes_after(&self.chain, id, &mut std::iter::empty(), &mut |_| None));
+        }
+        let store = self.preview()?;
+        let mut hot = chain_records(&store)?.into_iter();
+        let mut failure = None;
+        let mut read = |key| replica_record(&store, &key).map_err(|it| failure = Some(it)).ok()?;
+        let stakes = eras::stakes_after(&self.chain, id, &mut hot, &mut read);
+        failure.map_or(Ok(stakes), Err)
+    }
+
     /// Whether the store has a block's body, which the node may have pruned.
     pub fn has_body(&self, id: &BlockId) -> Result<bool, StoreError> {
         Ok(self.preview()?.get(&ReplicaRecord::body_key(*id))?.is_some())
@@ -150,19 +164,7 @@ impl StoppedStore {
 
     /// Summarises a store that was just opened, so that its tables have all commits.
     fn summarise(&self, store: &Store, is_light: bool) -> Result<StoreSummary, StoreError> {
-        let records = store.tables.damage.catch(|| {
-            let mut records = Vec::new();
-            for entry in HotBytes::new(&store.tables.database)? {
-                let (key, bytes) = entry?;
-                // After a load, most records are transactions, which say nothing about the chain.
-                if !ReplicaRecord::is_payment_key(&key)
-                    && let Record::Replica(record) = decode(&key, &bytes)?
-                {
-                    records.push((key, record));
-                }
-            }
-            Ok(records)
-        })?;
+        let records = chain_records(store)?;
         Ok(StoreSummary::read(&self.chain, is_light, records.into_iter())?)
     }
 }
@@ -184,6 +186,23 @@ pub fn wait_unlocked(open: impl Fn() -> Result<Store, StoreError>) -> Result<Sto
 
 const UNLOCK_TIME_MAX: Duration = Duration::from_secs(10);
 const UNLOCK_POLL: Duration = Duration::from_millis(5);
+
+/// The hot records that describe the chain.
+fn chain_records(store: &Store) -> Result<Vec<(Key, ReplicaRecord)>, StoreError> {
+    store.tables.damage.catch(|| {
+        let mut records = Vec::new();
+        for entry in HotBytes::new(&store.tables.database)? {
+            let (key, bytes) = entry?;
+            // After a load, most records are transactions, which say nothing about the chain.
+            if !ReplicaRecord::is_payment_key(&key)
+                && let Record::Replica(record) = decode(&key, &bytes)?
+            {
+                records.push((key, record));
+            }
+        }
+        Ok(records)
+    })
+}
 
 fn replica_record(store: &Store, key: &Key) -> Result<Option<ReplicaRecord>, StoreError> {
     Ok(if let Some(Record::Replica(record)) = store.record(key)? { Some(record) } else { None })

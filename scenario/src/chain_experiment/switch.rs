@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use synod_consensus::Record as ReplicaRecord;
-use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
-use synod_ledger::{Tx, TxId};
-use synod_machine::PeerId;
+use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal, stakes_after};
+use synod_ledger::{Amount, Tx, TxId};
+use synod_machine::{Key, PeerId};
 use synod_peer::{Behaviour, Record};
 use synod_sim::model::Span;
 use synod_sim::{NetOf, UnsyncedWrites};
@@ -21,7 +21,9 @@ impl Trial {
     pub fn switch(&mut self, net: &mut NetOf<Self>, switch: &Switch) -> Result<(), String> {
         let switch = Switch { at: Span::from_nanos(net.now().0), ..switch.clone() };
         let checked = self.plan.next_era(&switch, Boundary::placeholder(self.chain()));
-        checked.map_err(|error| error.to_string())?;
+        let checked = checked.map_err(|error| error.to_string())?;
+        let inherits_stakes = checked.chain.genesis().engine.stake_rules().is_some()
+            && self.chain().genesis().stake_rules().is_some();
 
         let running = Vec::from_iter(net.peers().filter(|peer| net.is_up(*peer)));
         let paused = running.iter().copied().filter(|peer| self.starts.paused.contains(peer));
@@ -40,7 +42,8 @@ impl Trial {
 
         let terminal = self.terminal(net)?;
         let time = terminal.time.max(net.now());
-        let boundary = Boundary { terminal: terminal.id, height: terminal.height, time };
+        let staked = if inherits_stakes { Some(self.staked(net, &terminal)?) } else { None };
+        let boundary = Boundary { terminal: terminal.id, height: terminal.height, time, staked };
         let era = self.plan.next_era(&switch, boundary).map_err(|error| error.to_string())?;
         // A wiped validator has cast no vote in the new era.
         let wiped = era.validators.nodes().filter(|peer| self.starts.wiped.contains_key(peer));
@@ -102,12 +105,18 @@ impl Trial {
         choose_terminal(self.chain(), &stores, None).map_err(|error| error.to_string())
     }
 
-    fn summary(&self, net: &NetOf<Self>, peer: PeerId) -> StoreSummary {
-        let records = net.disk(peer).records().filter_map(|(key, record)| match record {
-            Record::Replica(record) => Some((key, record.clone())),
-            Record::Discovery(_) | Record::Neighbours(_) => None,
+    /// The sum of the stakes after the terminal block.
+    fn staked(&self, net: &NetOf<Self>, terminal: &Terminal) -> Result<Amount, String> {
+        let stakes = net.peers().find_map(|peer| {
+            let mut read = |key| replica_record(net.disk(peer).get(&key)?);
+            stakes_after(self.chain(), terminal.id, &mut records(net, peer), &mut read)
         });
-        StoreSummary::read(self.chain(), !self.plan.is_full(peer), records)
+        let stakes = stakes.ok_or("no disk has the stakes after the terminal block")?;
+        Ok(Amount(stakes.iter().map(|(_, stake)| stake.0).sum()))
+    }
+
+    fn summary(&self, net: &NetOf<Self>, peer: PeerId) -> StoreSummary {
+        StoreSummary::read(self.chain(), !self.plan.is_full(peer), records(net, peer))
             .expect("a disk is of one of the run's eras")
     }
 
@@ -144,5 +153,16 @@ impl Trial {
         self.race.set_pace(rate, target);
         self.restart_schedule(net);
         self.restart_seal_timer(net);
+    }
+}
+
+fn records(net: &NetOf<Trial>, peer: PeerId) -> impl Iterator<Item = (Key, ReplicaRecord)> {
+    net.disk(peer).records().filter_map(|(key, record)| Some((key, replica_record(record)?)))
+}
+
+fn replica_record(record: &Record) -> Option<ReplicaRecord> {
+    match record {
+        Record::Replica(record) => Some(record.clone()),
+        Record::Discovery(_) | Record::Neighbours(_) => None,
     }
 }

@@ -8,7 +8,7 @@ use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{self, About};
-use synod_ledger::{BlockId, Bundling, EngineFields, Height};
+use synod_ledger::{Amount, BlockId, Bundling, EngineFields, Height};
 use synod_machine::{PeerId, Time};
 
 use super::adversaries::Adversaries;
@@ -55,13 +55,20 @@ pub(crate) struct Boundary {
     pub(crate) terminal: BlockId,
     pub(crate) height: Height,
     pub(crate) time: Time,
+    /// See [`SwitchContext::staked`].
+    pub(crate) staked: Option<Amount>,
 }
 
 impl Boundary {
     /// The end of the chain's current era if it makes no block.
     pub(crate) fn placeholder(chain: &Chain) -> Self {
         let first = chain.era_block();
-        Self { terminal: first.id(), height: first.height(), time: first.header().time }
+        Self {
+            terminal: first.id(),
+            height: first.height(),
+            time: first.header().time,
+            staked: None,
+        }
     }
 }
 
@@ -162,6 +169,7 @@ impl ScenarioPlan {
         let copies = twins_in(&self.adversaries).count() as u32 / 2;
         let peers = self.graph.peer_count() - copies;
         let context = self.eras.context(peers, &self.roster.light, self.eras.current.as_ref());
+        let context = SwitchContext { staked: boundary.staked, ..context };
         self.eras.next(&self.chain, switch, &context, boundary, self.seed)
     }
 
@@ -216,6 +224,7 @@ impl EraPlan {
             slasher: false,
             lottery: config.lottery,
             params: EngineFields::new(),
+            staked: None,
         }
     }
 
@@ -224,7 +233,7 @@ impl EraPlan {
         chain: &Chain,
         switch: &Switch,
         context: &SwitchContext,
-        Boundary { terminal, height, time }: Boundary,
+        Boundary { terminal, height, time, .. }: Boundary,
         seed: u64,
     ) -> Result<PlannedEra, ScenarioError> {
         let mut drawn = switch.clone();

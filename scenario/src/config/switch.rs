@@ -1,5 +1,5 @@
 //! A request for a new era, and the one way from it to a genesis, for simulated nodes and for real
-//! nodes. The backends add only the terminal block and the time.
+//! nodes. The backends add only the terminal block, its stakes and the time.
 
 mod complete;
 #[cfg(test)]
@@ -35,7 +35,7 @@ pub struct Switch {
     pub engine: Option<String>,
     /// Parameters of the engine, as in `chain.params`. The others keep their values, or have their
     /// defaults if the engine changes. Without `stakes`, validators keep their stakes, and a new
-    /// one gets the smallest.
+    /// one gets the smallest. Raft's planned `changes` end with their era.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub params: EngineFields,
@@ -92,6 +92,9 @@ pub struct SwitchContext {
     pub lottery: Lottery,
     /// The backend's own defaults for the next engine, if that is another.
     pub params: EngineFields,
+    /// The sum of the stakes after the terminal block. While that block is a placeholder, this is
+    /// `None`, and the stakes count that were created.
+    pub staked: Option<Amount>,
 }
 
 /// The result of a switch.
@@ -123,8 +126,15 @@ impl Switch {
         let chain = switch.chain_config(about).with_params_in_place()?;
         let validators = switch.validator_nodes().map(|peer| founders.peer(peer.0)).collect();
         let stakes = switch.new_stakes(&founders);
-        let staked = genesis.created_stakes().into_values();
-        let staked = Vec::from_iter(staked.chain(stakes.iter().map(|stake| stake.amount)));
+        let mut staked = Vec::from_iter(stakes.iter().map(|stake| stake.amount));
+        match context.staked {
+            Some(sum) => staked.push(sum),
+            None => staked.extend(genesis.created_stakes().into_values()),
+        }
+        if about.makers() == Makers::Stakers && staked == [Amount::ZERO] {
+            let expected = "nodes that get new stake, because no stake is left";
+            return Err(ScenarioError::field("minters", expected, "none"));
+        }
 
         let engine = chain.engine_in_genesis(validators, &founders, &staked);
         let mut entry = EraEntry::new(terminal, height, time.0.div_ceil(NANOS_PER_MILLI), engine);

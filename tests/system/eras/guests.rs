@@ -89,7 +89,7 @@ async fn a_guest_refuses_an_era_that_drops_its_final_block() {
     let genesis = || fs::read(guest.0.join("genesis.toml")).expect("the guest has one");
     let before = genesis();
     net.run("fault wipe peer1");
-    assert_eq!(switch(&net, "")["terminal_height"], 0);
+    assert_eq!(switch(&net, "--at 0 --yes")["terminal_height"], 0);
     let refusal = net.refuse(&guest.command(&net.run("invite").to_string()));
     assert!(refusal.contains("holds block 1 final"), "{refusal}");
     assert_eq!(genesis(), before);

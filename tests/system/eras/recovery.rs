@@ -21,6 +21,7 @@ async fn wiped_validators_vote_in_the_next_era_but_not_after_another_wipe() {
     let report = switch(&net, "tendermint");
     assert_eq!(report["started"], json!(["peer1", "peer2", "peer3", "peer4"]));
     assert_eq!(report["dropped_blocks"], 0);
+    assert!(report["warnings"].to_string().contains("only wiped nodes had"), "{report}");
     for id in [&before, text(&pending["id"])] {
         wait_confirmed(&net, "peer4", id).await;
     }

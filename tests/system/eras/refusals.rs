@@ -91,3 +91,66 @@ fn a_doubt_about_final_blocks_starts_the_nodes_again() {
         assert_refused(&net, command, reason);
     }
 }
+
+#[test]
+fn a_wiped_quorum_needs_a_chosen_block_also_after_its_restart() {
+    for engine in ["pbft", "tendermint"] {
+        let net = NetDir::new();
+        net.up(&format!("--nodes 4 --consensus {engine} --mine payments"));
+        net.run("fault crash peer4");
+        confirm(&net);
+        net.run("fault wipe peer1,peer2,peer3");
+        assert_refused(&net, "switch", "terminal_unsure");
+        net.run("fault restart all");
+        let error = assert_refused(&net, "switch", "the wiped nodes");
+        let choice = error.split('`').find(|it| it.starts_with("--at")).expect("the hint has one");
+        switch(&net, choice);
+        confirm(&net);
+        assert_eq!(switch(&net, "")["warnings"], json!([]));
+    }
+}
+
+#[test]
+fn a_final_block_that_only_a_byzantine_validator_still_has_can_be_chosen() {
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft --mine payments --adversary peer2=lying-donor");
+    net.run("fault crash peer4");
+    confirm(&net);
+    net.run("fault wipe peer1,peer3");
+    let error = assert_refused(&net, "switch", "the wiped nodes");
+    let choice = error.split('`').find(|it| it.starts_with("--at")).expect("the hint has one");
+    assert_eq!(switch(&net, choice)["terminal_height"], 1);
+}
+
+#[test]
+fn a_switch_drops_neither_a_trusted_block_nor_the_only_store_unasked() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand");
+    net.run("mine 2");
+    let setting = format!("[network]\ntrusted_block = {}\n", node(&net, "peer1")["status"]["tip"]);
+    net.run("down");
+    let path = net.path.join("peer1/node.toml");
+    let config = fs::read_to_string(&path).expect("the node has one");
+    fs::write(&path, config.replace("[network]\n", &setting)).expect("a writable folder");
+    assert_refused(&net, "switch --at 1 --yes", "remove `trusted_block` from");
+
+    let data = net.path.join("peer1/data");
+    fs::rename(data.join("store.redb"), data.join("aside")).expect("the node has run");
+    assert_refused(&net, "switch", "the wiped nodes (peer1)");
+    fs::rename(data.join("aside"), data.join("store.redb")).expect("it was moved");
+    assert_eq!(switch(&net, "")["terminal_height"], 2);
+}
+
+#[test]
+fn changes_of_members_count_for_the_quorum_and_end_with_their_era() {
+    let net = NetDir::new();
+    net.up("--nodes 3 --consensus raft");
+    let command = "switch --param changes=[{height=1,members=[0,1]}]";
+    net.run(command);
+    confirm(&net);
+    net.run("fault crash peer2");
+    assert_refused(&net, command, "no quorum without peer2");
+    let report = switch(&net, "");
+    assert_eq!(report["warnings"], json!(["the parameter `changes` ends with the old era"]));
+    confirm(&net);
+}

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::Replica;
 use synod_consensus::engine::{self, About, Makers, params_of};
-use synod_ledger::{Block, BlockId, TxId};
+use synod_ledger::{Block, BlockId, Engine, TxId};
 use synod_machine::{PeerId, Time};
 use synod_peer::Record;
 use synod_scenario::oracle::run_world_with_oracles;
@@ -105,6 +105,20 @@ fn validators_keep_their_stakes_and_a_new_one_gets_the_smallest() {
     let params = params_of(plan.later_eras()[2].chain.genesis());
     assert_eq!(params["stakes"].to_string(), "[5,9,2]");
     assert_eq!(params["early_max_ms"], 500, "it is a tenth of the block time");
+}
+
+#[test]
+fn slashed_stake_does_not_count_for_the_next_difficulty() {
+    let slasher = include_str!("../../../scenarios/slasher.toml");
+    let switch = "[[actions]]\ndo = 'switch'\nat = '8 min'\n[stop]\ntime = '9 min'";
+    let (start, _) = slasher.split_once("[stop]").expect("the scenario ends");
+    let mut world = Trial::world(plan(&format!("{start}{switch}")));
+    advance(&mut world, Time::from_secs(481), u64::MAX).expect("the run goes on");
+    let chain = world.experiment().chain();
+    let left = replica(&world, 2).state().stake_total();
+    assert!(left < chain.state().stake_total());
+    let Engine::Pos(params) = &chain.genesis().engine else { panic!("the engine stays") };
+    assert_eq!(params.difficulty, 10 * left.0);
 }
 
 /// Runs each pair until a seed makes all faults matter. The seeds before it must pass, too.

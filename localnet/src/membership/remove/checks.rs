@@ -24,13 +24,13 @@ pub struct IdleStake {
 }
 
 /// Checks that an era can begin without the leaving validators.
-pub(super) async fn check_validators(network: &Network, plan: &Plan) -> Result<(), LocalnetError> {
+pub(super) fn check_validators(network: &Network, plan: &Plan) -> Result<(), LocalnetError> {
     let Some(request) = plan.switch(network) else { return Ok(()) };
     let mut rest = network.description().clone();
     for &index in &plan.leaving {
         rest.nodes.remove(index);
     }
-    match network.check_switch(rest, &request).await {
+    match network.check_switch(rest, &request) {
         Err(LocalnetError::InvalidRequest { message }) => {
             let node = network.nodes()[plan.validators(network)[0]].name.clone();
             Err(Refusal::Validator { node, reason: message }.into())

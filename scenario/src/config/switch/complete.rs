@@ -202,7 +202,10 @@ impl Past<'_> {
             let derived = engine.genesis(EngineFields::new(), Vec::new(), block_time_ms).params;
             params.retain(|name, value| derived.get(name) != Some(value));
         }
-        // A list may name validators by their places, as planned changes of members do.
+        // An era begins with all its validators, so what was planned for heights ends.
+        let is_planned = |item: &FieldValue| item.get("height").is_some();
+        params.retain(|_, value| !value.as_array().is_some_and(|it| it.iter().any(is_planned)));
+        // A list may name validators by their places.
         if self.validators().into_iter().ne(validators.iter().copied().map(Some)) {
             params.retain(|_, value| !value.is_array());
         }

@@ -1,0 +1,43 @@
+//! Which validators can decide without the others.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use synod_consensus::Chain;
+use synod_consensus::engine::{ValidatorId, params_of};
+use synod_ledger::Height;
+
+/// A planned change of members, as in Raft's parameter `changes`.
+#[derive(Deserialize)]
+struct Change {
+    height: u64,
+    members: Vec<u8>,
+}
+
+impl Change {
+    fn has_majority(&self, voters: &[ValidatorId]) -> bool {
+        let members = BTreeSet::from_iter(&self.members);
+        2 * voters.iter().filter(|voter| members.contains(&voter.0)).count() > members.len()
+    }
+}
+
+/// Whether these validators can make the first blocks of an era that begins at `height`.
+pub(super) fn can_begin(chain: &Chain, voters: &[ValidatorId], height: Height) -> bool {
+    let due = changes(chain).into_iter().rfind(|change| change.height <= height.0);
+    is_quorum(chain, voters) && due.is_none_or(|change| change.has_majority(voters))
+}
+
+/// Whether these validators may have made a block final in the current era.
+pub(super) fn may_have_decided(chain: &Chain, voters: &[ValidatorId]) -> bool {
+    let were_members = changes(chain).iter().any(|change| change.has_majority(voters));
+    chain.has_finality() && !voters.is_empty() && (is_quorum(chain, voters) || were_members)
+}
+
+fn is_quorum(chain: &Chain, voters: &[ValidatorId]) -> bool {
+    chain.stakes().sum(voters.iter().copied()) >= chain.quorum_stake()
+}
+
+fn changes(chain: &Chain) -> Vec<Change> {
+    let list = params_of(chain.genesis()).remove("changes");
+    list.and_then(|list| Vec::deserialize(list).ok()).unwrap_or_default()
+}
