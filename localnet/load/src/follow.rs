@@ -181,7 +181,9 @@ impl FollowedChain {
             if let Some(status) = status.as_ref().filter(|_| !is_first) {
                 common.on_status(status);
             }
-            has_caught_up |= status.as_ref().is_some_and(|it| ChainRank::of(it) >= self.rank);
+            // A snapshot can bring back an earlier era, whose chain never gets that rank.
+            let rank = status.as_ref().map(ChainRank::of);
+            has_caught_up |= rank.is_some_and(|it| it >= self.rank || it.era != self.rank.era);
             if let Some(status) = status.filter(|_| has_caught_up) {
                 let steps = tokio::select! {
                     steps = self.catch_up(&common.plan, &client, &status, &earlier) => steps,
