@@ -17,6 +17,12 @@ impl Validators {
         Self(validators.iter().map(node_of).collect())
     }
 
+    /// The names of those of a genesis's validators that have no node.
+    pub(crate) fn missing(&self, validators: &[Validator]) -> Vec<String> {
+        let missing = validators.iter().zip(&self.0).filter(|(_, node)| node.is_none());
+        missing.map(|(validator, _)| validator.name.clone()).collect()
+    }
+
     /// The first nodes, which a new genesis makes its validators.
     pub(crate) fn first(count: usize, nodes: &Nodes) -> Self {
         Self((0..count).map(|index| nodes.contains(index).then_some(index)).collect())
