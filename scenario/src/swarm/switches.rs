@@ -105,10 +105,14 @@ impl SwitchGenerator<'_> {
             return switch;
         }
         let plugin = EngineType::named(about.name).ok();
-        if is_changed && let Some(validators) = self.validators(about, at) {
-            if let Some(plugin) = plugin {
-                switch.params = self.plugin_params(plugin, &validators, at);
+        if is_changed
+            && let Some(validators) = self.validators(about, at)
+            && let Some(params) = match plugin {
+                Some(plugin) => self.plugin_params(plugin, &validators, &switch),
+                None => Some(switch.params.clone()),
             }
+        {
+            switch.params = params;
             switch.validators = Some(PeerSelection::of(validators));
         } else {
             let count = config.engine.validator_count(self.scenario.peers);
@@ -171,25 +175,34 @@ impl SwitchGenerator<'_> {
         None
     }
 
-    /// New parameters of a plugin. Faulty validators get the smallest stake.
+    /// New parameters of a plugin. Faulty validators get the smallest stake. `None` if they have
+    /// other names than those of `first`, because an era would then inherit a mix of two draws.
     fn plugin_params(
         &mut self,
         plugin: &EngineType,
         validators: &[PeerId],
-        at: Span,
-    ) -> EngineFields {
+        first: &Switch,
+    ) -> Option<EngineFields> {
+        let at = first.at;
         let faulty = self.faulty_from(at);
         let faulty_count = validators.iter().filter(|peer| faulty.contains(peer)).count();
         let block_time = self.scenario.chain.block_time.duration();
         let setting = SwarmSetting::new(validators.len(), faulty_count, block_time);
         let mut params = plugin.params_for_swarm(&setting, &mut Rng::new(at.nanos(), 0, "switch"));
+        let names = |params: &EngineFields| {
+            let all = plugin.genesis(plugin.complete(params).ok()?, Vec::new(), 0).params;
+            Some(Vec::from_iter(all.into_iter().filter(|it| !it.1.is_array()).map(|it| it.0)))
+        };
+        if names(&params) != names(&first.params) {
+            return None;
+        }
         if plugin.weighs_stakes() {
             let stake_max = self.sampler.one_of(&[1, 3]);
             let stake_of =
                 |peer| if faulty.contains(peer) { 1 } else { self.sampler.within(1..=stake_max) };
             params.insert(STAKES.into(), validators.iter().map(stake_of).collect());
         }
-        params
+        Some(params)
     }
 
     /// The adversaries, and the nodes that the scenario wipes from this time on.

@@ -154,3 +154,11 @@ fn changes_of_members_count_for_the_quorum_and_end_with_their_era() {
     assert_eq!(report["warnings"], json!(["the parameter `changes` ends with the old era"]));
     confirm(&net);
 }
+
+#[test]
+fn a_parameter_without_effect_is_refused_only_if_the_user_has_named_it() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --consensus jolteon --param batch_delay_ms=50");
+    switch(&net, "--param dissemination=in-proposal");
+    assert_refused(&net, "switch --param batch_delay_ms=50", "has no effect");
+}

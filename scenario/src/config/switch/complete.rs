@@ -122,12 +122,27 @@ impl Switch {
             params.retain(|known, _| known.replace('-', "_") != name);
             params.insert(name, value.clone());
         }
+        self.drop_useless(about, &mut params);
         self.params = about
             .complete_params(&params)
             .map_err(|error| ScenarioError::field("params", "parameters of the engine", error))?;
         // An engine leaves out the empty list, which here ends unequal stakes.
         self.params.extend(params.remove_entry(STAKES));
         Ok(())
+    }
+
+    /// Drops the inherited parameters of which a plugin says that they no longer have an effect.
+    /// It would ask the user to leave them out, who has not named them.
+    fn drop_useless(&self, about: &About, params: &mut EngineFields) {
+        let Ok(engine) = EngineType::named(about.name) else { return };
+        let count = Vec::from_iter(self.validator_nodes()).len();
+        let is_given = |name: &str| self.params.keys().any(|it| it.replace('-', "_") == name);
+        while let Err(error) = engine.check(params, count) {
+            let is_useless = |name| error.to_string().contains(&format!("`{name}` has no effect"));
+            let useless = params.keys().find(|name| !is_given(name) && is_useless(*name)).cloned();
+            let Some(name) = useless else { return };
+            params.remove(&name);
+        }
     }
 }
 
