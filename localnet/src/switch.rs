@@ -19,6 +19,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 use synod_ledger::{Amount, BlockId, Height};
+use synod_text::counted;
 
 pub use self::error::SwitchError;
 use self::pause::Pause;
@@ -68,6 +69,20 @@ pub struct Switched {
     pub pause_ms: Option<u64>,
     /// What the user may not expect.
     pub warnings: Vec<String>,
+}
+
+impl Switched {
+    /// The error for a node that has not started. It takes the place of this report.
+    fn start_error(&self, cause: LocalnetError) -> SwitchError {
+        let mut outcome = format!(
+            "; the switch has dropped {} ({} final), and created a stake of {}",
+            counted(self.dropped_blocks, "block"),
+            self.dropped_final_blocks,
+            self.created_stake
+        );
+        outcome.extend(self.warnings.iter().map(|warning| format!("; {warning}")));
+        SwitchError::Start { era: self.era, cause: Box::new(cause), outcome }
+    }
 }
 
 /// A validator of a new era.
@@ -137,16 +152,16 @@ impl Network {
                 return Err(error);
             }
         };
+        let mut entered = Ok(None);
         if switched.running {
             on_step(format!("starting the nodes with {}", switched.engine));
-            let entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
-            let era = switched.era;
-            let warning = entered.map_err(|it| SwitchError::Start { era, cause: Box::new(it) })?;
-            switched.warnings.extend(warning);
+            entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
             switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
-            switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
             pause.report_states(&mut switched);
         }
+        switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
+        let warning = entered.map_err(|cause| switched.start_error(cause))?;
+        switched.warnings.extend(warning);
         Ok(switched)
     }
 }
@@ -162,12 +177,13 @@ async fn begin_era(
     pause.stop().await?;
     let network = pause.network();
     on_step("reading the stores".to_owned());
+    let planned = plan.active();
     let stores = Stores::read(network, plan);
     let terminal = stores.choose_terminal(network, plan, request.at.as_deref())?;
     plan.set_terminal(network, &stores, &terminal)?;
     let copies = blocks::find_copies(network, plan, &stores, &terminal)?;
     // Some nodes may have turned out to be unable to run, or to have no stake.
-    let stall = plan.check_liveness()?;
+    let stall = plan.check_liveness().map_err(|error| plan.blame_stores(error, planned))?;
     let genesis = plan.genesis_after(&terminal)?;
 
     // The steps above and below block, so a signal is heard only between them.

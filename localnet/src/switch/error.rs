@@ -54,12 +54,14 @@ pub enum SwitchError {
         node: String,
     },
     /// The switch is committed, but a node does not run.
-    #[error("era {era} has begun, but {cause}")]
+    #[error("era {era} has begun, but {cause}{outcome}")]
     Start {
         /// The new era.
         era: u32,
         /// What has failed.
         cause: Box<LocalnetError>,
+        /// What the switch has done, if that is known.
+        outcome: String,
     },
     /// A node would wait for ever for a block that the new era lacks.
     #[error("{node} could not follow the new era, which lacks its `trusted_block` {block}")]

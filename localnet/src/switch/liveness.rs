@@ -39,6 +39,19 @@ impl Plan {
         Err(SwitchError::NoMaker { reason, remedy })
     }
 
+    /// Corrects a refusal if stores have ruled out `planned` nodes, which no restart would help.
+    pub(super) fn blame_stores(&self, error: SwitchError, mut planned: Vec<usize>) -> SwitchError {
+        planned.retain(|index| self.makers.contains(index) && !self.starting.contains(index));
+        if planned.is_empty() {
+            return error;
+        }
+        let names = self.new.nodes.list(&planned);
+        SwitchError::NoMaker {
+            reason: format!("the stores of {names} cannot be read, or lack pruned blocks"),
+            remedy: "choose other nodes with `--validators`, or another engine".to_owned(),
+        }
+    }
+
     /// The nodes that will run, without those that are paused again.
     pub(super) fn active(&self) -> Vec<usize> {
         self.starting.iter().copied().filter(|index| !self.nodes[index].is_paused()).collect()
@@ -72,7 +85,9 @@ impl Plan {
             ),
             Makers::Stakers if down.is_empty() => (
                 "no node has a stake".to_owned(),
-                "`synod switch pos --validators all` gives each node a new stake".to_owned(),
+                "`synod switch pos --validators all` gives each node a new stake; a node that \
+                 mints for another wallet first needs `synod node set NODE --miner miner-NODE`"
+                    .to_owned(),
             ),
             Makers::Validators => (
                 format!("the running validators are no quorum without {names}"),

@@ -77,7 +77,9 @@ impl<'a> Pause<'a> {
             (self.to_pause, self.to_start) =
                 starting.filter(has_files).partition(|index| plan.nodes[index].is_paused());
             let era = plan.new.chain.era;
-            return Ok(committed.map_err(|it| SwitchError::Start { era, cause: Box::new(it) })?);
+            let outcome = String::new();
+            let error = |cause| SwitchError::Start { era, cause: Box::new(cause), outcome };
+            return Ok(committed.map_err(error)?);
         }
         committed
     }
@@ -88,10 +90,11 @@ impl<'a> Pause<'a> {
         self.network.wait_for_ports(&started).await;
         self.start()?;
         self.network.wait_ready(&started, limit, |_| {}).await?;
-        while let Some(index) = self.to_pause.pop() {
+        while let Some(&index) = self.to_pause.last() {
             self.network.start_to_pause(index)?;
             self.network.wait_ready(&[index], limit, |_| {}).await?;
             self.network.pause(&[index]).await?;
+            self.to_pause.pop();
         }
         Ok(started)
     }
@@ -170,7 +173,9 @@ impl Drop for Pause<'_> {
         }
         let _ = self.start();
         for index in mem::take(&mut self.to_pause) {
-            let _ = self.network.start_to_pause(index);
+            if self.network.state(index).pid().is_none() {
+                let _ = self.network.start_to_pause(index);
+            }
             let _ = self.network.signal(&[index], Signal::SIGSTOP);
         }
     }

@@ -42,7 +42,7 @@ impl Pending {
     /// Makes an honest node on each side of a partition store what that side has only in memory.
     /// Asks no node unless one is down or paused, or was wiped in this era.
     pub(super) async fn save(network: &Network, plan: &Plan, limit: Duration) -> Self {
-        let mut pending = Self { unstored: read_unstored(network), warnings: Vec::new() };
+        let mut pending = Self { unstored: read_unstored(network, plan), warnings: Vec::new() };
         let answers = |index: &usize| {
             let node = &plan.nodes[index];
             node.has_process() && !node.is_paused()
@@ -68,7 +68,7 @@ impl Pending {
                 }
             }
         }
-        if let Err(error) = write_unstored(network, &pending.unstored) {
+        if let Err(error) = write_unstored(network, plan, &pending.unstored) {
             pending.warnings.push(error.to_string());
         }
         pending
@@ -82,12 +82,14 @@ impl Pending {
         limit: Duration,
     ) -> Vec<String> {
         for (index, txs) in std::mem::take(&mut self.unstored) {
-            if let Err(error) = within(limit, give(network, index, txs)).await {
+            let stays_down = plan.new.nodes.contains(index) && !plan.active().contains(&index);
+            let heir = if stays_down { find_heir(plan, index) } else { None }.unwrap_or(index);
+            if let Err(error) = within(limit, give(network, heir, txs)).await {
                 self.warn_of_loss(network, index, &error);
             }
         }
-        let _ = fs::remove_file(unstored_path(network));
-        for (index, node) in plan.new.nodes.iter() {
+        let _ = fs::remove_file(unstored_path(network, plan));
+        for (index, node) in plan.new.nodes.iter().filter(|_| plan.is_running) {
             if plan.starting.contains(&index) || !plan.nodes[&index].is_honest || node.light {
                 continue;
             }
@@ -133,23 +135,28 @@ impl Network {
 
 /// The file that keeps [`Pending::unstored`] for the next try, because a refused switch restarts
 /// the nodes, too. Each line has a node's index and a transaction.
-fn unstored_path(network: &Network) -> PathBuf {
-    network.dir().join(format!(".pending-{}", network.description().chain.id))
+fn unstored_path(network: &Network, plan: &Plan) -> PathBuf {
+    network.dir().join(format!(".pending-{}", plan.old.era_id()))
 }
 
 fn write_unstored(
     network: &Network,
+    plan: &Plan,
     unstored: &BTreeMap<usize, Vec<Tx>>,
 ) -> Result<(), LocalnetError> {
     let mut text = String::new();
     for (index, txs) in unstored {
         text.extend(txs.iter().map(|tx| format!("{index} {}\n", hex::encode(&wire::encode(tx)))));
     }
-    if text.is_empty() { Ok(()) } else { files::write(&unstored_path(network), text.as_bytes()) }
+    if text.is_empty() {
+        Ok(())
+    } else {
+        files::write(&unstored_path(network, plan), text.as_bytes())
+    }
 }
 
-fn read_unstored(network: &Network) -> BTreeMap<usize, Vec<Tx>> {
-    let text = fs::read_to_string(unstored_path(network)).unwrap_or_default();
+fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<usize, Vec<Tx>> {
+    let text = fs::read_to_string(unstored_path(network, plan)).unwrap_or_default();
     let mut unstored: BTreeMap<usize, Vec<Tx>> = BTreeMap::new();
     for (index, tx) in text.lines().filter_map(|line| line.split_once(' ')) {
         if let Some(index) = index.parse().ok().filter(|it| network.nodes().contains(*it)) {

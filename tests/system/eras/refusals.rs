@@ -113,7 +113,7 @@ fn a_wiped_quorum_needs_a_chosen_block_also_after_its_restart() {
 #[test]
 fn a_final_block_that_only_a_byzantine_validator_still_has_can_be_chosen() {
     let net = NetDir::new();
-    net.up("--nodes 4 --consensus pbft --mine payments --adversary peer2=lying-donor");
+    net.up("--nodes 4 --consensus pbft --adversary peer2=lying-donor");
     net.run("fault crash peer4");
     confirm(&net);
     net.run("fault wipe peer1,peer3");

@@ -1,12 +1,10 @@
 //! Commands that keep running while the era changes.
 
-use std::fs;
-
 use serde_json::Value;
 
 use super::switch;
 use crate::membership::watchers::Watcher;
-use crate::outside::{NetDir, list};
+use crate::outside::{NetDir, list, page, text};
 use crate::support::wait;
 
 #[tokio::test]
@@ -29,11 +27,12 @@ async fn the_page_tells_two_eras_with_one_number_apart() {
         net.run(line);
     }
     switch(&net, "tendermint");
-    let file = net.path.with_file_name("page.jsonl");
-    let _view = Watcher::start(&net, &format!("view --no-open --record {}", file.display()));
+    let view = Watcher::start(&net, "view --no-open");
+    wait("the page", async || view.last()["page"].is_string()).await;
+    let address = text(&view.last()["page"]).replace("http:", "").replace('/', "");
     let names = |engine: &str| {
-        let text = fs::read_to_string(&file).unwrap_or_default();
-        text.lines().flat_map(serde_json::from_str::<Value>).any(|it| it["engine"] == engine)
+        let records = page(&address, "/v1/recording", "");
+        records.lines().flat_map(serde_json::from_str::<Value>).any(|it| it["engine"] == engine)
     };
     wait("the header", async || names("tendermint")).await;
     net.run("snapshot revert b");
