@@ -1,10 +1,8 @@
 //! Commands that keep running while the era changes.
 
-use serde_json::Value;
-
 use super::switch;
 use crate::membership::watchers::Watcher;
-use crate::outside::{NetDir, list, page, text};
+use crate::outside::{NetDir, events, list, text};
 use crate::support::wait;
 
 #[tokio::test]
@@ -30,13 +28,10 @@ async fn the_page_tells_two_eras_with_one_number_apart() {
     let view = Watcher::start(&net, "view --no-open");
     wait("the page", async || view.last()["page"].is_string()).await;
     let address = text(&view.last()["page"]).replace("http:", "").replace('/', "");
-    let names = |engine: &str| {
-        let records = page(&address, "/v1/recording", "");
-        records.lines().flat_map(serde_json::from_str::<Value>).any(|it| it["engine"] == engine)
-    };
-    wait("the header", async || names("tendermint")).await;
+    let mut records = events(&address, "/v1/events", "");
+    assert!(records.any(|record| record["engine"] == "tendermint"));
     net.run("snapshot revert b");
-    wait("the other era", async || names("raft")).await;
+    assert!(records.any(|record| record["engine"] == "raft"));
 }
 
 #[tokio::test]
