@@ -260,10 +260,10 @@ mod tests {
     fn a_snapshot_brings_back_any_era_but_a_node_that_missed_a_switch_does_not() {
         let mut eras = Eras::new(PBFT);
         eras.on_status(Time::from_secs(1), Sighting { uptime: Duration::from_secs(9), ..WORK });
-        eras.on_status(Time::from_secs(2), Sighting { id: id(3), engine: "raft", ..PBFT });
+        eras.on_status(Time::from_secs(2), Sighting { id: id(3), engine: "pos", ..PBFT });
         eras.on_status(Time::from_secs(3), WORK);
         let engines = Vec::from_iter(eras.logged().into_iter().map(|era| era.engine));
-        assert_eq!(engines, ["pbft", "raft", "pow"]);
+        assert_eq!(engines, ["pbft", "pos", "pow"]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use synod_consensus::Chain;
 use synod_consensus::engine::{ValidatorId, params_of};
 use synod_ledger::Height;
 
-/// A planned change of members, as in Raft's parameter `changes`.
+/// A planned change of members, from an engine's parameter `changes`.
 #[derive(Deserialize)]
 struct Change {
     height: u64,

@@ -35,7 +35,7 @@ pub struct Switch {
     pub engine: Option<String>,
     /// Parameters of the engine, as in `chain.params`. The others keep their values, or have their
     /// defaults if the engine changes. Without `stakes`, validators keep their stakes, and a new
-    /// one gets the smallest. Raft's planned `changes` end with their era.
+    /// one gets the smallest. Planned `changes` end with their era.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(with = "serde_json::Map<String, serde_json::Value>")]
     pub params: EngineFields,
