@@ -1,7 +1,10 @@
 //! The UTXOs on disk: where they come from, and those of an address.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
+use std::hash::BuildHasher as _;
 
+use foldhash::fast::RandomState;
+use foldhash::quality::FixedState;
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use synod_consensus::{Chain, Record as ReplicaRecord, StoredCoin};
 use synod_ledger::{Address, Coin, OutPoint, Snapshot, TxId};
@@ -10,7 +13,7 @@ use synod_peer::Record;
 
 use super::identity;
 use super::layer::Layer;
-use super::runs::{self, MergeTree};
+use super::runs::{self, Label, Labels, MergeTree};
 use super::tables::{RECORDS, Tables, schema};
 use super::{Store, StoreError, Write, decode, storage};
 
@@ -19,6 +22,44 @@ use super::{Store, StoreError, Write, decode, storage};
 pub(super) fn tree() -> MergeTree<32> {
     let summaries = Some(runs::Summaries::default());
     MergeTree { table: "coins", meta: "coin_runs", full_run_blocks: u64::MAX, summaries }
+}
+
+/// An empty index of the [`tree`] by owner.
+pub(super) fn owners() -> Labels<32> {
+    Labels::new(|name, record| {
+        let stored = stored_coin(&coin_key(*name), record)?;
+        Ok(stored.map_or(0, |stored| label(&stored.coin.output.to)))
+    })
+}
+
+/// The changes of UTXOs in one layer of the log.
+#[derive(Debug, Default)]
+pub(super) struct LoggedCoins {
+    /// The keys of all UTXOs that were written or deleted.
+    changed: HashSet<Key, RandomState>,
+    by_owner: HashMap<Address, Vec<(OutPoint, Coin)>, RandomState>,
+}
+
+impl LoggedCoins {
+    pub(super) fn of(layer: &Layer) -> Result<Self, StoreError> {
+        let mut logged = Self::default();
+        for (key, record) in layer.records().filter(|(key, _)| ReplicaRecord::is_coin_key(key)) {
+            logged.changed.insert(*key);
+            if let Some(record) = record
+                && let Some(stored) = stored_coin(key, record)?
+            {
+                let coins = logged.by_owner.entry(stored.coin.output.to).or_default();
+                coins.push((stored.outpoint(key), stored.coin));
+            }
+        }
+        Ok(logged)
+    }
+
+    /// Applies the changes to the UTXOs of `owner`.
+    fn apply(&self, owner: &Address, coins: &mut Vec<(OutPoint, Coin)>) {
+        coins.retain(|(outpoint, _)| !self.changed.contains(&ReplicaRecord::coin_key(outpoint)));
+        coins.extend(self.by_owner.get(owner).into_iter().flatten());
+    }
 }
 
 /// The version that had a record for each UTXO, and this copy of all UTXOs.
@@ -39,7 +80,8 @@ impl Store {
     }
 
     /// The UTXOs of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
-    /// This reads all UTXOs.
+    /// Takes time in proportion to their number, and to what was written since the last call for
+    /// any address. The first call reads all UTXOs.
     pub fn coins_of(
         &self,
         snapshot: &Snapshot,
@@ -70,21 +112,19 @@ impl Store {
         }
         let names_owner =
             |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
-        let changes = layers.oldest_first().flat_map(Layer::records);
-        let logged: HashMap<[u8; 32], Option<Vec<u8>>> = changes
-            .filter(|(key, _)| ReplicaRecord::is_coin_key(key))
-            .map(|(key, record)| (key.name.0, record.filter(|it| names_owner(it)).map(Vec::from)))
-            .collect();
+        let logged: Vec<_> = layers.oldest_first().map(Layer::coins).collect::<Result<_, _>>()?;
         drop(layers);
-        let mut found = self.tables.coins.open(&transaction)?.find_all(names_owner)?;
-        found.retain(|(name, _)| !logged.contains_key(name));
-        found.extend(logged.into_iter().filter_map(|(name, record)| Some((name, record?))));
+        let runs = self.tables.coins.open(&transaction)?;
+        let found = runs.find_all(&self.tables.owners, label(owner), names_owner)?;
         let mut coins = Vec::new();
         for (name, record) in found {
             let key = coin_key(name);
             coins.extend(stored_coin(&key, &record)?.map(|coin| (coin.outpoint(&key), coin.coin)));
         }
         coins.retain(|(_, coin)| coin.output.to == *owner);
+        for layer in logged {
+            layer.apply(owner, &mut coins);
+        }
         coins.sort_unstable_by_key(|(outpoint, _)| *outpoint);
         Ok(Some(coins))
     }
@@ -116,6 +156,10 @@ impl Tables {
         identity::write_schema(&transaction)?;
         transaction.commit().map_err(storage)
     }
+}
+
+fn label(owner: &Address) -> Label {
+    FixedState::default().hash_one(owner.0.0) as Label
 }
 
 /// The key of the UTXO with this name.
@@ -173,6 +217,17 @@ mod tests {
         assert_eq!(coins(ALICE).map(|coins| coins.len()), Some(9));
         store.commit(&[delete, put]).expect("the store is writable");
         assert_eq!(coins(ALICE), Some(chain.state().coins_of(&address(ALICE))));
+        // The log fills several times, so the changes reach runs, and these are merged.
+        for round in 0..60 {
+            let mut coin = spent.1;
+            coin.output.to = address(100 + round);
+            let (key, record) = ReplicaRecord::coin(&spent.0, coin);
+            let bytes = wire::encode(&Record::Replica(record));
+            store.commit(&[Write::Put { key, bytes }]).expect("the store is writable");
+            assert_eq!(coins(100 + round), Some(vec![(spent.0, coin)]));
+            assert_eq!(coins(99 + round), Some(Vec::new()));
+            assert_eq!(coins(ALICE).map(|coins| coins.len()), Some(9));
+        }
         assert_eq!((spent.1.output.amount, spent.1.height), (Amount(100), Height::GENESIS));
     }
 

@@ -6,11 +6,13 @@
 use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use foldhash::fast::RandomState;
+use synod_consensus::Record as ReplicaRecord;
 use synod_machine::{Bytes, Key};
 
+use super::coins::LoggedCoins;
 use super::{StoreError, Write};
 
 const TAG_DELETE: u8 = 0;
@@ -44,6 +46,8 @@ pub(super) struct Layer {
     records: HashMap<Key, Option<(usize, Range<usize>)>, RandomState>,
     index: Vec<IndexEntry>,
     bytes: usize,
+    /// Made when it is first read, and dropped when a UTXO changes.
+    coins: OnceLock<Arc<LoggedCoins>>,
 }
 
 /// A block contains a transaction at this position.
@@ -87,6 +91,9 @@ impl Layer {
         }
         let (key, rest) = rest.split_first_chunk::<33>()?;
         let key = Key::from_bytes(key)?;
+        if ReplicaRecord::is_coin_key(&key) {
+            self.coins.take();
+        }
         if tag == TAG_DELETE {
             self.records.insert(key, None);
             return Some(rest);
@@ -105,6 +112,15 @@ impl Layer {
     /// The last change of each key, in no particular order.
     pub(super) fn records(&self) -> impl Iterator<Item = (&Key, Option<&[u8]>)> {
         self.records.iter().map(|(key, place)| (key, place.as_ref().map(|it| self.record(it))))
+    }
+
+    /// The changes of UTXOs, by owner.
+    pub(super) fn coins(&self) -> Result<Arc<LoggedCoins>, StoreError> {
+        if let Some(coins) = self.coins.get() {
+            return Ok(Arc::clone(coins));
+        }
+        let coins = LoggedCoins::of(self)?;
+        Ok(Arc::clone(self.coins.get_or_init(|| Arc::new(coins))))
     }
 
     pub(super) fn index(&self) -> &[IndexEntry] {

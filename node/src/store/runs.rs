@@ -7,6 +7,7 @@
 //! entry is rewritten a few times only. An entry is a name, the length of its record in one byte,
 //! and the record. Of several entries with one name, that of the newest run counts.
 
+mod labels;
 mod summary;
 
 use std::iter;
@@ -18,6 +19,7 @@ use redb::{
 };
 use synod_machine::Bytes;
 
+pub(super) use self::labels::{Label, Labels};
 pub(super) use self::summary::Summaries;
 use self::summary::Summary;
 use super::identity::META;
@@ -37,6 +39,8 @@ pub(super) struct MergeTree<const N: usize> {
 }
 
 struct Run<const N: usize> {
+    /// Newer runs have higher numbers, and none is used twice.
+    number: u32,
     /// Each under the name of its first entry.
     blocks: ReadOnlyTable<&'static [u8; N], &'static [u8]>,
     summary: Option<Arc<Summary<N>>>,
@@ -98,15 +102,20 @@ impl<const N: usize> Runs<N> {
         Ok(count)
     }
 
-    /// The records that `is_wanted`, which only sees their bytes, in no particular order.
+    /// The records that `is_wanted`, which only sees their bytes, in no particular order. Only the
+    /// blocks in which `label` occurs are searched.
     pub(super) fn find_all(
         &self,
+        labels: &Labels<N>,
+        label: Label,
         is_wanted: impl Fn(&[u8]) -> bool,
     ) -> Result<Vec<OwnedEntry<N>>, StoreError> {
         let mut found = Vec::new();
-        for (age, run) in self.0.iter().enumerate() {
-            for block in run.blocks.iter().map_err(storage)? {
-                let (_, block) = block.map_err(storage)?;
+        for (age, (run, index)) in self.0.iter().zip(labels.of(&self.0)?).enumerate() {
+            for first_name in index.blocks(label) {
+                let block = run.blocks.get(first_name).map_err(storage)?;
+                let block =
+                    block.ok_or_else(|| StoreError::Corrupt("a run has lost a block".into()))?;
                 let mut entries = block.value();
                 while let Some((name, record)) = take_entry(&mut entries)? {
                     if !record.is_empty()
@@ -129,7 +138,7 @@ impl<const N: usize> MergeTree<N> {
         let open = |run| {
             let blocks = transaction.open_table(definition(&self.table_name(run)));
             let summary = self.summaries.as_ref().and_then(|summaries| summaries.get(run));
-            blocks.map(|blocks| Run { blocks, summary }).map_err(storage)
+            blocks.map(|blocks| Run { number: run, blocks, summary }).map_err(storage)
         };
         Ok(Runs(self.run_numbers(&meta)?.into_iter().map(open).collect::<Result<_, _>>()?))
     }
@@ -417,6 +426,7 @@ mod tests {
             .expect("a new database");
         let mut model: BTreeMap<[u8; 32], Vec<u8>> = BTreeMap::new();
         let mut tree = tree(u64::MAX);
+        let labels = Labels::new(|_, record| Ok(Label::from(record[0] % 3)));
         for round in 0..300 {
             if round % 70 == 0 {
                 // A restart loses them.
@@ -442,8 +452,11 @@ mod tests {
                     "round {round}"
                 );
             }
-            let found: BTreeMap<_, _> =
-                runs.find_all(|_| true).expect("readable").into_iter().collect();
+            let search = |label: u8| {
+                let is_wanted = |record: &[u8]| record[0] % 3 == label;
+                runs.find_all(&labels, label.into(), is_wanted).expect("readable")
+            };
+            let found: BTreeMap<_, _> = (0..3).flat_map(search).collect();
             assert!(
                 found == model,
                 "round {round}: {} coins, expected {}",
@@ -452,6 +465,25 @@ mod tests {
             );
         }
         assert!(model.len() > 1_000, "{} coins", model.len());
+    }
+
+    #[test]
+    fn a_search_reads_the_blocks_with_its_label_and_those_beyond_the_index() {
+        // A block has room for 17 of these entries, and the index for four such blocks.
+        for (count, expected) in [(68, 17), (70, 19)] {
+            let tree = tree(u64::MAX);
+            let database = redb::Builder::new()
+                .create_with_backend(InMemoryBackend::new())
+                .expect("a new database");
+            let transaction = database.begin_write().expect("a transaction");
+            let entries: Vec<_> = (0..count).map(|name| ([name; 32], [name; 200])).collect();
+            tree.write(&transaction, &entries).expect("the entries are written");
+            transaction.commit().expect("committed");
+            let runs = tree.open(&database.begin_read().expect("a transaction")).expect("readable");
+            let labels = Labels::new(|_, record| Ok(record[0].into()));
+            let read = runs.find_all(&labels, 20, |_| true).expect("readable");
+            assert_eq!((read[0].0, read.len()), ([17; 32], expected));
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::damage::FirstDamage;
 use super::identity::{self, META};
 use super::layer::{Layer, Layers};
 use super::payment_log::PaymentLog;
-use super::runs::MergeTree;
+use super::runs::{Labels, MergeTree};
 use super::{StoreError, coins, storage, tx_index};
 
 /// An encoded [`Key`].
@@ -34,6 +34,8 @@ pub(super) struct Tables {
     pub(super) database: Database,
     pub(super) damage: FirstDamage,
     pub(super) coins: MergeTree<32>,
+    /// The index of `coins` by owner.
+    pub(super) owners: Labels<32>,
     payments: PaymentLog,
     layers: RwLock<Layers>,
 }
@@ -41,7 +43,14 @@ pub(super) struct Tables {
 impl Tables {
     pub(super) fn new(database: Database, damage: FirstDamage) -> Result<Self, StoreError> {
         let payments = PaymentLog::open(&database.begin_read().map_err(storage)?)?;
-        Ok(Self { database, damage, coins: coins::tree(), payments, layers: RwLock::default() })
+        Ok(Self {
+            database,
+            damage,
+            coins: coins::tree(),
+            owners: coins::owners(),
+            payments,
+            layers: RwLock::default(),
+        })
     }
 
     /// The commits above the tables. A reader begins its transaction while it holds them, so that
