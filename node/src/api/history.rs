@@ -1,27 +1,30 @@
-//! The transactions of each address, newest first.
+//! The transactions of each address, newest first, and the transaction that spent each output.
 //!
 //! The index is a file of its own beside the store. It is brought up to date when somebody asks:
 //! nodes whose users never ask pay nothing for it, and stores of earlier releases need no
 //! migration. The file can be deleted at any time, and a damaged one is replaced.
 
 mod index;
+mod next_blocks;
+mod request;
 mod transfer;
 
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 
-use synod_ledger::{Address, BlockId, Height, STAKE_HISTORY_BLOCKS};
+use futures::future::BoxFuture;
+use synod_collections::SharedSort as _;
+use synod_ledger::{Address, BlockId, Height, Tx, TxId};
 
-pub use self::index::Page;
-use self::index::{Index, IndexedBlock};
+use self::index::Index;
+use self::request::{Moment, Request};
 use self::transfer::Transfer;
 use super::Api;
 use super::error::Failure;
-use super::lookup::BlockPosition;
-use super::types::HistoryEntry;
-use crate::handle::{Archive, ChainView, FullChainView, View};
+use super::types::{HistoryEntry, HistoryPage, Spender, Spenders};
+use crate::handle::{FullChainView, View};
 use crate::store::{StoreError, catch_damage};
 
 /// The name of the index in a node's data folder.
@@ -32,6 +35,8 @@ pub(super) struct History {
     /// Its file. Without one, it is kept in memory.
     path: Option<PathBuf>,
     state: Mutex<State>,
+    /// Requests take turns, so that no block is read twice.
+    turn: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -42,7 +47,7 @@ struct State {
 }
 
 /// The place of a transaction on the main chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TxPlace {
     pub(super) height: Height,
     pub(super) index: u32,
@@ -66,58 +71,100 @@ impl FromStr for TxPlace {
     }
 }
 
-/// Indexes further blocks of the main chain. Returns the last one, or `None` if there may be more.
-pub async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
-    let history = Arc::clone(&api.history);
-    let last = api.scan(move || Ok(history.with_index(Index::last).flatten())).await?;
-    let next = api.handle.query(move |view: &View<'_>| match view.chain_view {
-        ChainView::Full(_) => Ok(NextBlocks::find(view, last)),
-        ChainView::Light(_) => Err(Failure::light("the contents of blocks")),
-    });
-    let next = next.await??;
-    let history = Arc::clone(&api.history);
-    let archive = api.handle.archive();
-    api.scan(move || {
-        let blocks = next.read(&*archive)?;
-        let is_complete = blocks.len() == next.blocks.len() && blocks.len() < BLOCKS_MAX;
-        let extend = |index: &Index| {
-            // Another request may have extended or replaced the index meanwhile.
-            if index.last()? != last {
-                return Ok(None);
-            }
-            index.extend(next.first, &blocks)?;
-            index.last()
-        };
-        Ok(history.with_index(extend).flatten().filter(|_| is_complete))
-    })
-    .await
-}
-
-/// At most `count_max` transactions of `address` before a place. `None` if the index no longer ends
-/// at `tip`.
-pub async fn page(
+/// At most `count_max` confirmed transactions of `address` before a place. The first page begins
+/// with the unconfirmed ones.
+pub fn page(
     api: &Api,
-    tip: BlockId,
     address: Address,
     before: Option<TxPlace>,
     count_max: usize,
-) -> Result<Option<Page>, Failure> {
-    let history = Arc::clone(&api.history);
-    let read = move |index: &Index| {
-        (index.last()? == Some(tip)).then(|| index.page(address, before, count_max)).transpose()
+) -> BoxFuture<'_, Result<HistoryPage, Failure>> {
+    let pending = move |full: &FullChainView<'_>| match before {
+        Some(_) => Vec::new(),
+        None => pending_entries(full, address),
     };
-    api.scan(move || Ok(history.with_index(read).flatten())).await
+    Box::pin(async move {
+        let request = Request::begin(api).await?;
+        loop {
+            let Moment { height, tip, pending: mut transactions } =
+                request.catch_up(pending).await?;
+            let read = move |index: &Index| {
+                Ok((index.page(address, before, count_max)?, index.pruned_up_to()?))
+            };
+            let Some((page, pruned_up_to)) = request.read(tip, read).await? else { continue };
+            transactions.extend(page.entries);
+            let next = page.next.map(|place| place.to_string());
+            return Ok(HistoryPage { address, height, tip, transactions, next, pruned_up_to });
+        }
+    })
 }
 
-/// The unconfirmed transactions of `address`.
-pub fn pending(full: &FullChainView<'_>, address: Address) -> Vec<HistoryEntry> {
-    full.mempool.iter().filter_map(|tx| Transfer::pending(full, tx).entry(address, None)).collect()
+/// The transactions of the main chain and the mempool that spend outputs of the transaction `id`.
+pub fn spenders(api: &Api, id: TxId) -> BoxFuture<'_, Result<Spenders, Failure>> {
+    let pending = move |full: &FullChainView<'_>| pending_spenders(full, id);
+    Box::pin(async move {
+        let request = Request::begin(api).await?;
+        loop {
+            let Moment { height, tip, pending: mut spenders } = request.catch_up(pending).await?;
+            // If a spender is indexed, then the block of `id` has reached the disk before it.
+            let created = height_of(api, id, tip).await?;
+            let read = move |index: &Index| {
+                let confirmed = created.map(|created| index.spenders(id, created)).transpose()?;
+                Ok((confirmed.unwrap_or_default(), index.pruned_up_to()?))
+            };
+            let Some((confirmed, pruned)) = request.read(tip, read).await? else { continue };
+            spenders.extend(confirmed);
+            spenders.shared_sort();
+            let pruned_up_to = pruned.filter(|pruned| created.is_some_and(|it| it <= *pruned));
+            return Ok(Spenders { id, height, tip, spenders, pruned_up_to });
+        }
+    })
+}
+
+fn pending_entries(full: &FullChainView<'_>, address: Address) -> Vec<HistoryEntry> {
+    let is_concerned = |tx: &&Tx| {
+        tx.outputs.iter().any(|output| output.to == address)
+            || tx.inputs.iter().any(|input| input.key.address() == address)
+    };
+    let concerned = full.mempool.iter().filter(is_concerned);
+    concerned.filter_map(|tx| Transfer::pending(full, tx).entry(address, None)).collect()
+}
+
+fn pending_spenders(full: &FullChainView<'_>, id: TxId) -> Vec<Spender> {
+    let mut spenders = Vec::new();
+    for tx in full.mempool.iter() {
+        for input in tx.inputs.iter().filter(|input| input.coin.tx == id) {
+            spenders.push(Spender { output: input.coin.index, tx: tx.id(), height: None });
+        }
+    }
+    spenders
+}
+
+/// The height of a transaction on the chain that ends at `tip`, if its block has reached the disk.
+async fn height_of(api: &Api, id: TxId, tip: BlockId) -> Result<Option<Height>, Failure> {
+    let archive = api.handle.archive();
+    let blocks = api.read(move || Ok(archive.tx_blocks(&id)?)).await?;
+    let find = move |view: &View<'_>| {
+        // The store does not index the genesis.
+        if blocks.is_empty() && view.chain.block().coinbase().id() == id {
+            return Some(Height::GENESIS);
+        }
+        blocks.iter().find_map(|(block, _)| {
+            let height = view.tree.get(block)?.height();
+            (view.tree.ancestor(&tip, height)?.id() == *block).then_some(height)
+        })
+    };
+    Ok(api.handle.query(find).await?)
 }
 
 impl History {
     /// The index in a node's data folder, or in memory.
     pub(super) fn new(folder: Option<PathBuf>) -> Self {
-        Self { path: folder.map(|folder| folder.join(FILE)), state: Mutex::default() }
+        Self {
+            path: folder.map(|folder| folder.join(FILE)),
+            state: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+        }
     }
 
     /// Runs `work` on the index. If that fails, the index begins anew, and the result is `None`.
@@ -146,73 +193,6 @@ impl History {
     }
 }
 
-/// What follows the indexed blocks on the main chain.
-struct NextBlocks {
-    /// The height above the highest indexed block that is on the main chain.
-    first: Height,
-    /// The blocks from there on, at most [`BLOCKS_MAX`].
-    blocks: Vec<BlockPosition>,
-    /// The time of the genesis.
-    start_unix_ms: u64,
-}
-
-impl NextBlocks {
-    /// Finds them. `last` is the last indexed block.
-    fn find(view: &View<'_>, last: Option<BlockId>) -> Self {
-        let tip = view.tip();
-        // After a change of the store by hand, the block may be unknown, and the index begins anew.
-        let common = last.filter(|last| view.tree.contains(last));
-        let common = common.map(|last| view.tree.common_ancestor(&tip, &last).height());
-        let first = common.map_or(Height::GENESIS, Height::next);
-        let heights = (first.0..=view.height().0).take(BLOCKS_MAX);
-        let id = |height| view.tree.ancestor(&tip, Height(height)).map(|node| node.id());
-        Self {
-            first,
-            blocks: heights.filter_map(|height| BlockPosition::by_id(view, id(height)?)).collect(),
-            start_unix_ms: view.chain.genesis().time_unix_ms,
-        }
-    }
-
-    /// Reads the blocks, until one is still on its way to the disk or the batch is full.
-    fn read(&self, archive: &dyn Archive) -> Result<Vec<IndexedBlock>, Failure> {
-        let mut blocks = Vec::new();
-        let mut count = 0;
-        for position in &self.blocks {
-            let transfers = self.transfers(position, archive)?;
-            if transfers.is_none() && position.confirmations <= STAKE_HISTORY_BLOCKS as u64 {
-                break; // No node prunes so new a block.
-            }
-            count += transfers.as_ref().map_or(0, Vec::len);
-            blocks.push(IndexedBlock { id: position.id, height: position.height, transfers });
-            if count >= TRANSACTIONS_MAX {
-                break;
-            }
-        }
-        Ok(blocks)
-    }
-
-    /// The transactions of a block. `None` if the block or its undo data are not on disk.
-    fn transfers(
-        &self,
-        position: &BlockPosition,
-        archive: &dyn Archive,
-    ) -> Result<Option<Vec<Transfer>>, Failure> {
-        let Some(block) = position.body(archive)? else { return Ok(None) };
-        let time_unix_ms = self.start_unix_ms.saturating_add(block.header().time.as_millis());
-        if block.payments().is_empty() {
-            return Ok(Some(Transfer::of_block(&block, std::iter::empty(), time_unix_ms)));
-        }
-        Ok(archive.undo(&position.id)?.map(|undo| {
-            let spent = undo.spent.iter().map(|(_, coin)| coin.output.amount);
-            Transfer::of_block(&block, spent, time_unix_ms)
-        }))
-    }
-}
-
-/// The maximum number of blocks that are indexed in one batch.
-const BLOCKS_MAX: usize = 500;
-/// A batch ends with the block in which it reaches this many transactions, some megabytes.
-const TRANSACTIONS_MAX: usize = 10_000;
 /// After so many failures the disk is the cause, and the index is kept in memory.
 const FILE_FAILURES_MAX: u32 = 3;
 
@@ -222,13 +202,15 @@ mod tests {
 
     use synod_machine::Bytes;
 
+    use super::index::{Content, IndexedBlock};
     use super::*;
     use crate::testing::{ALICE, address, chain};
 
     /// Indexes the genesis if the index is empty, and returns the number of Alice's transactions.
     fn ask(history: &History) -> Option<usize> {
-        let transfers = Some(Transfer::of_block(chain().block(), std::iter::empty(), 0));
-        let genesis = IndexedBlock { id: BlockId(Bytes::ZERO), height: Height(0), transfers };
+        let transfers = Transfer::of_block(chain().block(), std::iter::empty(), 0);
+        let content = Some(Content { transfers, spends: Default::default() });
+        let genesis = IndexedBlock { id: BlockId(Bytes::ZERO), height: Height(0), content };
         history.with_index(|index| {
             if index.last()?.is_none() {
                 index.extend(Height(0), &[genesis])?;
@@ -254,6 +236,20 @@ mod tests {
                 assert_eq!(ask(&history).or_else(|| ask(&history)), Some(1), "page {number}");
             }
         }
+    }
+
+    #[test]
+    fn an_index_with_a_row_for_each_transaction_is_replaced() {
+        type EntryKey = ([u8; 20], (u64, u32));
+        let folder = tempfile::tempdir().expect("a directory");
+        let database = redb::Database::create(folder.path().join(FILE)).expect("a new file");
+        let transaction = database.begin_write().expect("a transaction");
+        let entries = redb::TableDefinition::<EntryKey, ()>::new("entries");
+        transaction.open_table(entries).expect("a new table");
+        transaction.commit().expect("committed");
+        drop(database);
+        let history = History::new(Some(folder.path().to_owned()));
+        assert_eq!([(); 2].map(|()| ask(&history)), [None, Some(1)]);
     }
 
     #[test]

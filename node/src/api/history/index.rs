@@ -1,27 +1,38 @@
 //! The tables of the index. They have all that a page shows, so a page reads no block.
+//!
+//! A row costs far more than its bytes, so each holds many transactions of a block, and no table is
+//! sorted by transaction id. A file with tables of other types is replaced.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use redb::backends::InMemoryBackend;
 use redb::{
-    Builder, Database, Durability, ReadableDatabase as _, ReadableTable as _, TableDefinition,
+    Builder, Database, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase as _,
+    ReadableTable as _, Table, TableDefinition, WriteTransaction,
 };
-use synod_ledger::{Address, BlockId, Height};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use synod_ledger::{Address, BlockId, Height, OutPoint, TxId};
 use synod_machine::{Bytes, wire};
 
 use super::{Transfer, TxPlace};
-use crate::api::types::HistoryEntry;
-
-/// The height of a block and the position of a transaction in it.
-type Place = (u64, u32);
+use crate::api::types::{HistoryEntry, Spender};
 
 /// The indexed blocks of the main chain by height: the id, and the height of the last pruned block
 /// up to this one, or 0.
 const BLOCKS: TableDefinition<u64, ([u8; 32], u64)> = TableDefinition::new("blocks");
-/// The encoded [`Transfer`] of each transaction.
-const TRANSFERS: TableDefinition<Place, &[u8]> = TableDefinition::new("transfers");
-/// Each transaction once for every address that it concerns.
-const ENTRIES: TableDefinition<([u8; 20], Place), ()> = TableDefinition::new("entries");
+/// The [`Transfer`]s by height and number of their chunk.
+const TRANSFERS: TableDefinition<(u64, u32), Encoded> = TableDefinition::new("transfers");
+/// By address and height: the positions of the transactions that concern the address.
+const ENTRIES: TableDefinition<([u8; 20], u64), Encoded> = TableDefinition::new("entries");
+/// The [`Spend`]s by the heights at which the outputs were created and spent.
+const SPENDS: TableDefinition<(u64, u64), Encoded> = TableDefinition::new("spends");
+/// By height: the heights whose outputs the block spends. A reorganisation finds its rows by them.
+const SOURCES: TableDefinition<u64, Encoded> = TableDefinition::new("sources");
+
+/// A list in the wire format.
+type Encoded = &'static [u8];
 
 /// The index of transactions by address.
 pub(super) struct Index {
@@ -32,18 +43,26 @@ pub(super) struct Index {
 pub(super) struct IndexedBlock {
     pub(super) id: BlockId,
     pub(super) height: Height,
-    /// Its transactions, or `None` if it was pruned.
-    pub(super) transfers: Option<Vec<Transfer>>,
+    /// `None` if it was pruned.
+    pub(super) content: Option<Content>,
 }
 
+/// What the index keeps of a block.
+pub(super) struct Content {
+    pub(super) transfers: Vec<Transfer>,
+    /// The outputs that it spends, by the heights of the blocks that created them.
+    pub(super) spends: BTreeMap<Height, Vec<Spend>>,
+}
+
+/// A spent output, and the position of the spending transaction in its block.
+type Spend = (OutPoint, u32);
+
 /// Confirmed transactions of an address.
-pub struct Page {
+pub(super) struct Page {
     /// The transactions, newest first.
-    pub entries: Vec<HistoryEntry>,
+    pub(super) entries: Vec<HistoryEntry>,
     /// Where the next page begins, if there is one.
-    pub next: Option<TxPlace>,
-    /// The last block that was pruned before it could be indexed.
-    pub pruned_up_to: Option<Height>,
+    pub(super) next: Option<TxPlace>,
 }
 
 impl Index {
@@ -77,33 +96,20 @@ impl Index {
         transaction
             .set_durability(Durability::None)
             .map_err(|error| redb::Error::Corrupted(error.to_string()))?;
-        {
-            let mut blocks = transaction.open_table(BLOCKS)?;
-            let mut transfers = transaction.open_table(TRANSFERS)?;
-            let mut entries = transaction.open_table(ENTRIES)?;
-            blocks.retain_in(first.0.., |_, _| false)?;
-            for removed in transfers.extract_from_if((first.0, 0).., |_, _| true)? {
-                let (place, transfer) = removed?;
-                for address in decode(transfer.value())?.addresses() {
-                    entries.remove((address.0.0, place.value()))?;
-                }
-            }
-            let mut pruned_up_to = blocks.last()?.map_or(0, |(_, block)| block.value().1);
-            for block in new {
-                if block.transfers.is_none() {
-                    pruned_up_to = block.height.0;
-                }
-                blocks.insert(block.height.0, (block.id.0.0, pruned_up_to))?;
-                for (index, transfer) in (0..).zip(block.transfers.iter().flatten()) {
-                    let place = (block.height.0, index);
-                    transfers.insert(place, wire::encode(transfer).as_slice())?;
-                    for address in transfer.addresses() {
-                        entries.insert((address.0.0, place), ())?;
-                    }
-                }
-            }
+        let mut tables = Tables::open(&transaction)?;
+        tables.remove_from(first.0)?;
+        for block in new {
+            tables.push(block)?;
         }
+        drop(tables);
         Ok(transaction.commit()?)
+    }
+
+    /// The last block that was pruned before it could be indexed.
+    pub(super) fn pruned_up_to(&self) -> Result<Option<Height>, redb::Error> {
+        let blocks = self.database.begin_read()?.open_table(BLOCKS)?;
+        let height = blocks.last()?.map(|(_, block)| Height(block.value().1));
+        Ok(height.filter(|height| *height > Height::GENESIS))
     }
 
     /// At most `count_max` transactions of `address` before a place.
@@ -114,26 +120,140 @@ impl Index {
         count_max: usize,
     ) -> Result<Page, redb::Error> {
         let transaction = self.database.begin_read()?;
-        let blocks = transaction.open_table(BLOCKS)?;
-        let transfers = transaction.open_table(TRANSFERS)?;
-        let entries = transaction.open_table(ENTRIES)?;
-        let pruned_up_to = blocks.last()?.map(|(_, block)| Height(block.value().1));
-        let pruned_up_to = pruned_up_to.filter(|height| *height > Height::GENESIS);
-        let end = before.map_or((u64::MAX, u32::MAX), |place| (place.height.0, place.index));
-        let mut keys = entries.range((address.0.0, (0, 0))..(address.0.0, end))?.rev();
-        let mut found = Vec::new();
+        let mut transfers = TransferReader::open(&transaction)?;
+        let end = before.unwrap_or(TxPlace { height: Height(u64::MAX), index: u32::MAX });
+        let rows = transaction.open_table(ENTRIES)?;
+        let mut entries = Vec::new();
         let mut last = None;
-        for key in keys.by_ref().take(count_max) {
-            let (_, (height, index)) = key?.0.value();
-            let transfer = transfers.get((height, index))?.ok_or_else(damaged)?;
-            found.extend(decode(transfer.value())?.entry(address, Some(Height(height))));
-            last = Some(TxPlace { height: Height(height), index });
+        for row in rows.range((address.0.0, 0)..=(address.0.0, end.height.0))?.rev() {
+            let (key, positions) = row?;
+            let height = Height(key.value().1);
+            let positions = decode::<u32>(positions.value())?.into_iter().rev();
+            for place in positions.map(|index| TxPlace { height, index }).filter(|it| *it < end) {
+                if entries.len() == count_max {
+                    return Ok(Page { entries, next: last });
+                }
+                entries.extend(transfers.get(place)?.entry(address, Some(height)));
+                last = Some(place);
+            }
         }
-        Ok(Page { entries: found, next: keys.next().and(last), pruned_up_to })
+        Ok(Page { entries, next: None })
+    }
+
+    /// The transactions that spend outputs of `id`, which was confirmed at the height `created`.
+    pub(super) fn spenders(&self, id: TxId, created: Height) -> Result<Vec<Spender>, redb::Error> {
+        let transaction = self.database.begin_read()?;
+        let mut transfers = TransferReader::open(&transaction)?;
+        let mut found = Vec::new();
+        for row in transaction.open_table(SPENDS)?.range((created.0, 0)..=(created.0, u64::MAX))? {
+            let (key, spends) = row?;
+            let height = Height(key.value().1);
+            for (outpoint, index) in decode::<Spend>(spends.value())? {
+                if outpoint.tx == id {
+                    let tx = transfers.get(TxPlace { height, index })?.id;
+                    found.push(Spender { output: outpoint.index, tx, height: Some(height) });
+                }
+            }
+        }
+        Ok(found)
     }
 }
 
-fn decode(bytes: &[u8]) -> Result<Transfer, redb::Error> {
+/// The tables while they are written.
+struct Tables<'a> {
+    blocks: Table<'a, u64, ([u8; 32], u64)>,
+    transfers: Table<'a, (u64, u32), Encoded>,
+    entries: Table<'a, ([u8; 20], u64), Encoded>,
+    spends: Table<'a, (u64, u64), Encoded>,
+    sources: Table<'a, u64, Encoded>,
+}
+
+impl<'a> Tables<'a> {
+    fn open(transaction: &'a WriteTransaction) -> Result<Self, redb::Error> {
+        Ok(Self {
+            blocks: transaction.open_table(BLOCKS)?,
+            transfers: transaction.open_table(TRANSFERS)?,
+            entries: transaction.open_table(ENTRIES)?,
+            spends: transaction.open_table(SPENDS)?,
+            sources: transaction.open_table(SOURCES)?,
+        })
+    }
+
+    /// Removes the blocks from the height `first` on.
+    fn remove_from(&mut self, first: u64) -> Result<(), redb::Error> {
+        self.blocks.retain_in(first.., |_, _| false)?;
+        for row in self.transfers.extract_from_if((first, 0).., |_, _| true)? {
+            let (key, chunk) = row?;
+            let (height, _) = key.value();
+            for address in decode::<Transfer>(chunk.value())?.iter().flat_map(Transfer::addresses) {
+                self.entries.remove((address.0.0, height))?;
+            }
+        }
+        for row in self.sources.extract_from_if(first.., |_, _| true)? {
+            let (height, sources) = row?;
+            for created in decode::<Height>(sources.value())? {
+                self.spends.remove((created.0, height.value()))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds the block after the last one.
+    fn push(&mut self, block: &IndexedBlock) -> Result<(), redb::Error> {
+        let height = block.height.0;
+        let Some(Content { transfers, spends }) = &block.content else {
+            self.blocks.insert(height, (block.id.0.0, height))?;
+            return Ok(());
+        };
+        let pruned_up_to = self.blocks.last()?.map_or(0, |(_, block)| block.value().1);
+        self.blocks.insert(height, (block.id.0.0, pruned_up_to))?;
+        for (number, chunk) in (0..).zip(transfers.chunks(CHUNK_TRANSFERS as usize)) {
+            self.transfers.insert((height, number), wire::encode(&chunk).as_slice())?;
+        }
+        let mut entries: BTreeMap<Address, Vec<u32>> = BTreeMap::new();
+        for (position, transfer) in (0..).zip(transfers) {
+            for address in transfer.addresses() {
+                entries.entry(address).or_default().push(position);
+            }
+        }
+        for (address, mut positions) in entries {
+            positions.dedup();
+            self.entries.insert((address.0.0, height), wire::encode(&positions).as_slice())?;
+        }
+        for (created, outputs) in spends {
+            self.spends.insert((created.0, height), wire::encode(outputs).as_slice())?;
+        }
+        if !spends.is_empty() {
+            let sources = Vec::from_iter(spends.keys());
+            self.sources.insert(height, wire::encode(&sources).as_slice())?;
+        }
+        Ok(())
+    }
+}
+
+/// Reads transactions by their place, and keeps the last chunk for its neighbours.
+struct TransferReader {
+    table: ReadOnlyTable<(u64, u32), Encoded>,
+    key: Option<(u64, u32)>,
+    chunk: Vec<Transfer>,
+}
+
+impl TransferReader {
+    fn open(transaction: &ReadTransaction) -> Result<Self, redb::Error> {
+        Ok(Self { table: transaction.open_table(TRANSFERS)?, key: None, chunk: Vec::new() })
+    }
+
+    fn get(&mut self, place: TxPlace) -> Result<&Transfer, redb::Error> {
+        let key = (place.height.0, place.index / CHUNK_TRANSFERS);
+        if self.key != Some(key) {
+            self.chunk = decode(self.table.get(key)?.ok_or_else(damaged)?.value())?;
+            self.key = Some(key);
+        }
+        self.chunk.get((place.index % CHUNK_TRANSFERS) as usize).ok_or_else(damaged)
+    }
+}
+
+fn decode<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<Vec<T>, redb::Error> {
     wire::decode_value(bytes).map_err(|_| damaged())
 }
 
@@ -141,5 +261,7 @@ fn damaged() -> redb::Error {
     redb::Error::Corrupted("a transaction cannot be read".to_owned())
 }
 
+/// The number of transactions in a row. With one input and two outputs each, they fill a page.
+const CHUNK_TRANSFERS: u32 = 30;
 /// A page cache of the size that a page of a busy address needs.
 const CACHE_BYTES_MAX: usize = 4 << 20;

@@ -12,7 +12,7 @@ use crate::handle::FullChainView;
 /// A transaction or a coinbase, without its UTXOs and signatures.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Transfer {
-    id: TxId,
+    pub(super) id: TxId,
     /// The owners and amounts of the UTXOs that it spends. A coinbase has none.
     inputs: Vec<(Address, Amount)>,
     outputs: Vec<(Address, Amount)>,
