@@ -10,12 +10,14 @@
 mod access;
 pub mod balance;
 mod chain_events;
+pub mod conflicted;
 pub mod drain;
 pub mod eras;
 pub mod error;
 mod error_bodies;
 pub mod events;
 pub mod extract;
+pub mod headers;
 pub mod history;
 pub mod ids;
 mod long_answer;
@@ -24,6 +26,7 @@ mod observations;
 pub mod remote;
 mod server;
 pub mod submit;
+mod validity;
 pub mod views;
 
 use std::any::Any;
@@ -67,6 +70,8 @@ pub struct Api {
     gate: watch::Sender<drain::Gate>,
     /// The index of transactions by address.
     history: Arc<History>,
+    /// The rules of the eras whose headers were asked for.
+    era_rules: Arc<validity::EraCache>,
     /// Permits for concurrent reads.
     readers: Arc<Semaphore>,
     /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all
@@ -122,6 +127,7 @@ pub fn router(
         submits: Submits::default(),
         stop,
         gate: watch::Sender::default(),
+        era_rules: Arc::default(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };

@@ -254,7 +254,19 @@ pub struct BlockIds {
     pub transactions: Vec<TxId>,
 }
 
-/// The answer of `GET /v1/blocks/{id or height}`: a whole block.
+/// The query of `GET /v1/blocks/{id or height}`: which transactions to list.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct BlockQuery {
+    /// The number of transactions to leave out, which were on earlier pages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip: Option<u32>,
+    /// The number of transactions to list, without the coinbase (default all).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limit: Option<u32>,
+}
+
+/// The answer of `GET /v1/blocks/{id or height}`: a block with its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BlockInfo {
     /// The fields that `GET /v1/chain` has, too.
@@ -270,7 +282,7 @@ pub struct BlockInfo {
     pub active: bool,
     /// The coinbase.
     pub coinbase: CoinbaseInfo,
-    /// The transactions, in the block's order.
+    /// The transactions that were asked for, in the block's order. `payments` counts all.
     pub transactions: Vec<BlockTransaction>,
     /// Evidence for which the block slashes stakes. Left out if there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

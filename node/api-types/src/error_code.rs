@@ -9,6 +9,10 @@ pub enum ErrorCode {
     AlreadySigned,
     /// The node has halted and takes no transactions.
     Halted,
+    /// The node is still reading old blocks into its index. The same request goes on with that.
+    Indexing,
+    /// The node is a light client, which stores only headers.
+    Light,
     /// The node takes part in no overlay. A light client then cannot look anything up.
     NoOverlay,
     /// No transaction waits for the validators.
@@ -52,6 +56,8 @@ impl ErrorCode {
         match self {
             Self::AlreadySigned => "already_signed",
             Self::Halted => "halted",
+            Self::Indexing => "indexing",
+            Self::Light => "light",
             Self::NoOverlay => "no_overlay",
             Self::NoPayments => "no_payments",
             Self::NoStake => "no_stake",
@@ -70,9 +76,11 @@ impl ErrorCode {
         }
     }
 
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 19] = [
         Self::AlreadySigned,
         Self::Halted,
+        Self::Indexing,
+        Self::Light,
         Self::NoOverlay,
         Self::NoPayments,
         Self::NoStake,

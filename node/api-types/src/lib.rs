@@ -7,15 +7,18 @@
 
 mod chain;
 mod commits;
+mod conflicted;
 mod discovery;
 mod drain;
 mod eras;
 mod error_code;
 pub mod fault_files;
+mod headers;
 pub mod hex;
 mod ids;
 mod node;
 mod play;
+mod spenders;
 mod transactions;
 
 use std::time::Duration;
@@ -25,11 +28,12 @@ use synod_ledger::{BlockId, Height, TxId};
 use utoipa::ToSchema;
 
 pub use chain::{
-    BlockIds, BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChainQuery,
-    ChangedBlock, CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError,
-    SealInfo, SealKind, StakeHeader, TreeNode, TreeQuery,
+    BlockIds, BlockInfo, BlockQuery, BlockRef, BlockSummary, BlockTransaction, ChainEvent,
+    ChainQuery, ChangedBlock, CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus,
+    ParseBlockRefError, SealInfo, SealKind, StakeHeader, TreeNode, TreeQuery,
 };
 pub use commits::CommitsInfo;
+pub use conflicted::{ConflictedList, ConflictedQuery};
 pub use discovery::{
     BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,
     HitInfo, IndexInfo, ItemInfo, ItemsQuery, KademliaInfo, LookupAnswer, LookupRequest, NewItem,
@@ -38,6 +42,7 @@ pub use discovery::{
 pub use drain::{DrainInfo, DrainQuery};
 pub use eras::EraInfo;
 pub use error_code::ErrorCode;
+pub use headers::{HeaderInfo, SealProof, StakeDraw, Validity, Voter};
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
     CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,
@@ -45,11 +50,13 @@ pub use node::{
     ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
+pub use spenders::{Spender, Spenders};
 pub use transactions::{
     AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,
     CoinInfo, CoinPage, CoinRef, ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo,
-    MempoolEntry, MempoolInfo, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo, RawTransaction,
-    RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo, TransactionStatus,
+    MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo,
+    RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo,
+    TransactionStatus,
 };
 
 /// The time limit for a request's headers, from the start of the connection or the end of the

@@ -329,14 +329,30 @@ pub struct CoinInfo {
     pub spent_by_pending: bool,
 }
 
+/// The first page of [`MempoolPage`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MempoolQuery {
+    /// See [`MempoolPage::limit`].
+    pub limit: Option<u32>,
+}
+
 /// The query of `GET /v1/mempool`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
-pub struct MempoolQuery {
+pub struct MempoolPage {
     /// The number of entries and of conflicts to list (default 100, at most 10,000).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u32>,
+    /// The number of entries to leave out, which were on earlier pages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip: Option<u32>,
+    /// The number of conflicts to leave out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub skip_conflicts: Option<u32>,
+    /// Add the inputs and outputs of each entry. The limit is then at most 100.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<bool>,
 }
 
 /// The answer of `GET /v1/mempool`: the unconfirmed transactions.
@@ -358,7 +374,7 @@ pub struct MempoolInfo {
 }
 
 /// An unconfirmed transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MempoolEntry {
     /// Its id.
     #[schema(value_type = String)]
@@ -374,6 +390,9 @@ pub struct MempoolEntry {
     pub outputs: u64,
     /// Whether this node acknowledged it. Such transactions are on disk and never evicted.
     pub pinned: bool,
+    /// Its inputs and outputs, if the query has `content=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payment: Option<PaymentInfo>,
 }
 
 /// A double spend: two transactions that spend one UTXO.

@@ -24,11 +24,12 @@ use synod_ledger::{Address, Tx, TxId};
 use synod_machine::wire;
 pub use synod_node_api_types::ErrorCode;
 use synod_node_api_types::{
-    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockRef,
-    BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, EraInfo,
-    ErrorBody, Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo,
-    MempoolQuery, MineRequest, Mined, Reloaded, Status, SubmitRequest, Submitted, TransactionInfo,
-    TreeNode, TreeQuery, hex,
+    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockQuery,
+    BlockRef, BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConflictedList,
+    ConflictedQuery, ConnectedPeer, EraInfo, ErrorBody, Faults, HeaderInfo, Health, HistoryPage,
+    HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolPage, MempoolQuery, MineRequest,
+    Mined, Reloaded, Spenders, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode,
+    TreeQuery, hex,
 };
 use synod_peer::detail::Detailed;
 use tokio::time::Instant;
@@ -198,7 +199,16 @@ impl Client {
 
     /// `GET /v1/blocks/{block}`.
     pub fn block(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
-        let url = self.url(&format!("/v1/blocks/{block}"));
+        self.block_page(block, BlockQuery::default())
+    }
+
+    /// `GET /v1/blocks/{block}`, with some of its transactions.
+    pub fn block_page(
+        &self,
+        block: BlockRef,
+        query: BlockQuery,
+    ) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
+        let url = self.url_with_query(&format!("/v1/blocks/{block}"), &query);
         Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
@@ -206,6 +216,11 @@ impl Client {
     pub fn block_ids(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockIds, ClientError>> {
         let url = self.url(&format!("/v1/blocks/{block}/ids"));
         Box::pin(self.call_fast(Method::GET, url, Payload::None))
+    }
+
+    /// `GET /v1/headers/{block}`: the header with an id, or those of all branches at a height.
+    pub async fn headers(&self, block: BlockRef) -> Result<Vec<HeaderInfo>, ClientError> {
+        self.read(&format!("/v1/headers/{block}"), &()).await
     }
 
     /// `GET /v1/ids/{beginning}`: the ids of blocks, transactions and shared items that begin so.
@@ -217,6 +232,12 @@ impl Client {
     /// know this ID.
     pub async fn transaction(&self, id: TxId) -> Result<TransactionInfo, ClientError> {
         self.read(&format!("/v1/transactions/{id}"), &()).await
+    }
+
+    /// `GET /v1/transactions/{id}/spenders`. Fails with the code `indexing` while the node reads
+    /// old blocks.
+    pub async fn spenders(&self, id: TxId) -> Result<Spenders, ClientError> {
+        self.read(&format!("/v1/transactions/{id}/spenders"), &()).await
     }
 
     /// `GET /v1/addresses/{address}`, with the largest UTXOs.
@@ -238,9 +259,22 @@ impl Client {
         Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 
-    /// `GET /v1/mempool`.
+    /// `GET /v1/conflicted`: transactions that have lost a double spend.
+    pub async fn conflicted(&self, query: ConflictedQuery) -> Result<ConflictedList, ClientError> {
+        self.read("/v1/conflicted", &query).await
+    }
+
+    /// `GET /v1/mempool`, with the highest fee rates.
     pub fn mempool(&self, query: MempoolQuery) -> BoxFuture<'_, Result<MempoolInfo, ClientError>> {
-        let url = self.url_with_query("/v1/mempool", &query);
+        self.mempool_page(MempoolPage { limit: query.limit, ..MempoolPage::default() })
+    }
+
+    /// `GET /v1/mempool`, with any transactions.
+    pub fn mempool_page(
+        &self,
+        page: MempoolPage,
+    ) -> BoxFuture<'_, Result<MempoolInfo, ClientError>> {
+        let url = self.url_with_query("/v1/mempool", &page);
         Box::pin(self.call_fast(Method::GET, url, Payload::None))
     }
 

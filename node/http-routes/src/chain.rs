@@ -12,8 +12,8 @@ use synod_node::api::error::Failure;
 use synod_node::api::extract::{PathParam, QueryParams};
 use synod_node::api::lookup::BlockPosition;
 use synod_node::api::types::{
-    BlockIds, BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, ErrorBody, TreeNode,
-    TreeQuery,
+    BlockIds, BlockInfo, BlockQuery, BlockRef, BlockSummary, ChainQuery, EraInfo, ErrorBody,
+    HeaderInfo, TreeNode, TreeQuery,
 };
 use synod_node::api::{self, Api, LongAnswer, remote, views};
 use synod_node::handle::{ChainView, View};
@@ -108,15 +108,39 @@ pub(crate) async fn tree(
     Ok(LongAnswer::Tree(api.handle.query(move |view| views::tree(view, u64::from(depth))).await?))
 }
 
+/// Lists the header with an id, or the headers of all branches at a height, with the work, the draw
+/// or the votes of each. Light clients and pruned nodes have all headers, too.
+#[utoipa::path(
+    get,
+    path = "/v1/headers/{block}",
+    tag = "chain",
+    params(("block" = String, Path, description = "A block's id, or a height")),
+    responses(
+        (
+            status = 200,
+            description = "At most 100, the main chain's first; empty if the node knows none",
+            body = Vec<HeaderInfo>
+        ),
+        (status = 400, description = "Neither an id nor a height", body = ErrorBody),
+        (status = 503, description = "The node is stopping", body = ErrorBody)
+    )
+)]
+pub(crate) async fn headers(
+    State(api): State<Api>,
+    PathParam(block_ref): PathParam<BlockRef>,
+) -> Result<Json<Vec<HeaderInfo>>, Failure> {
+    Ok(Json(api::headers::find(&api, block_ref).await?))
+}
+
 /// Returns a block, by its id on any branch or by its height on the main chain.
 #[utoipa::path(
     get,
     path = "/v1/blocks/{block}",
     tag = "chain",
-    params(("block" = String, Path, description = "The block's id or height")),
+    params(("block" = String, Path, description = "The block's id or height"), BlockQuery),
     responses(
         (status = 200, description = "The block", body = BlockInfo),
-        (status = 400, description = "Neither an id nor a height", body = ErrorBody),
+        (status = 400, description = "Invalid id, height or query", body = ErrorBody),
         (
             status = 404,
             description = "No such block: `unknown_block`; or no peer has sent it to this light \
@@ -139,10 +163,12 @@ pub(crate) async fn tree(
 pub(crate) async fn block(
     State(api): State<Api>,
     PathParam(block_ref): PathParam<BlockRef>,
+    QueryParams(query): QueryParams<BlockQuery>,
 ) -> Result<LongAnswer, Failure> {
     let FoundBlock { block, position, chain, has_undo } = find_block(&api, block_ref).await?;
-    let undo = if has_undo { position.undo(&api).await? } else { None };
-    let info = api.read(move || Ok(views::block_info(&chain, &block, undo.as_deref(), &position)));
+    let undo = if has_undo && query.limit != Some(0) { position.undo(&api).await? } else { None };
+    let info =
+        api.read(move || Ok(views::block_info(&chain, &block, undo.as_deref(), &position, query)));
     Ok(LongAnswer::Block(Box::new(info.await?)))
 }
 

@@ -36,11 +36,13 @@ pub fn routes() -> Routes {
         ("/v1/blocks/{block}", get(chain::block)),
         ("/v1/blocks/{block}/ids", get(chain::block_ids)),
         ("/v1/chain", get(chain::chain)),
+        ("/v1/conflicted", get(transactions::conflicted)),
         ("/v1/drain", get(drain::drain_info).post(drain::drain)),
         ("/v1/eras", get(chain::eras)),
         ("/v1/events", events::events()),
         ("/v1/fetch", post(discovery::fetch)),
         ("/v1/find", post(discovery::find)),
+        ("/v1/headers/{block}", get(chain::headers)),
         ("/v1/ids/{beginning}", get(ids::ids)),
         (
             "/v1/items",
@@ -64,6 +66,7 @@ pub fn routes() -> Routes {
         ("/v1/transactions/check", post(transactions::check)),
         ("/v1/transactions/{id}", get(transactions::transaction)),
         ("/v1/transactions/{id}/raw", get(transactions::raw)),
+        ("/v1/transactions/{id}/spenders", get(transactions::spenders)),
         ("/v1/tree", get(chain::tree)),
     ]
 }

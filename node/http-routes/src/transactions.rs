@@ -1,6 +1,6 @@
 //! Transactions: submitting and finding them, balances, and the mempool.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
@@ -13,11 +13,11 @@ use synod_node::api::error::Failure;
 use synod_node::api::extract::{Body, PathParam, QueryParams};
 use synod_node::api::history::{self, TxPlace};
 use synod_node::api::types::{
-    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryPage,
-    HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted,
-    TransactionInfo, hex,
+    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ConflictedList,
+    ConflictedQuery, ErrorBody, HistoryPage, HistoryQuery, MempoolInfo, MempoolPage,
+    RawTransaction, Spenders, SubmitRequest, Submitted, TransactionInfo, hex,
 };
-use synod_node::api::{Api, LongAnswer, balance, lookup, submit, views};
+use synod_node::api::{Api, LongAnswer, balance, conflicted, lookup, submit, views};
 use synod_node::handle::{ChainView, View};
 
 /// Submits a transaction. The answer is 202 once the transaction is on this node's disk, even if it
@@ -109,7 +109,8 @@ pub(crate) async fn transaction(
     State(api): State<Api>,
     PathParam(id): PathParam<TxId>,
 ) -> Result<Json<TransactionInfo>, Failure> {
-    let info = lookup::transaction(&api, id).await?;
+    let mut info = lookup::transaction(&api, id).await?;
+    conflicted::add_amounts(&api, info.as_mut_slice()).await;
     info.map(Json).ok_or_else(|| {
         Failure::new(
             StatusCode::NOT_FOUND,
@@ -179,7 +180,7 @@ pub(crate) async fn address(
     get,
     path = "/v1/mempool",
     tag = "transactions",
-    params(MempoolQuery),
+    params(MempoolPage),
     responses(
         (status = 200, description = "The mempool", body = MempoolInfo),
         (status = 400, description = "Invalid query", body = ErrorBody),
@@ -189,14 +190,41 @@ pub(crate) async fn address(
 )]
 pub(crate) async fn mempool(
     State(api): State<Api>,
-    QueryParams(query): QueryParams<MempoolQuery>,
+    QueryParams(query): QueryParams<MempoolPage>,
 ) -> Result<LongAnswer, Failure> {
-    let limit = query.limit.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize;
+    let limit_max = if query.content == Some(true) { CONTENTS_MAX } else { LIST_MAX };
+    let limit = query.limit.unwrap_or(LIST_DEFAULT).min(limit_max) as usize;
     let read_view = move |view: &View<'_>| match &view.chain_view {
-        ChainView::Full(full) => Ok(views::mempool(full.mempool, view.chain, limit)),
+        ChainView::Full(full) => Ok(views::mempool(full, view.chain, query, limit)),
         ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
     };
     Ok(LongAnswer::Mempool(api.handle.query(read_view).await??))
+}
+
+/// Lists transactions that are neither confirmed nor pending, although a stale block has them or
+/// the mempool has seen them in a double spend. Those with `taken_back` were confirmed here before.
+#[utoipa::path(
+    get,
+    path = "/v1/conflicted",
+    tag = "transactions",
+    params(ConflictedQuery),
+    responses(
+        (status = 200, description = "The transactions", body = ConflictedList),
+        (status = 400, description = "Invalid query", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
+        (status = 410, description = "`rival_of` is deleted: `pruned`", body = ErrorBody),
+        (
+            status = 503,
+            description = "The node is stopping, or loading its chain or reorganising: `unsettled`",
+            body = ErrorBody
+        )
+    )
+)]
+pub(crate) async fn conflicted(
+    State(api): State<Api>,
+    QueryParams(query): QueryParams<ConflictedQuery>,
+) -> Result<Json<ConflictedList>, Failure> {
+    Ok(Json(conflicted::list(&api, query).await?))
 }
 
 /// Tells whether this node would accept a transaction, and why not. Nothing is stored or sent.
@@ -360,49 +388,38 @@ pub(crate) async fn history(
             )
         })?;
     let limit = query.limit.unwrap_or(LIST_DEFAULT).clamp(1, HISTORY_MAX) as usize;
-    let deadline = Instant::now() + INDEXING_TIME_MAX;
-    // The pending transactions and the blocks must be of one moment, or a transaction between them
-    // would be missing.
-    let (height, tip, mut transactions, confirmed) = loop {
-        if Instant::now() > deadline {
-            let message = "the node is still reading old blocks for this list";
-            return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message)
-                .hint("ask again"));
-        }
-        let Some(last) = history::extend(&api).await? else {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-            continue;
-        };
-        let read_view = move |view: &View<'_>| {
-            let ChainView::Full(full) = &view.chain_view else { return None };
-            let is_current = view.settled && view.tip() == last;
-            is_current.then(|| (view.height(), history::pending(full, address)))
-        };
-        if let Some((height, pending)) = api.handle.query(read_view).await?
-            && let Some(confirmed) = history::page(&api, last, address, before, limit).await?
-        {
-            break (height, last, pending, confirmed);
-        }
-        tokio::time::sleep(RETRY_INTERVAL).await;
-    };
-    if before.is_some() {
-        transactions.clear(); // They are on the first page.
-    }
-    transactions.extend(confirmed.entries);
-    Ok(LongAnswer::History(HistoryPage {
-        address,
-        height,
-        tip,
-        transactions,
-        next: confirmed.next.map(|place| place.to_string()),
-        pruned_up_to: confirmed.pruned_up_to,
-    }))
+    Ok(LongAnswer::History(history::page(&api, address, before, limit).await?))
+}
+
+/// Lists the transactions that spend the outputs of a transaction, on the main chain and in the
+/// mempool. The list is empty if the node does not know the id.
+///
+/// It uses the same index as the transactions of an address, so the answer can be 503 `indexing`.
+#[utoipa::path(
+    get,
+    path = "/v1/transactions/{id}/spenders",
+    tag = "transactions",
+    params(("id" = String, Path, description = "The transaction's id")),
+    responses(
+        (status = 200, description = "The spender of each spent output", body = Spenders),
+        (status = 400, description = "Not an id", body = ErrorBody),
+        (status = 409, description = "A light client: `light`", body = ErrorBody),
+        (
+            status = 503,
+            description = "The node is stopping, or still reads old blocks: `indexing`",
+            body = ErrorBody
+        )
+    )
+)]
+pub(crate) async fn spenders(
+    State(api): State<Api>,
+    PathParam(id): PathParam<TxId>,
+) -> Result<Json<Spenders>, Failure> {
+    Ok(Json(history::spenders(&api, id).await?))
 }
 
 /// The maximum number of transactions on a page of an address's history.
 const HISTORY_MAX: u32 = 1_000;
-/// How long a request for the history reads old blocks.
-const INDEXING_TIME_MAX: Duration = Duration::from_secs(5);
 /// How often, and at which interval, a balance is requested until the node is settled: about five
 /// seconds in all, which is longer than a restart.
 const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };
@@ -411,3 +428,5 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const LIST_DEFAULT: u32 = 100;
 /// The maximum number of UTXOs or transactions in a list, which take a few megabytes of JSON.
 const LIST_MAX: u32 = 10_000;
+/// The maximum number of pending transactions with their content, which the protocol thread reads.
+const CONTENTS_MAX: u32 = 100;

@@ -58,7 +58,7 @@ impl Failure {
     /// The error of a light client for data that needs blocks or UTXOs.
     pub fn light(what: &str) -> Self {
         let message = format!("this node stores headers only and does not know {what}");
-        Self::new(StatusCode::CONFLICT, "light", message).hint("ask a full node")
+        Self::new(StatusCode::CONFLICT, ErrorCode::Light.name(), message).hint("ask a full node")
     }
 
     /// The error for a block that this node does not have.

@@ -241,6 +241,22 @@ pub async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     Err(Failure::unsettled())
 }
 
+/// Describes `tx` if it is neither confirmed nor pending. The node must be settled.
+pub(super) fn if_conflicted(
+    view: &View<'_>,
+    full: &FullChainView<'_>,
+    tx: &Tx,
+    indexed: &[(BlockId, u32)],
+) -> Option<TransactionInfo> {
+    match find(view, full, tx.id(), indexed)? {
+        FoundTx::InBlock { block, .. } if block.confirmations > 0 => None,
+        FoundTx::Pending { .. } => None,
+        FoundTx::Conflicted(_) | FoundTx::InBlock { .. } => {
+            Some(TransactionInfo { taken_back: abandoned_blocks(view, indexed), ..conflicted(tx) })
+        }
+    }
+}
+
 /// Finds a transaction in the driver's state. `indexed` has the blocks, on any branch, that contain
 /// it according to the index on disk, and its index in each of them.
 fn find(
@@ -391,7 +407,7 @@ const RECENT_BLOCKS: usize = 64;
 pub const PRUNED_CONFIRMATIONS_MIN: u64 = RECENT_BLOCKS as u64 + 1;
 
 /// The interval at which a lookup tries again while the driver is not settled.
-const RETRY_INTERVAL: Duration = Duration::from_millis(20);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The maximum number of attempts of a lookup, which take about a second in all.
-const ATTEMPTS_MAX: usize = 50;
+pub(super) const ATTEMPTS_MAX: usize = 50;

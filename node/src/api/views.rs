@@ -9,19 +9,19 @@ use synod_collections::{Collect as _, SharedSort as _};
 use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockNode, BlockTree, Coin, Coinbase, Conflict, Evidence,
-    Genesis, Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal, SharedHeader,
-    Signature, State, Tx, TxInput, Undo, merkle,
+    Address, Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Coin, Coinbase, Conflict,
+    Evidence, Genesis, Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal,
+    SharedHeader, Signature, State, Tx, TxInput, Undo, merkle,
 };
 
 use super::eras;
 use super::lookup::BlockPosition;
 use super::types::{
-    AddressInfo, BlockIds, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo,
-    CoinInfo, CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo,
-    EvidenceInfo, FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus,
-    OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind, StakeHeader,
-    StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
+    AddressInfo, BlockIds, BlockInfo, BlockQuery, BlockSummary, BlockTransaction, CertifiedBlock,
+    ChainInfo, CoinInfo, CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo,
+    EvidenceInfo, FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolPage, MempoolSize,
+    NodeStatus, OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind,
+    StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
@@ -142,18 +142,22 @@ pub fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
             id: node.id(),
             parent: node.header().parent,
             height: node.height(),
-            status: match node.status() {
-                synod_ledger::BlockStatus::Body => NodeStatus::Body,
-                synod_ledger::BlockStatus::Header => NodeStatus::Header,
-                synod_ledger::BlockStatus::Invalid => NodeStatus::Invalid,
-                synod_ledger::BlockStatus::Valid => NodeStatus::Valid,
-            },
+            status: node_status(node),
             active: active.contains(&node.id()),
             weight: format!("{:x}", node.weight()),
         });
     let mut nodes: Vec<TreeNode> = nodes_in_range.collect();
     nodes.shared_sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
     nodes
+}
+
+pub(super) const fn node_status(node: &BlockNode) -> NodeStatus {
+    match node.status() {
+        BlockStatus::Body => NodeStatus::Body,
+        BlockStatus::Header => NodeStatus::Header,
+        BlockStatus::Invalid => NodeStatus::Invalid,
+        BlockStatus::Valid => NodeStatus::Valid,
+    }
 }
 
 /// The blocks from `first` down to the genesis.
@@ -205,18 +209,23 @@ fn seal(header: &Header) -> SealInfo {
     SealInfo { kind, target: target.map(|target| format!("{target:064x}")), nonce, nonce_text }
 }
 
-/// Describes a block.
+/// Describes a block, with the transactions that `query` asks for.
 pub fn block_info(
     chain: &Chain,
     block: &Block,
     undo: Option<&Undo>,
     position: &BlockPosition,
+    query: BlockQuery,
 ) -> BlockInfo {
     let genesis = chain.genesis();
     let confirmations = position.confirmations;
-    let mut amounts =
-        undo.into_iter().flat_map(|undo| undo.spent.iter().map(|(_, coin)| coin.output.amount));
-    let transactions = (1..).zip(block.payments()).map(|(index, tx)| BlockTransaction {
+    let skip = query.skip.unwrap_or_default() as usize;
+    let limit = query.limit.unwrap_or(u32::MAX) as usize;
+    let earlier_inputs = block.payments().iter().take(skip).map(|tx| tx.inputs.len()).sum();
+    let spent = undo.into_iter().flat_map(|undo| undo.spent.iter().skip(earlier_inputs));
+    let mut amounts = spent.map(|(_, coin)| coin.output.amount);
+    let listed = (1..).zip(block.payments()).skip(skip).take(limit);
+    let transactions = listed.map(|(index, tx)| BlockTransaction {
         id: tx.id(),
         index,
         bytes: tx.len() as u64,
@@ -400,7 +409,16 @@ pub fn address(
 }
 
 /// Describes the mempool, with at most `limit` transactions and as many conflicts.
-pub fn mempool(mempool: &Mempool, chain: &Chain, limit: usize) -> MempoolInfo {
+pub fn mempool(
+    full: &FullChainView<'_>,
+    chain: &Chain,
+    page: MempoolPage,
+    limit: usize,
+) -> MempoolInfo {
+    let mempool = full.mempool;
+    let skip = page.skip.unwrap_or_default() as usize;
+    let skip_conflicts = page.skip_conflicts.unwrap_or_default() as usize;
+    let content = |tx: &Tx| payment(tx, pending_amounts(full, tx).unwrap_or_default().into_iter());
     let entry = |tx: &Tx| MempoolEntry {
         id: tx.id(),
         fee: mempool.fee(&tx.id()).expect("transactions in the mempool have a fee"),
@@ -408,13 +426,14 @@ pub fn mempool(mempool: &Mempool, chain: &Chain, limit: usize) -> MempoolInfo {
         inputs: tx.inputs.len() as u64,
         outputs: tx.outputs.len() as u64,
         pinned: mempool.is_pinned(&tx.id()),
+        payment: (page.content == Some(true)).then(|| content(tx)),
     };
     MempoolInfo {
         payments: mempool.len() as u64,
         bytes: mempool.bytes() as u64,
         fee_min: chain.rules().params.fee_min,
-        entries: mempool.iter().take(limit).map(entry).collect(),
-        conflicts: mempool.conflicts().take(limit).map(conflict).collect(),
+        entries: mempool.iter().skip(skip).take(limit).map(entry).collect(),
+        conflicts: mempool.conflicts().skip(skip_conflicts).take(limit).map(conflict).collect(),
         conflicts_total: mempool.conflicts().count() as u64,
     }
 }

@@ -232,8 +232,9 @@ async fn a_light_peer_reports_what_it_cannot_answer() {
     let [first, second, _] = blocks();
     let chain = [first.clone(), second];
     let address = crate::testing::address(ALICE);
-    let table: [(String, u16, &str); 6] = [
+    let table: [(String, u16, &str); 7] = [
         (format!("/v1/addresses/{address}"), 409, "light"),
+        ("/v1/conflicted".into(), 409, "light"),
         ("/v1/mempool".into(), 409, "light"),
         ("/v1/chain".into(), 409, "light"),
         ("/v1/blocks/1".into(), 409, "no_overlay"),
@@ -249,6 +250,8 @@ async fn a_light_peer_reports_what_it_cannot_answer() {
         (status, &body["light"], &body["height"], &body["supply"]),
         (200, &true.into(), &2.into(), &Value::Null)
     );
+    let (_, body) = get(handle(&chain, None), "/v1/headers/1").await;
+    assert_eq!(body[0]["id"], first.id().to_string());
     let (_, body) = get(handle(&chain, None), "/metrics").await;
     let page = body.as_str().expect("a text");
     assert!(page.contains("synod_chain_height 2") && !page.contains("synod_mempool"), "{page}");
