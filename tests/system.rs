@@ -53,6 +53,8 @@ mod double_spends;
 mod eras;
 #[path = "system/experiments.rs"]
 mod experiments;
+#[path = "system/explorer.rs"]
+mod explorer;
 #[path = "system/fairness.rs"]
 mod fairness;
 #[path = "system/gossip.rs"]

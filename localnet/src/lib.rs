@@ -16,6 +16,7 @@ pub mod bench;
 pub mod control;
 pub mod description;
 mod error;
+pub mod explorer;
 pub mod inspect;
 pub mod load;
 pub mod machines;

@@ -3,7 +3,8 @@
 //! A *source* writes records into a [`Feed`]: [`RealNetwork`] follows the nodes' `/v1/events`, a
 //! [`Recorder`] observes the simulator, and [`recording::read`] reads a file. The [`Server`]
 //! streams the feed to the page, and passes the page's commands back. The page, in `page/`, knows
-//! nothing but the records. `docs/how-to/watch-a-network.md` describes both.
+//! only the records, and the answers of [`synod_localnet::explorer`] about a real network's ledger.
+//! `docs/how-to/watch-a-network.md` describes the page and the records.
 
 mod command;
 mod error;

@@ -4,6 +4,8 @@
 //! server in `Host`, which defeats DNS rebinding, and must have no other `Origin`. A command needs
 //! the token in the page, which others cannot read.
 
+mod ledger;
+
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -103,6 +105,8 @@ impl Server {
             .route("/{name}", get(file))
             .route("/v1/commands", post(command))
             .route("/v1/events", get(events))
+            .route("/v1/ledger", get(ledger::answer))
+            .route("/v1/ledger/{*path}", get(ledger::answer))
             .route("/v1/nodes/{node}", get(node))
             .route("/v1/recording", get(recording))
             .route("/v1/scenario", get(scenario))

@@ -3,7 +3,7 @@
 use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::{Address, Amount, BlockId, Height};
-use synod_node::api::types::AddressQuery;
+use synod_node::api::types::{AddressInfo, AddressQuery};
 
 use crate::error::LocalnetError;
 use crate::nodes::reach::{ReachablePeer, UnreachablePeer};
@@ -49,6 +49,22 @@ pub enum BalanceAnswer {
 }
 
 impl Balance {
+    pub(crate) fn of(peer: &ReachablePeer, info: &AddressInfo) -> Self {
+        Self {
+            peer: peer.name.clone(),
+            height: peer.status.height,
+            tip: peer.status.tip,
+            balance: info.balance,
+            spendable: info.spendable,
+            immature: info.immature,
+            staked: info.stake.map(|stake| stake.locked),
+            unlocking: info.stake.map(|stake| stake.unlocking),
+            pending_in: info.pending_in,
+            pending_out: info.pending_out,
+            coins_total: info.coins_total,
+        }
+    }
+
     /// The part of `immature` that is no stake.
     pub fn immature_rewards(&self) -> Amount {
         let stake: u64 = self.staked.iter().chain(&self.unlocking).map(|amount| amount.0).sum();
@@ -61,19 +77,7 @@ impl ReachablePeer {
     pub async fn balance(&self, address: Address) -> Result<Balance, LocalnetError> {
         let info = self.client.address(address, AddressQuery { coins: Some(1) }).await;
         let info = info.map_err(|error| self.error(error))?;
-        Ok(Balance {
-            peer: self.name.clone(),
-            height: self.status.height,
-            tip: self.status.tip,
-            balance: info.balance,
-            spendable: info.spendable,
-            immature: info.immature,
-            staked: info.stake.map(|stake| stake.locked),
-            unlocking: info.stake.map(|stake| stake.unlocking),
-            pending_in: info.pending_in,
-            pending_out: info.pending_out,
-            coins_total: info.coins_total,
-        })
+        Ok(Balance::of(self, &info))
     }
 }
 

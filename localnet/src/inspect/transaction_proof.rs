@@ -2,6 +2,7 @@
 
 use synod_ledger::{ChainId, Coinbase, OutPoint, Output, Payment, Tx, TxId, TxInput, merkle};
 use synod_machine::Bytes;
+use synod_node::api::client::ClientError;
 use synod_node::api::types::{
     BlockRef, CoinbaseInfo, OutputInfo, PaymentInfo, TransactionInfo, TransactionStatus,
 };
@@ -39,13 +40,18 @@ pub enum ProofError {
     },
 }
 
+/// A transaction whose content matches its id.
+#[derive(Clone, Debug)]
+pub(crate) struct Verified {
+    pub(crate) info: TransactionInfo,
+    /// The root to which its Merkle proof leads, if it is confirmed.
+    pub(crate) root: Option<Bytes<32>>,
+}
+
 impl ReachablePeer {
     /// Requests a transaction and checks its id and content. If it is confirmed, its Merkle proof
-    /// is checked against the block's root, and the returned flag is true.
-    pub async fn verified_transaction(
-        &self,
-        id: TxId,
-    ) -> Result<(TransactionInfo, bool), LocalnetError> {
+    /// is checked against the block's root.
+    pub(crate) async fn verified_transaction(&self, id: TxId) -> Result<Verified, LocalnetError> {
         let info = self.client.transaction(id).await.map_err(|error| self.error(error))?;
         if info.id != id {
             let what = format!("{} returned transaction {} instead of {id}", self.name, info.id);
@@ -53,17 +59,25 @@ impl ReachablePeer {
         }
         let root = match info.block {
             Some(block) if info.status == TransactionStatus::Confirmed => Some(
-                self.client
-                    .block(BlockRef::Id(block))
-                    .await
-                    .map_err(|error| self.error(error))?
-                    .root,
+                self.merkle_root(BlockRef::Id(block)).await.map_err(|error| self.error(error))?,
             ),
             _ => None,
         };
         check(&info, self.status.chain.id, root)
             .map_err(|error| LocalnetError::Check { what: error.to_string() })?;
-        Ok((info, root.is_some()))
+        Ok(Verified { info, root })
+    }
+
+    async fn merkle_root(&self, block: BlockRef) -> Result<Bytes<32>, ClientError> {
+        let headers = match self.client.headers(block).await {
+            // A node of an earlier release only sends whole blocks.
+            Err(ClientError::Api(_)) => Vec::new(),
+            headers => headers?,
+        };
+        match headers.first() {
+            Some(header) => Ok(header.root),
+            None => Ok(self.client.block(block).await?.root),
+        }
     }
 }
 

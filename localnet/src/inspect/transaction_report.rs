@@ -7,16 +7,17 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_ledger::{Height, Tx, TxId};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{
-    AbandonedBlock, CoinRef, HistoryQuery, IdBeginning, MempoolQuery, TransactionInfo,
+    AbandonedBlock, CoinRef, ConflictInfo, IdBeginning, MempoolQuery, Spender, TransactionInfo,
     TransactionStatus,
 };
 use tokio::time::timeout;
 
 use crate::error::LocalnetError;
-use crate::inspect::transaction_proof;
+use crate::inspect::transaction_proof::{self, Verified};
 use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 
@@ -55,6 +56,8 @@ pub struct TransactionReport {
     pub refusal: Option<String>,
     /// The other nodes that know the transaction. They are not asked if it is confirmed.
     pub other_nodes: Vec<Sighting>,
+    /// Why the search for a conflict has failed.
+    pub(crate) search_error: Option<ClientError>,
 }
 
 /// Another transaction that spends the same UTXO.
@@ -122,7 +125,7 @@ impl<'a> Inquiry<'a> {
         let chain = self.peer.status.chain.id;
         let payment = answers.iter().find_map(|(_, info)| info.payment.as_ref());
         let Some(tx) = payment.map(|payment| payment.to_tx(chain)) else { return Err(error) };
-        let report = self.report_unseen(&tx, answers).await;
+        let report = self.peer.report_unseen(&tx, sightings(&answers)).await;
         if report.outcome != Outcome::Unknown {
             return Ok(report);
         }
@@ -137,72 +140,20 @@ impl<'a> Inquiry<'a> {
     pub async fn by_content(&self, tx: &Tx) -> Result<TransactionReport, LocalnetError> {
         match self.peer.verified_transaction(tx.id()).await {
             Err(error) if is_unknown(&error) => {
-                Ok(self.report_unseen(tx, self.ask_others(tx.id()).await).await)
+                Ok(self.peer.report_unseen(tx, sightings(&self.ask_others(tx.id()).await)).await)
             }
             answer => Ok(self.report_known(answer?).await),
         }
     }
 
-    async fn report_known(&self, (info, is_proven): (TransactionInfo, bool)) -> TransactionReport {
-        let other_nodes = match info.status {
+    async fn report_known(&self, known: Verified) -> TransactionReport {
+        let other_nodes = match known.info.status {
             TransactionStatus::Confirmed => Vec::new(),
             TransactionStatus::Conflicted | TransactionStatus::Pending => {
-                sightings(self.ask_others(info.id).await)
+                sightings(&self.ask_others(known.info.id).await)
             }
         };
-        let conflict = match &info.payment {
-            Some(payment) if info.status == TransactionStatus::Conflicted => {
-                self.find_conflict(&payment.to_tx(self.peer.status.chain.id)).await
-            }
-            Some(_) | None => None,
-        };
-        let outcome = outcome(&info, &other_nodes);
-        TransactionReport { outcome, info, is_proven, conflict, refusal: None, other_nodes }
-    }
-
-    async fn report_unseen(&self, tx: &Tx, answers: Vec<Answer>) -> TransactionReport {
-        let info = synod_node::api::lookup::conflicted(tx);
-        let other_nodes = sightings(answers);
-        // A light client cannot check a transaction, and so names no reason.
-        let checked = self.peer.client.check(tx).await.ok();
-        let refusal = checked.and_then(|checked| checked.reason).map(|reason| reason.message);
-        let conflict = if refusal.is_some() { self.find_conflict(tx).await } else { None };
-        let outcome =
-            if conflict.is_some() { outcome(&info, &other_nodes) } else { Outcome::Unknown };
-        TransactionReport { outcome, info, is_proven: false, conflict, refusal, other_nodes }
-    }
-
-    /// Finds a confirmed or pending transaction that spends one of the UTXOs of `tx`. No index
-    /// leads from a UTXO to its spender, so this searches the double spends that the node has
-    /// noticed, and then the owner's latest transactions. A request that fails only leaves the
-    /// report without this detail.
-    async fn find_conflict(&self, tx: &Tx) -> Option<Conflict> {
-        let client = &self.peer.client;
-        let spent: Vec<CoinRef> = (tx.inputs.iter())
-            .map(|input| CoinRef { tx: input.coin.tx, index: input.coin.index })
-            .collect();
-        let first_among = async |candidates: Vec<TxId>| {
-            for id in candidates.into_iter().filter(|id| *id != tx.id()) {
-                let Ok(info) = client.transaction(id).await else { continue };
-                let inputs = info.payment.iter().flat_map(|payment| &payment.inputs);
-                let utxo = inputs.map(|input| input.coin).find(|utxo| spent.contains(utxo));
-                let TransactionInfo { status, is_final, height, .. } = info;
-                if let Some(utxo) = utxo.filter(|_| status != TransactionStatus::Conflicted) {
-                    return Some(Conflict { id, utxo, status, is_final, height });
-                }
-            }
-            None
-        };
-        let mempool = client.mempool(MempoolQuery { limit: Some(SEARCHED_MAX) }).await.ok()?;
-        let noticed = mempool.conflicts.iter().filter(|conflict| spent.contains(&conflict.coin));
-        if let Some(found) = first_among(noticed.map(|conflict| conflict.kept).collect()).await {
-            return Some(found);
-        }
-        let owner = tx.inputs.first()?.key.address();
-        let query = HistoryQuery { limit: Some(SEARCHED_MAX), before: None };
-        let history = client.history(owner, &query).await.ok()?.transactions;
-        let spending = history.iter().filter(|entry| entry.amount <= 0).map(|entry| entry.id);
-        first_among(spending.take(SEARCHED_MAX as usize).collect()).await
+        self.peer.report_known(known, other_nodes).await
     }
 
     /// The answers of the other nodes that know the transaction.
@@ -226,16 +177,107 @@ impl<'a> Inquiry<'a> {
     }
 }
 
+impl ReachablePeer {
+    /// Reports on a transaction that this node knows.
+    pub(crate) async fn report_known(
+        &self,
+        Verified { info, root }: Verified,
+        other_nodes: Vec<Sighting>,
+    ) -> TransactionReport {
+        let search = match &info.payment {
+            Some(payment) if info.status == TransactionStatus::Conflicted => {
+                self.find_conflict(&payment.to_tx(self.status.chain.id)).await
+            }
+            Some(_) | None => Ok(None),
+        };
+        TransactionReport {
+            outcome: outcome(&info, &other_nodes),
+            info,
+            is_proven: root.is_some(),
+            conflict: search.clone().unwrap_or_default(),
+            refusal: None,
+            other_nodes,
+            search_error: search.err(),
+        }
+    }
+
+    /// Reports on a transaction that this node has not seen.
+    pub(crate) async fn report_unseen(
+        &self,
+        tx: &Tx,
+        other_nodes: Vec<Sighting>,
+    ) -> TransactionReport {
+        let info = synod_node::api::lookup::conflicted(tx);
+        // A light client cannot check a transaction, and so names no reason.
+        let checked = self.client.check(tx).await.ok();
+        let refusal = checked.and_then(|checked| checked.reason).map(|reason| reason.message);
+        let search = if refusal.is_some() { self.find_conflict(tx).await } else { Ok(None) };
+        let conflict = search.clone().unwrap_or_default();
+        let outcome =
+            if conflict.is_some() { outcome(&info, &other_nodes) } else { Outcome::Unknown };
+        TransactionReport {
+            outcome,
+            info,
+            is_proven: false,
+            conflict,
+            refusal,
+            other_nodes,
+            search_error: search.err(),
+        }
+    }
+
+    /// Finds a confirmed or pending transaction that spends one of the UTXOs of `tx`. The double
+    /// spends that the node has noticed come first, because they need no index.
+    async fn find_conflict(&self, tx: &Tx) -> Result<Option<Conflict>, ClientError> {
+        let spent: Vec<CoinRef> = (tx.inputs.iter())
+            .map(|input| CoinRef { tx: input.coin.tx, index: input.coin.index })
+            .collect();
+        let mempool = self.client.mempool(MempoolQuery { limit: Some(SEARCHED_MAX) }).await?;
+        for ConflictInfo { coin: utxo, kept: id, .. } in mempool.conflicts {
+            if id != tx.id()
+                && spent.contains(&utxo)
+                && let Ok(TransactionInfo { status, is_final, height, .. }) =
+                    self.client.transaction(id).await
+                && status != TransactionStatus::Conflicted
+            {
+                return Ok(Some(Conflict { id, utxo, status, is_final, height }));
+            }
+        }
+        let parents = spent.iter().map(|utxo| utxo.tx).collect_set();
+        for parent in parents {
+            for Spender { output, tx: id, height, .. } in
+                self.client.spenders(parent).await?.spenders
+            {
+                let utxo = CoinRef { tx: parent, index: output };
+                if id == tx.id() || !spent.contains(&utxo) {
+                    continue;
+                }
+                let status = match height {
+                    Some(_) => TransactionStatus::Confirmed,
+                    None => TransactionStatus::Pending,
+                };
+                let is_final = self.client.transaction(id).await.is_ok_and(|info| info.is_final);
+                return Ok(Some(Conflict { id, utxo, status, is_final, height }));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Sighting {
+    pub(crate) fn of(peer: &str, info: &TransactionInfo) -> Self {
+        Self { peer: peer.to_owned(), status: info.status, taken_back: info.taken_back.clone() }
+    }
+}
+
 /// A node's name, and what it knows of a transaction.
 type Answer = (String, TransactionInfo);
 
-fn sightings(answers: Vec<Answer>) -> Vec<Sighting> {
-    let sighting =
-        |(peer, info): Answer| Sighting { peer, status: info.status, taken_back: info.taken_back };
-    answers.into_iter().map(sighting).collect()
+fn sightings(answers: &[Answer]) -> Vec<Sighting> {
+    answers.iter().map(|(peer, info)| Sighting::of(peer, info)).collect()
 }
 
-fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outcome {
+pub(crate) fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outcome {
     // The replies of f + 1 validators can arrive before the block.
     if info.is_final || info.replies.is_some() {
         return Outcome::Final;
@@ -251,12 +293,12 @@ fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outcome {
 }
 
 /// Whether a node has answered that it does not know a transaction.
-fn is_unknown(error: &LocalnetError) -> bool {
+pub(crate) fn is_unknown(error: &LocalnetError) -> bool {
     let LocalnetError::Api { source: ClientError::Api(error), .. } = error else { return false };
     error.status == 404
 }
 
-/// The maximum number of transactions that are searched for a conflict: one page of a history.
+/// The maximum number of noticed double spends that are searched for a conflict.
 const SEARCHED_MAX: u32 = 1_000;
 /// How long another node may take to answer. One that hangs must not hold up the report.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);

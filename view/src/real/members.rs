@@ -62,7 +62,7 @@ impl Numbering {
 impl RealNetwork {
     /// The network as it is now. A change is recorded before any record can name a new node,
     /// or come from a new era.
-    pub(super) fn network(&self) -> Arc<Network> {
+    pub(crate) fn network(&self) -> Arc<Network> {
         let mut network = lock(&self.network);
         if let Some(new) = network.refreshed() {
             lock(&self.numbers).extend(self.numbering.by_peer_id(&new));

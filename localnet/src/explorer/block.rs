@@ -1,0 +1,188 @@
+//! The latest blocks of each main chain, and single blocks of any branch.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{FutureExt as _, TryFutureExt as _};
+use serde::Serialize;
+use synod_collections::{Collect, SharedSort};
+use synod_ledger::{BlockId, Height};
+use synod_machine::Bytes;
+use synod_node::api::client::ClientError;
+use synod_node::api::types::{
+    BlockInfo, BlockQuery, BlockRef, ChainQuery, HeaderInfo, NodeStatus, Validity,
+};
+
+use super::Explorer;
+use super::poll::{Groups, Reason};
+use super::rows::{BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
+use crate::nodes::reach::ReachablePeer;
+
+#[derive(Serialize)]
+pub(super) struct Overview {
+    wallets: Vec<Owner>,
+    groups: Groups<MainChain>,
+}
+
+#[derive(Clone, PartialEq, Serialize)]
+struct MainChain {
+    blocks: Vec<BlockRow>,
+    next: Option<Height>,
+}
+
+#[derive(Serialize)]
+pub(super) struct BlockReport {
+    block: Option<Block>,
+    groups: Groups<Standing>,
+}
+
+#[derive(Serialize)]
+struct Block {
+    #[serde(flatten)]
+    row: BlockRow,
+    root: Bytes<32>,
+    validity: Validity,
+    coinbase: TransactionRow,
+    transactions: Page<TransactionRow>,
+    slashed: Vec<Owner>,
+    children: BTreeSet<BlockId>,
+    siblings: BTreeSet<BlockId>,
+}
+
+/// What a node says of a block.
+#[derive(Serialize)]
+struct Standing {
+    status: Status,
+    confirmations: u64,
+    instead: Option<BlockId>,
+}
+
+#[derive(PartialEq, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Status {
+    Final,
+    Invalid,
+    Main,
+    Stale,
+    Unknown,
+}
+
+/// Each node's headers.
+type Headers<'a> = Vec<(&'a ReachablePeer, Vec<HeaderInfo>)>;
+
+impl Explorer {
+    pub(super) async fn overview(&self, before: Option<Height>) -> Overview {
+        // Nodes with the same tip have the same chain, so only one of them reads its blocks.
+        let mut chains: BTreeMap<BlockId, MainChain> = BTreeMap::new();
+        for peer in self.poll.full() {
+            if chains.contains_key(&peer.status.tip) {
+                continue;
+            }
+            let end = peer.status.height.0.saturating_add(1);
+            let before = before.map_or(end, |before| before.0.min(end));
+            let query = ChainQuery { before: Some(before), limit: Some(PAGE_ROWS) };
+            let request = peer.client.chain(query).err_into().boxed();
+            let Some(blocks) = self.poll.ask(peer, request).await else { continue };
+            let blocks = Vec::from_iter(blocks.iter().map(|block| self.names.block_row(block)));
+            let next = blocks.last().map(|block| block.height).filter(|height| height.0 > 0);
+            chains.insert(peer.status.tip, MainChain { blocks, next });
+        }
+        let mut groups = Groups::new();
+        for peer in self.poll.all() {
+            if let Some(chain) = chains.get(&peer.status.tip) {
+                groups.add(peer, chain.clone());
+            }
+        }
+        Overview { wallets: self.names.wallets(), groups }
+    }
+
+    pub(super) async fn block(&self, id: BlockId, skip: u32) -> BlockReport {
+        let mut headers = self.headers(BlockRef::Id(id)).await;
+        // A node that has never seen the block can still say what it has at that height.
+        let height = headers.iter().find_map(|(_, headers)| Some(headers.first()?.height));
+        if let Some(height) = height {
+            headers = self.headers(BlockRef::Height(height)).await;
+        }
+        let mut groups = Groups::new();
+        let mut holders = Vec::new();
+        for (peer, headers) in &headers {
+            groups.merge(peer, Standing::of(id, headers), Standing::absorb);
+            let header = headers.iter().find(|header| header.id == id);
+            holders.extend(header.filter(|_| !peer.status.light).map(|header| (*peer, header)));
+        }
+        // A node that has connected the block also knows the amounts of its inputs.
+        holders.shared_sort_by_key(|(_, it)| (!it.active, it.status != NodeStatus::Valid));
+        for (peer, header) in holders {
+            if let Some(Some(body)) = self.poll.ask(peer, body(peer, id, skip).boxed()).await {
+                let block = Some(self.describe_block(header, &body, &headers, skip));
+                return BlockReport { block, groups };
+            }
+        }
+        BlockReport { block: None, groups }
+    }
+
+    pub(super) async fn headers(&self, block: BlockRef) -> Headers<'_> {
+        let peers = self.poll.all();
+        self.poll.ask_each(peers, |peer| peer.client.headers(block).err_into().boxed()).await
+    }
+
+    fn describe_block(
+        &self,
+        header: &HeaderInfo,
+        body: &BlockInfo,
+        at_height: &Headers<'_>,
+        skip: u32,
+    ) -> Block {
+        let names = &self.names;
+        let rows = (body.transactions.iter())
+            .map(|tx| names.transaction_row(tx.id, &tx.payment.inputs, &tx.payment.outputs));
+        let (copies, siblings): (Vec<_>, Vec<_>) =
+            at_height.iter().flat_map(|(_, headers)| headers).partition(|it| it.id == header.id);
+        Block {
+            row: names.block_row(&body.summary),
+            root: body.root,
+            validity: header.validity.clone(),
+            coinbase: names.transaction_row(body.coinbase.id, &[], &body.coinbase.outputs),
+            transactions: Page::new(rows, skip, body.summary.payments),
+            slashed: body.evidence.iter().map(|evidence| names.owner(evidence.owner)).collect(),
+            children: copies.iter().flat_map(|copy| &copy.children).copied().collect_set(),
+            siblings: siblings.iter().map(|sibling| sibling.id).collect_set(),
+        }
+    }
+}
+
+/// A block with one page of its transactions, or `None` if the node has only the header.
+async fn body(peer: &ReachablePeer, id: BlockId, skip: u32) -> Result<Option<BlockInfo>, Reason> {
+    let query = BlockQuery { skip: Some(skip), limit: Some(PAGE_ROWS) };
+    match peer.client.block_page(BlockRef::Id(id), query).await {
+        Err(ClientError::Api(error)) if error.status == 404 => Ok(None),
+        body => Ok(Some(body?)),
+    }
+}
+
+impl Standing {
+    /// `headers` are all that a node has at the block's height.
+    fn of(id: BlockId, headers: &[HeaderInfo]) -> Self {
+        let instead = headers.iter().find(|it| it.active && it.id != id).map(|it| it.id);
+        let header = headers.iter().find(|header| header.id == id);
+        let status = match header {
+            Some(header) if header.is_final => Status::Final,
+            Some(header) if header.active => Status::Main,
+            Some(header) if header.status == NodeStatus::Invalid => Status::Invalid,
+            Some(header) if header.status == NodeStatus::Valid || instead.is_some() => {
+                Status::Stale
+            }
+            // A node that is catching up has headers which it has not judged yet.
+            Some(_) | None => Status::Unknown,
+        };
+        Self { status, confirmations: header.map_or(0, |header| header.confirmations), instead }
+    }
+
+    /// A node that is some blocks ahead does not disagree.
+    fn absorb(&mut self, other: &Self) -> bool {
+        let agrees = self.status == other.status && self.instead == other.instead;
+        if agrees {
+            self.confirmations = self.confirmations.min(other.confirmations);
+        }
+        agrees
+    }
+}

@@ -1,0 +1,116 @@
+//! Finds what a text names: wallets, an address, blocks or transactions.
+
+use futures::{FutureExt as _, TryFutureExt as _};
+use serde::Serialize;
+use synod_ledger::{BlockId, Height, TxId};
+use synod_node::api::types::{BlockRef, IdBeginning};
+
+use super::Explorer;
+use super::poll::Groups;
+use super::rows::{Owner, PAGE_ROWS};
+
+#[derive(Serialize)]
+pub(super) struct Matches {
+    addresses: Vec<Owner>,
+    blocks: Groups<BlockMatch>,
+    transactions: Groups<TransactionMatch>,
+}
+
+#[derive(PartialEq, Serialize)]
+struct BlockMatch {
+    id: BlockId,
+    height: Option<Height>,
+}
+
+#[derive(PartialEq, Serialize)]
+struct TransactionMatch {
+    id: TxId,
+}
+
+impl Explorer {
+    pub(super) async fn search(&self, text: &str) -> Matches {
+        let mut blocks = Groups::new();
+        let mut transactions = Groups::new();
+        if let Some(height) = height(text) {
+            for (peer, headers) in self.headers(BlockRef::Height(height)).await {
+                for header in headers {
+                    blocks.add(peer, BlockMatch { id: header.id, height: Some(height) });
+                }
+            }
+        }
+        if let Some(beginning) = &id_beginning(text) {
+            let peers = self.poll.all();
+            let answers =
+                self.poll.ask_each(peers, |peer| peer.client.ids(beginning).err_into().boxed());
+            for (peer, ids) in answers.await {
+                for id in ids.blocks {
+                    blocks.add(peer, BlockMatch { id, height: None });
+                }
+                for id in ids.transactions {
+                    transactions.add(peer, TransactionMatch { id });
+                }
+            }
+        }
+        Matches { addresses: self.owners(text), blocks, transactions }
+    }
+
+    /// The address or wallet that `text` names, or else the wallets that begin so.
+    fn owners(&self, text: &str) -> Vec<Owner> {
+        if let Ok(address) = text.parse() {
+            return vec![self.names.owner(address)];
+        }
+        let wallets = self.names.wallets();
+        if let Some(named) = wallets.iter().find(|owner| owner.wallet.as_deref() == Some(text)) {
+            return vec![named.clone()];
+        }
+        let text = text.trim_end_matches(['.', '…']).to_lowercase();
+        let begins_so = |name: &str| !text.is_empty() && name.to_lowercase().starts_with(&text);
+        let found = wallets.into_iter().filter(|owner| {
+            owner.wallet.as_deref().is_some_and(begins_so) || begins_so(&owner.address.to_string())
+        });
+        found.take(PAGE_ROWS as usize).collect()
+    }
+}
+
+/// Digits that begin with zeros are no height, but the id of a mined block.
+fn height(text: &str) -> Option<Height> {
+    let digits = text.replace(',', "");
+    digits.parse().ok().filter(|height: &u64| height.to_string() == digits).map(Height)
+}
+
+/// A UTXO, `ID:INDEX`, stands for its transaction.
+fn id_beginning(text: &str) -> Option<IdBeginning> {
+    if text.len() < NUMERIC_ID_DIGITS_MIN && height(text).is_some() {
+        return None;
+    }
+    let utxo = text.split_once(':').filter(|(_, index)| index.parse::<u32>().is_ok());
+    utxo.map_or(text, |(id, _)| id).parse().ok()
+}
+
+/// A shorter number is only a height, because many ids would begin with it by chance.
+const NUMERIC_ID_DIGITS_MIN: usize = 4;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_is_a_height_the_beginning_of_an_id_both_or_neither() {
+        for (text, expected_height, expected_id) in [
+            ("0", Some(0), None),
+            ("999", Some(999), None),
+            ("1000", Some(1_000), Some("1000")),
+            ("1,000", Some(1_000), None),
+            ("007", None, Some("007")),
+            ("12CD:2", None, Some("12cd")),
+            ("12cd:x", None, None),
+            ("+7", None, None),
+            ("<b>", None, None),
+            ("", None, None),
+        ] {
+            assert_eq!(height(text), expected_height.map(Height), "{text}");
+            let id = id_beginning(text).map(|id| id.to_string());
+            assert_eq!(id.as_deref(), expected_id, "{text}");
+        }
+    }
+}

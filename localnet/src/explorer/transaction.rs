@@ -1,0 +1,312 @@
+//! A transaction: its flow of coins, what each node says of it, and its rivals in a double spend.
+
+use std::collections::BTreeSet;
+
+use futures::future::join_all;
+use futures::{FutureExt as _, TryFutureExt as _};
+use serde::Serialize;
+use synod_collections::Collect;
+use synod_ledger::{BlockId, Height, OutputKind, TxId};
+use synod_machine::Bytes;
+use synod_node::api::types::{
+    CoinRef, ConflictedQuery, InputInfo, OutputInfo, ProofInfo, Spenders, TransactionInfo,
+    TransactionStatus,
+};
+
+use super::Explorer;
+use super::poll::{Groups, Reason};
+use super::rows::{Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
+use crate::inspect::transaction_proof::Verified;
+use crate::inspect::transaction_report::{Outcome, Sighting, TransactionReport, is_unknown};
+use crate::nodes::reach::ReachablePeer;
+
+/// The numbers of inputs and of outputs on earlier pages.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Skip {
+    pub(super) inputs: u32,
+    pub(super) outputs: u32,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct TransactionView {
+    transaction: Option<Transaction>,
+    rivals: Vec<Rival>,
+    rivals_total: usize,
+}
+
+#[derive(Serialize)]
+struct Rival {
+    #[serde(flatten)]
+    transaction: Transaction,
+    shared: Vec<Input>,
+}
+
+#[derive(Serialize)]
+struct Transaction {
+    #[serde(flatten)]
+    row: TransactionRow,
+    bytes: u64,
+    inputs: Page<Input>,
+    outputs: Page<Output>,
+    groups: Groups<Verdict>,
+    #[serde(skip)]
+    all_inputs: Vec<InputInfo>,
+}
+
+#[derive(Serialize)]
+struct Input {
+    #[serde(flatten)]
+    owner: Owner,
+    utxo: CoinRef,
+    amount: Option<Units>,
+}
+
+#[derive(Serialize)]
+struct Output {
+    #[serde(flatten)]
+    owner: Owner,
+    index: u32,
+    amount: Units,
+    kind: OutputKind,
+    is_change: bool,
+    spent_by: Groups<Spending>,
+    unspent_at: Vec<String>,
+}
+
+#[derive(PartialEq, Serialize)]
+struct Spending {
+    id: TxId,
+    is_pending: bool,
+}
+
+/// What a node says of a transaction.
+#[derive(Serialize)]
+struct Verdict {
+    status: Outcome,
+    block: Option<BlockName>,
+    confirmations: u64,
+    rival: Option<TxId>,
+    taken_back: BTreeSet<BlockName>,
+    merkle: Option<MerklePath>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+struct BlockName {
+    height: Height,
+    id: BlockId,
+}
+
+#[derive(Serialize)]
+struct MerklePath {
+    #[serde(flatten)]
+    proof: ProofInfo,
+    root: Bytes<32>,
+}
+
+/// A node, and the transaction if the node knows it.
+type Lookup<'a> = (&'a ReachablePeer, Option<Verified>);
+
+impl Explorer {
+    pub(super) async fn transaction(&self, id: TxId, skip: Skip) -> TransactionView {
+        let losers = self.poll.ask_each(self.poll.full(), |peer| {
+            let query = ConflictedQuery { address: None, rival_of: Some(id), limit: None };
+            peer.client.conflicted(query).err_into().boxed()
+        });
+        let (transaction, losers) = tokio::join!(self.describe_transaction(id, skip), losers);
+        let Some(transaction) = transaction else { return TransactionView::default() };
+        // The rivals that some node believes come first.
+        let mut ids = Vec::from_iter(transaction.groups.0.iter().filter_map(|it| it.answer.rival));
+        ids.extend(losers.iter().flat_map(|(_, list)| &list.transactions).map(|loser| loser.id));
+        let mut seen = BTreeSet::from([id]);
+        ids.retain(|id| seen.insert(*id));
+        let mut requests = Vec::new();
+        for id in ids.iter().take(RIVALS_MAX) {
+            requests.push(self.describe_transaction(*id, Skip::default()));
+        }
+        let mut rivals = Vec::new();
+        for rival in join_all(requests).await.into_iter().flatten() {
+            let is_shared =
+                |it: &&InputInfo| rival.all_inputs.iter().any(|own| own.coin == it.coin);
+            let shared = transaction.all_inputs.iter().filter(is_shared).take(PAGE_ROWS as usize);
+            let shared = shared.map(|input| self.input(input)).collect();
+            rivals.push(Rival { transaction: rival, shared });
+        }
+        TransactionView { transaction: Some(transaction), rivals, rivals_total: ids.len() }
+    }
+
+    /// `None` if no node knows the transaction.
+    async fn describe_transaction(&self, id: TxId, skip: Skip) -> Option<Transaction> {
+        let lookups = self.poll.ask_each(self.poll.full(), |peer| look_up(peer, id).boxed()).await;
+        let info = fullest(&lookups)?;
+        let (groups, spenders) =
+            tokio::join!(self.verdicts(info, &lookups), self.spenders(id, &lookups));
+        let (inputs, outputs) = match &info.payment {
+            Some(payment) => (payment.inputs.clone(), &payment.outputs),
+            None => (Vec::new(), &info.coinbase.as_ref()?.outputs),
+        };
+        let payers = Payers::of(&inputs, outputs);
+        let input_rows = inputs.iter().skip(skip.inputs as usize).map(|input| self.input(input));
+        let output_rows = (outputs.iter().zip(0..).skip(skip.outputs as usize))
+            .map(|(output, index)| self.output(output, index, &payers, &spenders));
+        let mut row = self.names.transaction_row(id, &inputs, outputs);
+        row.fee = info.fee.map(Units::from).or(row.fee);
+        Some(Transaction {
+            row,
+            bytes: info.bytes,
+            inputs: Page::new(input_rows, skip.inputs, inputs.len() as u64),
+            outputs: Page::new(output_rows, skip.outputs, outputs.len() as u64),
+            groups,
+            all_inputs: inputs,
+        })
+    }
+
+    /// What `tx show` says if each node in turn is its witness.
+    async fn verdicts(&self, info: &TransactionInfo, lookups: &[Lookup<'_>]) -> Groups<Verdict> {
+        let sightings = Vec::from_iter(
+            (lookups.iter())
+                .filter_map(|(peer, known)| Some(Sighting::of(&peer.name, &known.as_ref()?.info))),
+        );
+        let mut requests = Vec::new();
+        for lookup in lookups {
+            let verdict = Verdict::of(lookup, info, sightings.clone());
+            requests.push(self.poll.ask(lookup.0, verdict.boxed()));
+        }
+        let mut groups = Groups::new();
+        for (verdict, (peer, _)) in join_all(requests).await.into_iter().zip(lookups) {
+            if let Some(verdict) = verdict {
+                groups.merge(peer, verdict, Verdict::absorb);
+            }
+        }
+        groups
+    }
+
+    /// Asks the nodes at which the transaction's outputs exist who has spent them.
+    async fn spenders<'a>(
+        &self,
+        id: TxId,
+        lookups: &[Lookup<'a>],
+    ) -> Vec<(&'a ReachablePeer, Spenders)> {
+        let mut peers = Vec::new();
+        for (peer, known) in lookups {
+            if known.as_ref().is_some_and(|it| it.info.status != TransactionStatus::Conflicted) {
+                peers.push(*peer);
+            }
+        }
+        let answers = self.poll.ask_each(peers, |peer| peer.client.spenders(id).err_into().boxed());
+        let mut answers = answers.await;
+        for (peer, spenders) in &mut answers {
+            // Blocks that were pruned below the transaction cannot have spent its outputs.
+            let lookup = lookups.iter().find(|(it, _)| it.name == peer.name);
+            let height = lookup.and_then(|(_, known)| known.as_ref()?.info.height);
+            spenders.pruned_up_to.take_if(|pruned| height.is_none_or(|height| height > *pruned));
+            if spenders.pruned_up_to.is_some() {
+                self.poll.note(&peer.name, Reason::Pruned);
+            }
+        }
+        answers
+    }
+
+    fn input(&self, input: &InputInfo) -> Input {
+        let owner = self.names.owner(input.key.address());
+        Input { owner, utxo: input.coin, amount: input.amount.map(Units::from) }
+    }
+
+    fn output(
+        &self,
+        output: &OutputInfo,
+        index: u32,
+        payers: &Payers,
+        spenders: &[(&ReachablePeer, Spenders)],
+    ) -> Output {
+        let mut spent_by = Groups::new();
+        let mut unspent_at = Vec::new();
+        for (peer, answer) in spenders {
+            if let Some(spender) = answer.spenders.iter().find(|it| it.output == index) {
+                let is_pending = spender.height.is_none();
+                spent_by.add(peer, Spending { id: spender.tx, is_pending });
+            } else if answer.pruned_up_to.is_none() {
+                unspent_at.push(peer.name.clone());
+            }
+        }
+        Output {
+            owner: self.names.owner(output.to),
+            index,
+            amount: output.amount.into(),
+            kind: output.kind,
+            is_change: payers.is_change(output),
+            spent_by,
+            unspent_at,
+        }
+    }
+}
+
+/// The maximum number of rivals that an answer describes. Each costs requests to every node.
+const RIVALS_MAX: usize = 3;
+
+async fn look_up(peer: &ReachablePeer, id: TxId) -> Result<Option<Verified>, Reason> {
+    match peer.verified_transaction(id).await {
+        Err(error) if is_unknown(&error) => Ok(None),
+        known => Ok(Some(known?)),
+    }
+}
+
+/// The description with the amounts of the most inputs.
+fn fullest<'a>(lookups: &'a [Lookup<'_>]) -> Option<&'a TransactionInfo> {
+    lookups.iter().filter_map(|(_, known)| Some(&known.as_ref()?.info)).max_by_key(|info| {
+        let inputs = info.payment.iter().flat_map(|payment| &payment.inputs);
+        inputs.filter(|input| input.amount.is_some()).count()
+    })
+}
+
+impl Verdict {
+    const UNKNOWN: Self = Self {
+        status: Outcome::Unknown,
+        block: None,
+        confirmations: 0,
+        rival: None,
+        taken_back: BTreeSet::new(),
+        merkle: None,
+    };
+
+    /// `content` is the transaction as any node describes it.
+    async fn of(
+        (peer, known): &Lookup<'_>,
+        content: &TransactionInfo,
+        sightings: Vec<Sighting>,
+    ) -> Result<Self, Reason> {
+        let report = match (known, &content.payment) {
+            (Some(known), _) => peer.report_known(known.clone(), sightings).await,
+            (None, Some(payment)) => {
+                peer.report_unseen(&payment.to_tx(peer.status.chain.id), sightings).await
+            }
+            (None, None) => return Ok(Self::UNKNOWN),
+        };
+        let TransactionReport { outcome, info, conflict, search_error, .. } = report;
+        if let Some(error) = search_error {
+            return Err(error.into());
+        }
+        let root = known.as_ref().and_then(|known| known.root);
+        let taken_back = info.taken_back.iter();
+        Ok(Self {
+            status: outcome,
+            block: info.block.zip(info.height).map(|(id, height)| BlockName { height, id }),
+            confirmations: info.confirmations,
+            rival: conflict.map(|conflict| conflict.id),
+            taken_back: taken_back
+                .map(|it| BlockName { height: it.height, id: it.block })
+                .collect_set(),
+            merkle: info.proof.zip(root).map(|(proof, root)| MerklePath { proof, root }),
+        })
+    }
+
+    /// Nodes agree even if one is some blocks ahead, or once followed another branch.
+    fn absorb(&mut self, other: &Self) -> bool {
+        let agrees =
+            self.status == other.status && self.block == other.block && self.rival == other.rival;
+        if agrees {
+            self.confirmations = self.confirmations.min(other.confirmations);
+            self.taken_back.extend(&other.taken_back);
+        }
+        agrees
+    }
+}
