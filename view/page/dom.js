@@ -46,7 +46,7 @@ const shown = new Map();
  * @param {string} id @param {unknown} key @param {() => Child[]} children
  */
 export function fill(id, key, children) {
-  const text = JSON.stringify(key);
+  const text = JSON.stringify(key, (_, value) => (value instanceof Element ? value.outerHTML : value));
   if (shown.get(id) === text) return false;
   shown.set(id, text);
   const parent = part(id);
@@ -59,12 +59,44 @@ export function fill(id, key, children) {
   return true;
 }
 
+/**
+ * Gives an element the children of another. Those with the same tag and `data-key`, or else class, change in place,
+ * so that the focus, the selection, the scroll position and open details stay. Listeners are not carried over.
+ * @param {Element} parent @param {Element} wanted
+ */
+export function patch(parent, wanted) {
+  const keyOf = (/** @type {Node} */ node) =>
+    node instanceof Element ? `${node.tagName} ${node.getAttribute("data-key") ?? node.className}` : "";
+  const unused = [...parent.childNodes];
+  const children = [...wanted.childNodes].map((child) => {
+    const index = unused.findIndex((it) => keyOf(it) === keyOf(child));
+    if (index < 0) return child;
+    const [old] = unused.splice(index, 1);
+    if (old.isEqualNode(child)) return old;
+    if (old instanceof Element && child instanceof Element) {
+      const gone = old.getAttributeNames().filter((name) => name !== "open" && !child.hasAttribute(name));
+      for (const name of gone) old.removeAttribute(name);
+      for (const { name, value } of child.attributes) old.setAttribute(name, value);
+      patch(old, child);
+    } else old.nodeValue = child.nodeValue;
+    return old;
+  });
+  for (const child of unused) child.remove();
+  for (const [index, child] of children.entries()) {
+    if (parent.childNodes[index] !== child) parent.insertBefore(child, parent.childNodes[index] ?? null);
+  }
+}
+
 /** @param {string} id @param {string} text */
 export const say = (id, text) => fill(id, text, () => [text]);
 
-/** Fills a list of terms. @param {string} id @param {[string, string | false | undefined][]} rows */
+/** @typedef {[string, string | Child[] | false | undefined]} Term */
+
+/** Fills a list of terms, without those that have no value. @param {string} id @param {Term[]} rows */
 export function terms(id, rows) {
-  fill(id, rows, () => rows.flatMap(([term, text]) => (text ? [html("dt", {}, term), html("dd", {}, text)] : [])));
+  const pair = (/** @type {Term} */ [term, value]) =>
+    value ? [html("dt", {}, term), html("dd", {}, ...[value].flat())] : [];
+  fill(id, rows, () => rows.flatMap(pair));
 }
 
 /** Fills a select with values and their labels. @param {string} id @param {[string | number, string][]} choices */

@@ -4,9 +4,11 @@ import { attacks } from "./attacks.js";
 import { chain } from "./chain.js";
 import { diagram } from "./diagram.js";
 import { part, say } from "./dom.js";
+import { explorer } from "./explorer.js";
 import { facts } from "./facts.js";
 import { faults } from "./faults.js";
 import { lecture } from "./lecture.js";
+import { isExploring } from "./links.js";
 import { isMember, Model } from "./model.js";
 import { Moment } from "./moment.js";
 import { network } from "./network.js";
@@ -78,6 +80,7 @@ function start(header) {
   if (!isLive) page.command = undefined;
   readAddress(page);
   window.onhashchange = () => {
+    if (isExploring()) return;
     if (header.lesson && lessonIn(header.lesson.tour) !== header.name) return location.reload();
     readAddress(page);
     page.choose({});
@@ -100,6 +103,7 @@ function start(header) {
   part("save-recording").hidden = isExported;
   for (const tab of TABS) part(`${tab}-tab`).onclick = () => page.choose({ tab });
 
+  explorer(page);
   switchButton(page);
   const graph = network(page);
   const controls = timeControls(page);
@@ -113,10 +117,10 @@ function start(header) {
     search: [search(page)],
   };
 
-  // A button that is replaced while it is pressed would lose its click.
+  // A button or link that is replaced while it is pressed would lose its click.
   let isPressed = false;
   addEventListener("pointerdown", ({ target }) => {
-    isPressed = target instanceof Element && target.closest("button") !== null;
+    isPressed = target instanceof Element && target.closest("a, button, [role=button]") !== null;
   });
   for (const release of ["pointerup", "pointercancel", "contextmenu"]) {
     addEventListener(release, () => {
@@ -129,6 +133,11 @@ function start(header) {
     requestAnimationFrame(frame);
     clock.advance(Math.max(0, Math.min(now - lastFrame, 250)));
     lastFrame = now;
+    // The class follows the address a moment later, and hidden panels have no size.
+    if (isExploring() || document.body.matches(".exploring")) {
+      model.era = model.eraAt(clock.time);
+      return showMembers();
+    }
     const isLecture = page.choice.step > 0;
     const isMoving = isLecture && slides.advance(now) && model.nodes.length <= MOVING_NODES_MAX;
     if (isMoving || (now >= dueAt && !isPressed && (isStale || clock.time !== page.moment.time))) {

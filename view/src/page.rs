@@ -11,13 +11,20 @@ use crate::Feed;
 const INDEX: &str = include_str!("../page/index.html");
 
 /// The page's own modules. The last one starts the page.
-const MODULES: [(&str, &str); 38] = [
+const MODULES: [(&str, &str); 46] = [
     ("attacks.js", include_str!("../page/attacks.js")),
     ("branches.js", include_str!("../page/branches.js")),
     ("chain.js", include_str!("../page/chain.js")),
     ("diagram.js", include_str!("../page/diagram.js")),
     ("dom.js", include_str!("../page/dom.js")),
     ("era.js", include_str!("../page/era.js")),
+    ("explorer.js", include_str!("../page/explorer.js")),
+    ("explorer-address.js", include_str!("../page/explorer-address.js")),
+    ("explorer-blocks.js", include_str!("../page/explorer-blocks.js")),
+    ("explorer-find.js", include_str!("../page/explorer-find.js")),
+    ("explorer-mempool.js", include_str!("../page/explorer-mempool.js")),
+    ("explorer-parts.js", include_str!("../page/explorer-parts.js")),
+    ("explorer-transaction.js", include_str!("../page/explorer-transaction.js")),
     ("facts.js", include_str!("../page/facts.js")),
     ("faults.js", include_str!("../page/faults.js")),
     ("graph.js", include_str!("../page/graph.js")),
@@ -25,6 +32,7 @@ const MODULES: [(&str, &str); 38] = [
     ("lanes.js", include_str!("../page/lanes.js")),
     ("layout.js", include_str!("../page/layout.js")),
     ("lecture.js", include_str!("../page/lecture.js")),
+    ("links.js", include_str!("../page/links.js")),
     ("logs.js", include_str!("../page/logs.js")),
     ("lookup.js", include_str!("../page/lookup.js")),
     ("messages.js", include_str!("../page/messages.js")),
@@ -61,8 +69,11 @@ const LIBRARIES: [(&str, &str); 5] = [
     ("uplot.js", uplot::SCRIPT),
 ];
 
-const STYLES: [(&str, &str); 2] =
-    [("uplot.css", uplot::STYLE), ("page.css", include_str!("../page/page.css"))];
+const STYLES: [(&str, &str); 3] = [
+    ("uplot.css", uplot::STYLE),
+    ("page.css", include_str!("../page/page.css")),
+    ("explorer.css", include_str!("../page/explorer.css")),
+];
 
 const LICENCES: [&str; 2] = [include_str!("../page/vendor/LICENSE"), uplot::LICENCE];
 

@@ -85,7 +85,7 @@ export class Bench {
     const own = ["data:", "blob:", url.split("#")[0]];
     page.on("request", (it) => own.some((start) => it.url().startsWith(start)) || this.problems.push(it.url()));
     await page.goto(url);
-    await page.waitForSelector("#nodes > *, #slide svg");
+    await page.waitForSelector("#nodes > *, #slide svg, .exploring #explorer");
     return page;
   }
 

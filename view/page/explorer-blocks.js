@@ -1,0 +1,197 @@
+// The explorer's views of the main chains and of one block.
+
+import { html } from "./dom.js";
+import {
+  absences,
+  agreement,
+  answer,
+  ask,
+  details,
+  exactCoins,
+  hint,
+  listed,
+  namedBlockLink,
+  olderPager,
+  ownerLink,
+  pager,
+  sideBySide,
+  span,
+  table,
+  transactionTable,
+} from "./explorer-parts.js";
+import { addressLink, blockLink, txLink } from "./links.js";
+import { count, engineName, number, short } from "./words.js";
+
+/** @import { Child } from "./dom.js" */
+/** @import { Place, View } from "./explorer-parts.js" */
+/** @import * as Ledger from "./ledger.js" */
+
+/** @param {Place} place @returns {Promise<View>} */
+export async function homeView(place) {
+  /** @type {Ledger.Overview} */
+  const { wallets, groups, absent } = await ask(place, [], { before: place.pages.before });
+  const load = (/** @type {Ledger.BlockRow} */ { transaction_count }) =>
+    transaction_count > 0 ? html("b", {}, number(transaction_count)) : html("small", {}, "empty");
+  const chains = groups.map((group) =>
+    answer(
+      group,
+      table("blocks", group.blocks, ({ id }) => id, [
+        { title: "Main chain", cell: namedBlockLink },
+        { title: "Producer", cell: producer },
+        { title: "Transactions", cell: load, isFigure: true },
+      ]),
+      olderPager(place, group.next),
+    ),
+  );
+  const owners = details([["Wallets", wallets.length > 0 && listed(wallets.map(ownerLink))]]);
+  return { title: "Blocks and wallets", body: [owners, agreement(groups), absences(absent), sideBySide(chains)] };
+}
+
+/** @param {Place} place @returns {Promise<View>} */
+export async function blockView(place) {
+  /** @type {Ledger.BlockReport} */
+  const { block, groups, absent } = await ask(place, ["blocks", place.id], { skip: place.pages.skip });
+  // Nodes that have the same other block at this height agree, whether or not they have seen this one.
+  const isReplaced =
+    groups.length > 0 && groups.every(({ instead }) => instead !== null && instead === groups[0].instead);
+  const sides = isReplaced ? [{ nodes: groups.flatMap(({ nodes }) => nodes) }] : groups;
+  const standings = [agreement(sides), absences(absent), sideBySide(groups.map(standing))];
+  if (!block) {
+    const missing = html("p", {}, "No node that answers has this block's content.");
+    return { title: `Block ${short(place.id)}`, body: [missing, ...standings] };
+  }
+  const { transactions, validity } = block;
+  const era = validity.era > 1 ? `, in era ${validity.era}` : "";
+  const rule = `Why it is valid under ${engineName(validity.engine)}${era}`;
+  const isInvalid = groups.some(({ status }) => status === "invalid");
+  return {
+    title: `Block ${number(block.height)}`,
+    body: [
+      ...standings,
+      sideBySide([
+        html("div", {}, html("h4", {}, "Header"), header(block)),
+        html("div", { class: "validity" }, html("h4", {}, isInvalid ? "Its seal" : rule), ...reasons(block)),
+      ]),
+      html("h4", {}, `Transactions (${number(transactions.total)})`),
+      transactionTable("transactions", transactions.rows),
+      pager(place, "skip", transactions),
+    ],
+  };
+}
+
+/** @param {Ledger.BlockRow} block */
+const producer = ({ producer, miner }) => producer ?? (miner !== null && ownerLink(miner));
+
+/** @param {string} text */
+const code = (text) => html("code", {}, text);
+
+/** @param {string} digits */
+const whole = (digits) => BigInt(digits).toLocaleString("en");
+
+/** @param {Ledger.Group<Ledger.BlockStanding>} group */
+function standing(group) {
+  const depth = `, ${count(group.confirmations, "confirmation")}.`;
+  const [status, meaning] = {
+    final: ["Final", depth],
+    invalid: ["Invalid", ": it breaks a rule, or follows a block that does."],
+    main: ["In the main chain", depth],
+    stale: ["Stale", ": it is not in the main chain, so it confirms nothing."],
+    unknown: ["Unknown", "."],
+  }[group.status];
+  const instead = group.instead !== null && span(" The main chain has ", blockLink(group.instead), " at this height.");
+  return answer(group, html("p", {}, html("b", { class: "status" }, status), meaning, instead));
+}
+
+/** @param {Ledger.Block} block */
+function header(block) {
+  const { coinbase, height, slashed } = block;
+  const links = (/** @type {string[]} */ ids, /** @type {number} */ height) =>
+    ids.length > 0 && listed(ids.map((id) => namedBlockLink({ id, height })));
+  const receivers = listed(coinbase.to.map(ownerLink), coinbase.to_total);
+  return details([
+    ["Id", code(block.id)],
+    ["Producer", producer(block)],
+    [
+      "Time",
+      new Date(block.time_unix_ms).toLocaleString("en", { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" }),
+    ],
+    [
+      "Coinbase",
+      span(txLink(coinbase.id), coinbase.to_total > 0 && span(`: ${exactCoins(coinbase.amount)} to `, receivers)),
+    ],
+    ["Slashes", slashed.length > 0 && listed(slashed.map(ownerLink))],
+    ["Parent", height > 0 && links([block.parent], height - 1)],
+    ["Children", links(block.children, height + 1) || "none"],
+    ["Same height", links(block.siblings, height)],
+    ["Merkle root", code(block.root)],
+    ["Size", count(block.bytes, "byte")],
+  ]);
+}
+
+/** Why a block is valid. @param {Ledger.Block} block @returns {Child[]} */
+function reasons({ validity, id, height, miner }) {
+  switch (validity.kind) {
+    case "genesis":
+      return [
+        height === 0
+          ? "It is the genesis block, which every node begins with."
+          : "It begins the era. The switch of the engine has made it final.",
+      ];
+    case "signed":
+      if (validity.signers.length === 0)
+        return ["The engine accepts it by a rule of its own. The header names no signers."];
+      return [
+        `Its header is signed by ${validity.signers.join(", ")}.`,
+        hint("This engine keeps no votes in the header."),
+      ];
+    case "stake": {
+      const { staker, second, difficulty, draw } = validity;
+      return [
+        html(
+          "p",
+          {},
+          "Its producer won the draw. ",
+          "The kernel is a hash of seed, staker and second. A lower one needs less stake to win.",
+        ),
+        details([
+          ["Staker", miner?.address === staker ? ownerLink(miner) : addressLink(staker)],
+          ["Second", String(second)],
+          ["Difficulty", whole(difficulty)],
+          ["Seed", draw && code(draw.seed)],
+          ["Kernel", draw && code(draw.kernel)],
+          ["Wins with", draw && `a stake of at least ${exactCoins(draw.stake_min)}`],
+        ]),
+      ];
+    }
+    case "votes": {
+      const { validators, view, quorum } = validity;
+      const voters = validators.filter(({ voted }) => voted);
+      const names = (/** @type {typeof validators} */ some) =>
+        some.map(({ name, stake }) => (stake ? `${name} (stake ${whole(stake)})` : name)).join(", ");
+      const isWeighted = validators.some(({ stake }) => stake);
+      return [
+        html("p", {}, `Its certificate has the votes of ${voters.length} of ${count(validators.length, "validator")}.`),
+        details([
+          ["Voted", names(voters)],
+          ["Not in the certificate", names(validators.filter(({ voted }) => !voted))],
+          ["Quorum", quorum && (isWeighted ? `a stake of ${whole(quorum)}` : count(Number(quorum), "vote"))],
+          ["View", view !== undefined && number(view)],
+        ]),
+      ];
+    }
+    case "work":
+      return [
+        html(
+          "p",
+          {},
+          "Its hash is not above the target. ",
+          `Finding such a nonce takes ${whole(validity.expected_hashes)} hashes on average.`,
+        ),
+        details([
+          ["Hash", code(id)],
+          ["Target", code(validity.target)],
+          ["Nonce", validity.nonce],
+        ]),
+      ];
+  }
+}
