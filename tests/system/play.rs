@@ -199,7 +199,10 @@ fn a_list_of_payments_or_blocks_says_why_it_ends_early() {
         net.run(command);
     }
     for (command, partial) in [
-        ("tx list --wallet bob", json!({ "reason": "blocks", "height": 102 })),
+        ("tx list", json!({ "reason": "blocks", "height": 102 })),
+        ("tx list --wallet bob", Value::Null),
+        ("tx list --wallet bob --limit 1", json!({ "reason": "limit" })),
+        ("tx list --wallet bob --blocks 100", json!({ "reason": "blocks", "height": 102 })),
         ("tx list --blocks 202 --limit 1", json!({ "reason": "limit" })),
         ("tx list --blocks 202 --limit 2", Value::Null),
         ("chain --limit 201", json!({ "reason": "limit" })),
@@ -207,6 +210,28 @@ fn a_list_of_payments_or_blocks_says_why_it_ends_early() {
     ] {
         assert_eq!(net.run(command)["partial"], partial, "{command}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wallet_lists_transactions_of_any_age_with_names() {
+    let net = network(1, Consensus::Pow).await;
+    let run = |line: &str| {
+        let output = net.synod(&Vec::from_iter(line.split(' ')));
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    };
+    run("tx send --from alice --to miner-peer1 --amount 5");
+    run("tx send --from alice --to bob --amount 6");
+    // The rewards fill the first page of the miner's history.
+    run("mine 110");
+    run("tx send --from bob --to miner-peer1 --amount 7");
+    let table = run("tx list --wallet miner-peer1");
+    let ends = table.lines().map(|line| Vec::from_iter(line.split_whitespace().skip(4)).join(" "));
+    assert_eq!(
+        Vec::from_iter(ends),
+        ["AMOUNT FROM TO", "7 bob miner-peer1", "5 alice miner-peer1"]
+    );
+    assert!(run("chain --limit 1").ends_with(" miner-peer1\n"));
 }
 
 /// The copy has the same keys, and the same peers under other ports.

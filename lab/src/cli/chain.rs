@@ -179,6 +179,7 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
 }
 
 fn chain_table(context: &Context, blocks: &[BlockSummary], eras: &[EraInfo]) -> String {
+    let names = context.wallets().names_by_address();
     let mut rows = Vec::new();
     for (index, block) in blocks.iter().enumerate() {
         // The time since the parent, which is the next block in the list. The parent of the last
@@ -187,7 +188,9 @@ fn chain_table(context: &Context, blocks: &[BlockSummary], eras: &[EraInfo]) -> 
             .get(index + 1)
             .map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
         let seconds = interval.map_or("-".to_owned(), |millis| format!("{:.1}", millis / 1_000.0));
-        let miner = block.maker.clone().or_else(|| Some(block.miner?.to_string()));
+        let wallet = block.miner.and_then(|address| names.get(&address));
+        let name = block.maker.as_ref().or(wallet).cloned();
+        let miner = name.or_else(|| Some(block.miner?.to_string()));
         let miner = era_mark(eras, block.id).or(miner).unwrap_or_else(|| "-".to_owned());
         let height = block.height.to_string();
         let payments = block.payments.to_string();

@@ -78,9 +78,14 @@ A transaction is unknown, pending, confirmed, final, conflicted (another one spe
 UTXO) or reversed (conflicted after it was confirmed). Without --peer, the output also says what
 the other nodes know of a transaction that is not confirmed.")]
     Show(ShowArgs),
-    /// List pending transactions and those of the latest blocks
-    #[command(after_help = "Example:\n  synod tx list\n  synod tx list --wallet bob --blocks 500 \
-                            --limit 50")]
+    /// List pending transactions and those of the latest blocks, or all of one wallet
+    #[command(after_help = "\
+Example:
+  synod tx list --blocks 500
+  synod tx list --wallet bob --limit 50
+
+With --wallet or --address, the node's index of addresses finds transactions of any age. The node
+builds it at the first request, which takes a while on a long chain. Block rewards are not listed.")]
     List(ListArgs),
 }
 
@@ -167,9 +172,10 @@ pub(super) struct ListArgs {
     /// Show only transactions to or from this wallet
     #[arg(long)]
     wallet: Option<String>,
-    /// The number of blocks to search, from the tip down
-    #[arg(long, default_value_t = 100, value_name = "N")]
-    blocks: u64,
+    /// The number of blocks to search, from the tip down [default: 100, or all with --wallet or
+    /// --address]
+    #[arg(long, value_name = "N")]
+    blocks: Option<u64>,
     /// The largest number of transactions to show
     #[arg(long, default_value_t = 20, value_name = "N")]
     limit: usize,
@@ -358,7 +364,11 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
         (None, address) => address,
     };
     let peer = context.reach(&args.peer).await?;
-    let list = peer.transactions(address, args.blocks, args.limit).await?;
+    let blocks = args.blocks.unwrap_or(if address.is_some() { u64::MAX } else { BLOCKS_DEFAULT });
+    let spinner = context.shell.spinner("searching the chain");
+    let list = peer.transactions(address, blocks, args.limit).await;
+    spinner.finish_and_clear();
+    let list = list?;
     let mut value = json!(list);
     value["peer"] = json!(peer.name);
     let note = match list.partial {
@@ -375,9 +385,12 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
         ),
         None => String::new(),
     };
-    context.shell.result(&value, || list_table(context, &list.transactions) + &note);
+    context.shell.result(&value, || list_table(context, &list.transactions, address) + &note);
     Ok(())
 }
+
+/// The number of blocks that `tx list` searches where no index helps.
+const BLOCKS_DEFAULT: u64 = 100;
 
 fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
     let fee = receipt.fee.map(|fee| format!(", fee {fee}")).unwrap_or_default();
@@ -413,21 +426,36 @@ fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
     text
 }
 
-fn list_table(context: &Context, transactions: &[ListedTransaction]) -> String {
-    let mut table = context.shell.table(&["ID", "STATUS", "#HEIGHT", "#INPUTS", "#AMOUNT", "TO"]);
+fn list_table(
+    context: &Context,
+    transactions: &[ListedTransaction],
+    owner: Option<Address>,
+) -> String {
+    let names = context.wallets().names_by_address();
+    let name =
+        |address: &Address| names.get(address).cloned().unwrap_or_else(|| address.to_string());
+    let mut table =
+        context.shell.table(&["ID", "STATUS", "#HEIGHT", "#INPUTS", "#AMOUNT", "FROM", "TO"]);
     for tx in transactions {
         let height = tx.height.map_or("-".to_owned(), |height| height.to_string());
         let status = if tx.height.is_some() { "confirmed" } else { "pending" };
+        let from = match tx.from.as_slice() {
+            [payer] => name(payer),
+            payers => format!("{} addresses", payers.len()),
+        };
+        let receiver = owner.filter(|owner| !tx.from.contains(owner));
+        let received = tx.outputs.iter().find(|output| Some(output.to) == receiver);
         // The first output pays the recipient. A second one is usually the change.
-        let (amount, to) = tx.outputs.first().map_or_else(Default::default, |output| {
-            (output.amount.to_string(), output.to.to_string())
-        });
+        let (amount, to) = received
+            .or(tx.outputs.first())
+            .map_or_else(Default::default, |output| (output.amount.to_string(), name(&output.to)));
         table.add_row([
             tx.id.to_string(),
             status.to_owned(),
             height,
             tx.inputs.to_string(),
             amount,
+            from,
             to,
         ]);
     }

@@ -1,10 +1,14 @@
-//! Lists of transactions: the pending ones, and those of the last blocks.
+//! Lists of transactions: the latest of a node, or those of an address from the node's index.
+
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_ledger::{Address, Height, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::types::{
-    BlockRef, BlockSummary, ChainQuery, MempoolQuery, OutputInfo, PaymentInfo, TransactionStatus,
+    BlockRef, BlockSummary, ChainQuery, HistoryPage, HistoryQuery, MempoolQuery, OutputInfo,
+    PaymentInfo, TransactionStatus,
 };
 
 use crate::error::LocalnetError;
@@ -22,12 +26,14 @@ pub struct ListedTransaction {
     pub height: Option<Height>,
     /// The number of UTXOs that it spends.
     pub inputs: usize,
+    /// The owners of these UTXOs, each once.
+    pub from: Vec<Address>,
     /// What it pays.
     pub outputs: Vec<OutputInfo>,
 }
 
 /// The result of [`ReachablePeer::transactions`].
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct TransactionList {
     /// The transactions.
@@ -52,7 +58,7 @@ pub enum Partial {
     Mempool,
     /// The node has deleted the older blocks.
     Pruned {
-        /// The highest of them.
+        /// The highest of them that the list needs.
         height: Height,
     },
 }
@@ -68,43 +74,131 @@ impl ReachablePeer {
     ) -> Result<TransactionList, LocalnetError> {
         // One transaction more tells whether the limit cuts the list.
         let wanted = limit.saturating_add(1);
-        let mut found = self.pending_transactions(address, wanted).await?;
-        let mut partial =
-            (self.status.mempool.payments > PENDING_MAX.into()).then_some(Partial::Mempool);
-        let mut height = self.status.height.0;
-        let end = height.saturating_sub(blocks);
-        while height > end && found.len() < wanted {
-            let Some(summaries) = self.summaries(height, end).await? else {
-                partial = Some(Partial::Pruned { height: Height(height) });
+        let end = self.status.height.0.saturating_sub(blocks);
+        let mut list = match address {
+            Some(address) => self.indexed_transactions(address, end, wanted).await?,
+            None => self.latest_transactions(end, wanted).await?,
+        };
+        if list.transactions.len() > limit {
+            list.transactions.truncate(limit);
+            list.partial = Some(Partial::Limit);
+        }
+        let unsearched = (end > 0).then_some(Partial::Blocks { height: Height(end) });
+        list.partial = list.partial.or(unsearched);
+        Ok(list)
+    }
+
+    /// Reads the mempool and the blocks above height `end`, until it has `wanted` transactions.
+    async fn latest_transactions(
+        &self,
+        end: u64,
+        wanted: usize,
+    ) -> Result<TransactionList, LocalnetError> {
+        let mut list = TransactionList::default();
+        let mempool = self.client.mempool(MempoolQuery { limit: Some(PENDING_MAX) }).await;
+        for entry in mempool.map_err(|error| self.error(error))?.entries {
+            if list.transactions.len() >= wanted {
                 break;
+            }
+            list.transactions.extend(self.pending_transaction(entry.id).await?);
+        }
+        if self.status.mempool.payments > PENDING_MAX.into() {
+            list.partial = Some(Partial::Mempool);
+        }
+        let mut height = self.status.height.0;
+        while height > end && list.transactions.len() < wanted {
+            let Some(summaries) = self.summaries(height, end).await? else {
+                return Ok(list.pruned_up_to(Height(height)));
             };
             for summary in summaries {
                 height = summary.height.0.saturating_sub(1);
-                if summary.payments == 0 || found.len() >= wanted {
+                if summary.payments == 0 || list.transactions.len() >= wanted {
                     continue;
                 }
-                let block = self
-                    .client
-                    .block(BlockRef::Id(summary.id))
-                    .await
-                    .map_err(|error| self.error(error))?;
-                let confirmed =
-                    block.transactions.into_iter().filter(|tx| involves(&tx.payment, address));
-                found.extend(confirmed.map(|tx| ListedTransaction {
-                    id: tx.id,
-                    status: TransactionStatus::Confirmed,
-                    height: Some(summary.height),
-                    inputs: tx.payment.inputs.len(),
-                    outputs: tx.payment.outputs,
-                }));
+                match self.transactions_in(BlockRef::Id(summary.id), None).await? {
+                    Some(found) => list.transactions.extend(found),
+                    None => return Ok(list.pruned_up_to(summary.height)),
+                }
             }
         }
-        if found.len() > limit {
-            found.truncate(limit);
-            partial = Some(Partial::Limit);
+        Ok(list)
+    }
+
+    /// The same for one address. It reads only the blocks that the node's index names.
+    async fn indexed_transactions(
+        &self,
+        address: Address,
+        end: u64,
+        wanted: usize,
+    ) -> Result<TransactionList, LocalnetError> {
+        let mut list = TransactionList::default();
+        let mut last_read = None;
+        let mut page = self.history_page(address, None).await?;
+        loop {
+            if let Some(height) = page.pruned_up_to.filter(|height| height.0 > end) {
+                list = list.pruned_up_to(height);
+            }
+            for entry in page.transactions {
+                if list.transactions.len() >= wanted {
+                    return Ok(list);
+                }
+                let Some(height) = entry.height else {
+                    list.transactions.extend(self.pending_transaction(entry.id).await?);
+                    continue;
+                };
+                if height.0 <= end {
+                    return Ok(list);
+                }
+                if entry.coinbase || last_read == Some(height) {
+                    continue;
+                }
+                last_read = Some(height);
+                match self.transactions_in(BlockRef::Height(height), Some(address)).await? {
+                    Some(found) => list.transactions.extend(found),
+                    None => return Ok(list.pruned_up_to(height)),
+                }
+            }
+            if page.next.is_none() {
+                return Ok(list);
+            }
+            page = self.history_page(address, page.next).await?;
         }
-        let unsearched = (end > 0).then_some(Partial::Blocks { height: Height(end) });
-        Ok(TransactionList { transactions: found, partial: partial.or(unsearched) })
+    }
+
+    /// A page of an address's history. Waits while the node builds its index.
+    async fn history_page(
+        &self,
+        address: Address,
+        before: Option<String>,
+    ) -> Result<HistoryPage, LocalnetError> {
+        let query = HistoryQuery { limit: None, before };
+        let deadline = Instant::now() + INDEXING_TIME_MAX;
+        loop {
+            match self.client.history(address, &query).await {
+                // The node indexes only during a request, so a pause would not help.
+                Err(ClientError::Api(error))
+                    if error.is(ErrorCode::Indexing) && Instant::now() < deadline => {}
+                page => return page.map_err(|error| self.error(error)),
+            }
+        }
+    }
+
+    /// A block's transactions, or those that involve an address. `None` if the block is pruned.
+    async fn transactions_in(
+        &self,
+        block: BlockRef,
+        address: Option<Address>,
+    ) -> Result<Option<Vec<ListedTransaction>>, LocalnetError> {
+        let block = match self.client.block(block).await {
+            Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned) => return Ok(None),
+            block => block.map_err(|error| self.error(error))?,
+        };
+        let height = Some(block.summary.height);
+        let found = block.transactions.into_iter().filter(|tx| involves(&tx.payment, address));
+        let status = TransactionStatus::Confirmed;
+        Ok(Some(
+            found.map(|tx| ListedTransaction::new(tx.id, status, height, tx.payment)).collect(),
+        ))
     }
 
     /// The blocks from height `top` down to height `end`, which is excluded. If these are more than
@@ -129,38 +223,42 @@ impl ReachablePeer {
         Ok(Some(found))
     }
 
-    async fn pending_transactions(
+    /// A transaction that was just pending, or `None` if the node has dropped it since.
+    async fn pending_transaction(
         &self,
-        address: Option<Address>,
-        limit: usize,
-    ) -> Result<Vec<ListedTransaction>, LocalnetError> {
-        let mempool = self.client.mempool(MempoolQuery { limit: Some(PENDING_MAX) }).await;
-        let mut found = Vec::new();
-        for entry in mempool.map_err(|error| self.error(error))?.entries {
-            if found.len() >= limit {
-                break;
-            }
-            let info = match self.client.transaction(entry.id).await {
-                Ok(info) => info,
-                // The transaction has left the mempool in the meantime.
-                Err(ClientError::Api(ApiError { status: 404, .. })) => continue,
-                Err(error) => return Err(self.error(error)),
-            };
-            let Some(payment) = info.payment.filter(|payment| involves(payment, address)) else {
-                continue;
-            };
-            found.push(ListedTransaction {
-                id: entry.id,
-                status: info.status,
-                height: info.height,
-                inputs: payment.inputs.len(),
-                outputs: payment.outputs,
-            });
-        }
-        Ok(found)
+        id: TxId,
+    ) -> Result<Option<ListedTransaction>, LocalnetError> {
+        let info = match self.client.transaction(id).await {
+            Err(ClientError::Api(ApiError { status: 404, .. })) => return Ok(None),
+            info => info.map_err(|error| self.error(error))?,
+        };
+        Ok(info
+            .payment
+            .map(|payment| ListedTransaction::new(id, info.status, info.height, payment)))
     }
 }
 
+impl ListedTransaction {
+    fn new(
+        id: TxId,
+        status: TransactionStatus,
+        height: Option<Height>,
+        payment: PaymentInfo,
+    ) -> Self {
+        let owners = payment.inputs.iter().map(|input| input.key.address()).collect_set();
+        let from = Vec::from_iter(owners);
+        Self { id, status, height, inputs: payment.inputs.len(), from, outputs: payment.outputs }
+    }
+}
+
+impl TransactionList {
+    fn pruned_up_to(self, height: Height) -> Self {
+        Self { partial: Some(Partial::Pruned { height }), ..self }
+    }
+}
+
+/// How long a list waits for the node's index. The next list goes on where the node has got to.
+const INDEXING_TIME_MAX: Duration = Duration::from_secs(300);
 /// The maximum number of blocks that the API lists at once.
 const BLOCKS_MAX: u64 = 500;
 /// The maximum number of pending transactions that the API lists.
