@@ -1,6 +1,7 @@
 // Starts double spends, shows the race of the two branches, and puts the results beside the theory.
 
 import { field, fill, html, onSubmit, part, svg, terms } from "./dom.js";
+import { hasLedger, txLinks } from "./links.js";
 import { CLASSES, coins, count, percent } from "./words.js";
 
 const [WIDTH, HEIGHT, MARGIN] = [340, 130, 44];
@@ -186,9 +187,14 @@ export function attacks(page) {
       ? "no validator"
       : `${model.names(last.attackers) || "a node of its own"}, with ${power}`;
     const have = balances(page);
+    // The attacker signs both before any node has them.
+    const known = [last.payment, last.rival].filter(
+      (id) => model.payment(id).blocks.length + model.payment(id).accepted.length > 0,
+    );
     terms("merchant", [
       ["Attacker", `${means}; strategy: ${last.strategy}`],
       ["Merchant", `${model.name(last.merchant)} sees ${sees}`],
+      ["Transactions", hasLedger() && known.length > 0 && txLinks(known)],
       ["Balances", have && `the merchant has ${have.merchant}; the attacker has ${have.attacker}`],
     ]);
   };

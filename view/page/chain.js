@@ -1,11 +1,14 @@
 // The tree of blocks, who is on which tip, and the facts of one block.
 
 import { fill, part, say, svg, terms } from "./dom.js";
-import { clipped, count, engineName, number, percent, short, stopwatch } from "./words.js";
+import { blockLink, hasLedger, ledgerUrl, txLinks } from "./links.js";
+import { clipped, count, engineName, number, percent, stopwatch } from "./words.js";
 
 /** The most heights that are drawn, and the size of a block's cell. */
 const HEIGHTS_MAX = 40;
 const [COLUMN, ROW] = [54, 54];
+/** The height of the link below a block. */
+const LINK = 12;
 
 /**
  * Gives the main chain the row 0, and each other branch the first row that is free at its heights.
@@ -27,7 +30,7 @@ function rowsOf({ model, moment }, blocks) {
   return rows;
 }
 
-/** @param {Page} page @param {Block} block @returns {[string, string | false][]} */
+/** @param {Page} page @param {Block} block @returns {import("./dom.js").Term[]} */
 function factsOf({ model, moment }, block) {
   const { seal } = block;
   const [maker, step] = [model.maker(block), model.attacks.at(moment.time)];
@@ -43,7 +46,12 @@ function factsOf({ model, moment }, block) {
   return [
     [
       `Block ${number(block.height)}`,
-      `${short(block.id)}${by}, seen at ${stopwatch(block.time_ms)}; ${count(block.payments.length, "transaction")}, ${count(block.bytes, "byte")}`,
+      [
+        blockLink(block.id),
+        `${by}, seen at ${stopwatch(block.time_ms)}; ${count(block.payments.length, "transaction")}`,
+        ...(hasLedger() && block.payments.length > 0 ? [" (", ...txLinks(block.payments, 2), ")"] : []),
+        `, ${count(block.bytes, "byte")}`,
+      ],
     ],
     [
       "Era",
@@ -67,10 +75,7 @@ function factsOf({ model, moment }, block) {
       "In the chain of",
       having.length === moment.present.length ? "all nodes" : model.names(having) || "no node: it is stale",
     ],
-    [
-      "Not in the main chain",
-      lost.length > 0 && `${count(lost.length, "transaction")}: ${lost.slice(0, 6).map(short).join(", ")}`,
-    ],
+    ["Not in the main chain", lost.length > 0 && [`${count(lost.length, "transaction")}: `, ...txLinks(lost)]],
     ["Attack", block.payments.includes(step?.payment ?? "") && "it holds the payment to the merchant"],
     [
       "Attack",
@@ -83,10 +88,12 @@ function factsOf({ model, moment }, block) {
 /** @param {Page} page */
 export function chain(page) {
   const scroller = part("tree");
-  let wasAtEnd = true;
-  scroller.onscroll = () => {
-    wasAtEnd = scroller.scrollLeft + scroller.clientWidth > scroller.scrollWidth - COLUMN;
-  };
+  let isAtEnd = true;
+  let lastLeft = 0;
+  part("live").addEventListener("click", () => {
+    isAtEnd = true;
+    scroller.scrollLeft = scroller.scrollWidth;
+  });
   return () => {
     const { model, moment, choice } = page;
     const chosen = model.blockById.get(choice.block);
@@ -98,32 +105,34 @@ export function chain(page) {
     const blocks = known.filter((block) => block.height > highest - HEIGHTS_MAX && block.height <= highest);
     const step = model.attacks.at(moment.time);
     const tips = [...moment.holders].map(([tip, nodes]) => [tip.id, nodes.length]);
-    const scrolled = scroller.scrollLeft;
-    if (
-      fill(
-        "tree",
-        [
-          blocks.length,
-          blocks.at(-1)?.id,
-          moment.tip?.id,
-          tips,
-          model.eraStarts.size,
-          choice.block,
-          choice.nodes,
-          step?.text,
-          scroller.clientWidth,
-        ],
-        () => [tree(page, blocks)],
-      )
-    ) {
-      scroller.scrollLeft = wasAtEnd ? scroller.scrollWidth : scrolled;
-    }
+    // Scroll events come late, and also when the tree changes, so they do not tell what the reader did.
+    const { scrollLeft, clientWidth, scrollWidth } = scroller;
+    if (scrollLeft !== lastLeft) isAtEnd = scrollLeft + clientWidth > scrollWidth - COLUMN;
+    const isRedrawn = fill(
+      "tree",
+      [
+        blocks.length,
+        blocks.at(-1)?.id,
+        moment.tip?.id,
+        tips,
+        model.eraStarts.size,
+        choice.block,
+        choice.nodes,
+        step?.text,
+        scroller.clientWidth,
+      ],
+      () => [tree(page, blocks)],
+    );
+    if (isRedrawn) scroller.scrollLeft = isAtEnd ? scroller.scrollWidth : scrollLeft;
+    lastLeft = scroller.scrollLeft;
     const block = chosen ?? moment.tip;
     terms("block", block ? factsOf(page, block) : []);
     const view = model.era.views.at(moment.time);
     say(
       "chain-hint",
-      view ? `${model.name(view.primary)} leads ${model.era.round} ${view.view}.` : "The main chain is the top row.",
+      view
+        ? `${model.name(view.primary)} leads ${model.era.round} ${view.view}.`
+        : "The main chain is the top row. Pale blocks are empty.",
     );
   };
 }
@@ -133,9 +142,10 @@ function tree(page, blocks) {
   const { model, moment, choice } = page;
   const rows = rowsOf(page, blocks);
   const lowest = Math.min(...blocks.map((block) => block.height));
+  const linkHeight = hasLedger() ? LINK : 0;
   const place = (/** @type {Block} */ block) => [
     (block.height - lowest) * COLUMN + 30,
-    (rows.get(block) ?? 0) * ROW + 30,
+    (rows.get(block) ?? 0) * (ROW + linkHeight) + 30,
   ];
   const step = model.attacks.at(moment.time);
   /** @type {Map<Block, string>} */
@@ -157,9 +167,9 @@ function tree(page, blocks) {
     const mark = block.payments.includes(step?.payment ?? "")
       ? "payment"
       : block.payments.includes(step?.rival ?? "") && "double spend";
-    const classes = `block ${standing}${isMarked ? " marked" : ""}`;
+    const classes = `block ${standing}${block.payments.length === 0 ? " empty" : ""}${isMarked ? " marked" : ""}`;
     const maker = model.eraStarts.has(block.id) ? "a switch" : model.name(model.maker(block));
-    const title = `Block ${block.height} by ${maker}${holders.length > 0 ? `, the tip of ${model.names(holders)}` : ""}`;
+    const title = `Block ${block.height} by ${maker}, with ${count(block.payments.length, "transaction")}${holders.length > 0 ? `, the tip of ${model.names(holders)}` : ""}`;
     return svg(
       "g",
       {
@@ -176,7 +186,11 @@ function tree(page, blocks) {
       svg("text", { y: 4, class: "height" }, String(block.height)),
       mark && svg("text", { y: -17 }, mark),
       holders.length > 0 &&
-        svg("text", { y: 26 }, holders.length === 1 ? model.name(holders[0]) : count(holders.length, "node")),
+        svg(
+          "text",
+          { y: 26 + linkHeight },
+          holders.length === 1 ? model.name(holders[0]) : count(holders.length, "node"),
+        ),
     );
   });
   const [width, height] = [0, 1].map((axis) => Math.max(0, ...blocks.map((block) => place(block)[axis])) + 40);
@@ -193,6 +207,17 @@ function tree(page, blocks) {
     );
   });
   // The name of an era takes two columns.
-  const size = { width: width + (eras.some(Boolean) ? COLUMN : 0), height };
-  return svg("svg", size, svg("path", { class: "edge", d: edges.join("") }), ...eras, ...boxes);
+  const size = { width: width + (eras.some(Boolean) ? COLUMN : 0), height: height + linkHeight / 2 };
+  const links = hasLedger() ? blocks.map((block) => linkBelow(block, place(block))) : [];
+  return svg("svg", size, svg("path", { class: "edge", d: edges.join("") }), ...eras, ...boxes, ...links);
+}
+
+/** A click on a block chooses it, and one on this link opens it. @param {Block} block @param {number[]} place */
+function linkBelow({ id, height, payments }, [x, y]) {
+  return svg(
+    "a",
+    { href: ledgerUrl("block", id), "data-key": `block ${id}` },
+    svg("title", {}, `Open block ${height}`),
+    svg("text", { x, y: y + 25 }, payments.length > 0 ? `${number(payments.length)} tx` : "empty"),
+  );
 }

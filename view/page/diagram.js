@@ -1,6 +1,7 @@
 // The panel with the space-time diagram: its window, its axis, and the causes of a message.
 
-import { download, field, fill, part, say, svg } from "./dom.js";
+import { download, field, fill, part, svg } from "./dom.js";
+import { blockLink, txLink } from "./links.js";
 import { nearest } from "./network.js";
 import { arrow, happenings, inOrder, lineOf, spaceTime } from "./spacetime.js";
 import { CLASSES, caption, classOf, count, duration, isMinor, short } from "./words.js";
@@ -132,7 +133,8 @@ export function diagram(page) {
     ].filter(Boolean);
     const shown = limits.length > 0 ? ` Shown: ${limits.join(", ")}.` : "";
     const usual = `${model.hasChain ? "A square is a new tip. " : ""}Click an arrow for its causes.${shown}`;
-    say("diagram-hint", marked[0] ? `${facts(model, marked[0])}, and what led to it.` : usual);
+    const hint = marked[0] ? [...facts(model, marked[0]), ", and what led to it."] : [usual];
+    fill("diagram-hint", hint, () => hint);
   };
 }
 
@@ -141,5 +143,10 @@ function facts(model, message) {
   const { kind, text, about, bytes, from, to, sent, arrived } = message;
   const what = text ? caption(model, message) : `${kind}${about ? ` about ${short(about)}` : ""}`;
   const size = bytes > 0 ? `, ${count(bytes, "byte")}` : "";
-  return `${what}${size}, from ${model.name(from)} to ${model.name(to)} in ${duration(arrived - sent)}`;
+  const block = about && model.blockById.has(about) && blockLink(about, what);
+  const transaction = about && model.payments.has(about) && txLink(about, what);
+  return [
+    block || transaction || what,
+    `${size}, from ${model.name(from)} to ${model.name(to)} in ${duration(arrived - sent)}`,
+  ];
 }

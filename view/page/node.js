@@ -2,6 +2,7 @@
 
 import { part, say, terms } from "./dom.js";
 import { roleText, tallyText, valueTexts } from "./lanes.js";
+import { addressLink, blockLink, hasLedger, mempoolLink } from "./links.js";
 import { isLive, nodeDetails } from "./session.js";
 import { count, number, percent, short } from "./words.js";
 
@@ -38,7 +39,7 @@ export function nodePanel(page) {
         page.choose({});
       });
     }
-    const [tip, tables, { share, role }] = [
+    const [tip, tables, { address, name, share, role }] = [
       moment.tips[node],
       model.nodes[node].tables.at(moment.time),
       model.nodesAt(moment.time)[node],
@@ -55,7 +56,22 @@ export function nodePanel(page) {
       ["State", [role, ...moment.badges(node)].filter(Boolean).join(", ") || "running"],
       ["Engine", engine && [roleText(model, engine), ...valueTexts(engine)].join("; ")],
       ["Votes", engine?.tallies?.map((it) => `${tallyText(it)}: ${model.names(it.voters)}`).join("; ")],
-      ["Tip", tip && `block ${number(tip.height)} (${short(tip.id)}), ${STANDINGS[moment.standing(node)]}`],
+      [
+        "Tip",
+        tip && [
+          blockLink(tip.id, `block ${number(tip.height)} (${short(tip.id)})`),
+          `, ${STANDINGS[moment.standing(node)]}`,
+        ],
+      ],
+      [
+        "Ledger",
+        hasLedger() &&
+          role !== "attacker" && [
+            mempoolLink(name, "mempool"),
+            address && ", ",
+            address && addressLink(address, "wallet for rewards"),
+          ],
+      ],
       ["Share", share !== undefined && `${percent(share)} of the ${model.era.power}`],
       ["Peers", model.names(peers(false), 12) || "none"],
       ["Cut from", model.names(peers(true), 12)],

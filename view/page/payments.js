@@ -1,7 +1,8 @@
 // Sends transactions, follows them, and plots throughput and latency.
 
 import { field, fill, html, onSubmit, options, part } from "./dom.js";
-import { CLASSES, count, duration, number, short, stopwatch } from "./words.js";
+import { blockLink, txLink } from "./links.js";
+import { CLASSES, count, duration, number, stopwatch } from "./words.js";
 
 const ROWS_MAX = 6;
 const POINTS = 40;
@@ -54,7 +55,13 @@ function progress({ moment }, { id, accepted, blocks, submitted }) {
   const confirmations = moment.confirmations(id, moment.tip);
   const block = blocks.find((it) => moment.main.has(it));
   if (block)
-    return `${count(confirmations, "confirmation")}; in block ${number(block.height)} after ${duration(Math.max(0, block.time_ms - (submitted?.time_ms ?? 0)))}`;
+    return html(
+      "span",
+      {},
+      `${count(confirmations, "confirmation")}; in `,
+      blockLink(block.id, `block ${number(block.height)}`),
+      ` after ${duration(Math.max(0, block.time_ms - (submitted?.time_ms ?? 0)))}`,
+    );
   if (blocks.some((it) => it.time_ms <= moment.time)) return "not in the main chain: its block is on another branch";
   const reached = accepted.filter((it) => it.time_ms <= moment.time).length;
   return reached > 1 ? `spread to ${count(Math.min(reached, moment.present.length), "node")}` : "accepted";
@@ -93,7 +100,7 @@ export function payments(page) {
             ? " (double spend)"
             : "";
     const rows = list.map((it) => [
-      short(it.id) + noteOn(it.id),
+      html("span", {}, txLink(it.id), noteOn(it.id)),
       it.submitted ? model.name(it.submitted.node) : "",
       progress(page, it),
     ]);

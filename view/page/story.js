@@ -1,6 +1,7 @@
 // What has happened, in sentences.
 
 import { fill, html, options } from "./dom.js";
+import { blockLink, hasLedger, txLinks } from "./links.js";
 import { isMember } from "./model.js";
 import { tellEngine, tellHops, tellLeader } from "./protocol-story.js";
 import { messagesOf } from "./search.js";
@@ -67,6 +68,7 @@ export class Story {
       case "conflict": {
         const pair = [record.kept, record.seen].sort().map(short).join(" and ");
         return this.join(record, pair, (who) => `${who} saw the transactions ${pair} spend the same UTXO.`, {
+          transactions: () => [record.kept, record.seen].sort(),
           tone: "quiet",
         });
       }
@@ -255,9 +257,12 @@ export class Story {
     if (!old || !tip) return;
     const fork = old.height - record.depth;
     const [dropped, adopted] = [old, tip].map((block) => model.branch(block, fork));
-    const text = (/** @type {string} */ who) => {
+    const transactions = () => {
       const kept = new Set(adopted.flatMap((block) => block.payments));
-      const lost = dropped.flatMap((block) => block.payments).filter((id) => !kept.has(id));
+      return dropped.flatMap((block) => block.payments).filter((id) => !kept.has(id));
+    };
+    const text = (/** @type {string} */ who) => {
+      const lost = transactions();
       const makers = model.names([...new Set(adopted.flatMap((block) => model.maker(block) ?? []))], 3);
       const isMerchants = model.attacks.values.some((step) => lost.includes(step.payment));
       const payments = ` That reverted ${count(lost.length, "transaction")}${isMerchants ? ", the merchant's included" : ""}.`;
@@ -265,7 +270,7 @@ export class Story {
       const branch = isSwitch ? "the new era" : `a heavier branch${makers && ` by ${makers}`}`;
       return `${who} dropped ${count(record.depth, "block")} for ${branch}.${lost.length > 0 ? payments : ""}`;
     };
-    this.join(record, `from ${old.id}`, text, { block: old.id, tone: "loud" });
+    this.join(record, `from ${old.id}`, text, { block: old.id, transactions, tone: "loud" });
   }
 }
 
@@ -309,8 +314,16 @@ export function storyPanel(page, story) {
           "li",
           {},
           html("button", attributes, html("time", {}, model.stamp(line.time)), sentence(model, line)),
+          hasLedger() && linksOf(line),
         );
       }),
     );
   };
+}
+
+/** The links beside a line: to its transactions, or else to its block. @param {Line} line */
+function linksOf({ block, transactions }) {
+  const ids = transactions?.() ?? [];
+  if (ids.length > 0) return html("small", {}, "tx ", ...txLinks(ids, 2));
+  return block && html("small", {}, "block ", blockLink(block));
 }

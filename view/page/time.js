@@ -78,7 +78,8 @@ export function timeControls(page) {
   part("live").onclick = () => {
     if (!model.header.is_simulated) field("speed").value = String(usual);
     Object.assign(clock, { isPlaying: true, follows: true, speed: Number(field("speed").value) });
-    changed();
+    // A chosen block would hold the chain and the diagram in the past.
+    page.choose({ block: "", during: [] });
   };
   part("speed").onchange = () => {
     clock.speed = Number(field("speed").value);

@@ -295,6 +295,8 @@ interface Line {
   nodes: number[];
   text: (who: string) => string;
   block?: string;
+  /** The transactions that it tells of. */
+  transactions?: () => string[];
   /** A quiet line gives way to the next quiet one. */
   tone?: "quiet" | "loud";
   /** Only a lecture tells details, and it leaves routine out. */

@@ -34,6 +34,35 @@ async function attack(strategy, share, confirmations) {
   await press(live, "Start");
 }
 
+test("a simulation says that it has no ledger, and has no links to one", async () => {
+  await sees(live, "#no-ledger", "A simulation holds no ledger");
+  await live.locator("#tree .block").first().waitFor();
+  assert.equal(await live.locator('a[href*="view="]').count(), 0);
+});
+
+test("Live brings the chain back from a line of the story to its tip", async () => {
+  const { url, stop } = await bench.serve("sim", "run", "live.toml", "--view");
+  const page = await bench.open(url, { viewport: { width: 1120, height: 800 } });
+  await page.selectOption("#speed", { index: 6 });
+  await sees(page, "#story", /Block \d\d/);
+  await press(page, "Pause");
+  await page
+    .locator("#story button", { hasText: /Block \d\d/ })
+    .first()
+    .click();
+  const chosen = Number(await page.textContent("#tree .marked .height"));
+  await page.locator("#tree .block").first().scrollIntoViewIfNeeded();
+  await press(page, "Live");
+  // The chain ends 20 heights above a chosen block.
+  await page.waitForFunction((height) => {
+    const tip = [...document.querySelectorAll("#tree .tip .height")].at(-1);
+    const edge = document.querySelector("#tree").getBoundingClientRect().right;
+    return Number(tip?.textContent) > height + 20 && tip.getBoundingClientRect().right < edge;
+  }, chosen);
+  await page.close();
+  await stop();
+});
+
 test("a tile with a long text moves nothing", async () => {
   const top = async () => (await live.locator("main").boundingBox()).y;
   const usual = await top();

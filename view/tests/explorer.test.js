@@ -1,0 +1,171 @@
+// The explorer on real nodes. The tests share one network, and each goes on where the last has ended.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { Bench, MARKUP, sees, until } from "./harness.js";
+
+const bench = new Bench();
+const synod = (line) => bench.synod(...line.split(" "));
+let url;
+let page;
+/** The two transactions of the tutorial's double spend, and the block that has confirmed the first. */
+let honest;
+let back;
+let staleBlock;
+
+before(async () => {
+  ({ url } = await bench.serve("up", "--with-parent", "--block-time", "500ms"));
+  page = await bench.open(url);
+});
+after(() => bench.close());
+
+const card = ({ id }) => `.transaction[data-id="${id}"]`;
+/** The panels know only this much of an id. */
+const beginning = (id) => id.slice(0, 16);
+const linkTo = ({ id }) => `a[href*="${beginning(id)}"]`;
+const click = (selector, hasText) => page.locator(selector, { hasText }).first().click();
+const title = (text) => sees(page, "#explorer-title", text);
+const says = (transaction, status, nodes) => sees(page, `${card(transaction)} [data-status=${status}] .nodes`, nodes);
+
+async function lookUp(text) {
+  await page.keyboard.press("/");
+  await page.keyboard.insertText(text);
+  await page.keyboard.press("Enter");
+}
+
+/** Presses Tab until an element has the focus, and then Enter. */
+async function enter(selector) {
+  await page.locator(selector).first().waitFor();
+  await until(`Tab reaches ${selector}`, async () => {
+    await page.keyboard.press("Tab");
+    return page.evaluate((wanted) => document.activeElement.matches(wanted), selector);
+  });
+  await page.keyboard.press("Enter");
+}
+
+test("clicks lead from a wallet's name to both sides of a double spend, and to its end", async () => {
+  honest = await synod("tx sign --from alice --to bob --amount 5 --out honest.tx");
+  const [utxo] = honest.spends;
+  back = await synod(`tx sign --from alice --spend ${utxo.tx}:${utxo.index} --to alice --amount 5 --out back.tx`);
+  // With two miners, Bob's side could come to rest in a fork.
+  await synod("fault rest peer2");
+  await synod("fault partition peer1,peer2|rest");
+  await synod("tx submit honest.tx --peer peer1 --wait 1");
+  await synod("fault rest peer1,peer2");
+  await synod("tx submit back.tx --peer peer5 --wait 1");
+
+  await click("#ledger-links a", "alice");
+  await sees(page, ".disagreement", "The nodes disagree");
+  await sees(page, ".answer", /^peer1, peer2 say994\.99999\scoins/);
+  await sees(page, ".answer", /^peer3, peer4, peer5 say999\.99999\scoins/);
+  await click(`.history ${linkTo(back)}`);
+  await sees(page, card(back), /alice pays 9\.99999\scoins back to alice/);
+  await page.goBack();
+  await click(`.history ${linkTo(honest)}`);
+  await sees(page, card(honest), /alice pays 5\scoins to bob/);
+  await sees(page, ".double-spend", new RegExp(`${utxo.tx.slice(0, 6)}\\w*:${utxo.index} \\(10\\scoins of alice`));
+  await says(honest, "confirmed", /^peer1, peer2 say/);
+  await says(honest, "conflicted", /^peer3, peer4, peer5 say/);
+  await says(back, "confirmed", /^peer3, peer4, peer5 say/);
+  await says(back, "conflicted", /^peer1, peer2 say/);
+  const [left, right] = await Promise.all([honest, back].map((it) => page.locator(card(it)).boundingBox()));
+  assert.ok(left.x + left.width <= right.x, "they stand side by side");
+
+  staleBlock = { id: (await synod("tx submit honest.tx --peer peer1 --wait 1")).block };
+  // Alice's side needs a lead, however lucky Bob's was.
+  const height = async (node) => (await synod(`chain --limit 1 --peer ${node}`)).height;
+  const { confirmations } = await synod("tx submit back.tx --peer peer5");
+  const missing = (await height("peer1")) + 6 - (await height("peer5"));
+  await synod(`tx submit back.tx --peer peer5 --wait ${confirmations + Math.max(1, missing)}`);
+  await synod("fault heal");
+  await says(honest, "reversed", /^peer1, peer2/);
+  await says(back, "confirmed", "peer1, peer2, peer3, peer4, peer5");
+  await sees(page, ".double-spend", /bob lost these 5\scoins/);
+  await click(`${card(honest)} ${linkTo(staleBlock)}`);
+  await sees(page, ".answer[data-status=stale]", "peer1");
+  await sees(page, ".validity", "target");
+  await click("table.transactions a", "bob");
+  await sees(page, ".balance", /^1,000\scoins/);
+  await sees(page, ".conflicted", /alice pays 5\scoins to bob.*Reversed/);
+});
+
+test("the keyboard alone follows a UTXO across a switch of the engine", async () => {
+  await synod("switch pbft");
+  const later = await synod(`tx sign --from alice --spend ${back.id}:0 --to carol --amount 2 --out later.tx`);
+  const { block } = await synod("tx submit later.tx --wait 1");
+  await lookUp(back.id.slice(0, 12));
+  await enter(`${card(back)} .outputs ${linkTo(later)}`);
+  await says(later, "final", "peer1, peer2, peer3, peer4, peer5");
+  await enter(`${card(later)} .merkle summary`);
+  await sees(page, ".merkle dt", "Root");
+  await enter(`.answer ${linkTo({ id: block })}`);
+  await sees(page, ".validity", /pBFT, in era 2.*of 5 validators/);
+  await enter(`table.transactions ${linkTo(later)}`);
+  await enter(`.inputs ${linkTo(back)}`);
+  await enter(`${card(back)} [data-status=final] a[href*="view=block"]`);
+  await sees(page, ".validity", "proof of work");
+
+  await page.keyboard.press("Escape");
+  await page.locator(`#tree .block:not(.empty)[data-key="${beginning(block)}"]`).waitFor();
+  await page.locator("#tree .block.empty").first().waitFor();
+  for (const link of [`#tree ${linkTo({ id: block })}`, `#block ${linkTo(later)}`, `#story ${linkTo({ id: block })}`]) {
+    await click(link);
+    await title(/^(Block|Transaction) /);
+    await page.keyboard.press("Escape");
+  }
+});
+
+test("a list keeps its page and the focus while the ledger changes, and a node that is down is named", async () => {
+  await lookUp("dave");
+  await title("Wallet dave");
+  await enter('.pager [data-key="skip Next"]');
+  await sees(page, ".pager", "26 to 50 of 100");
+  await synod("tx send --from erin --to dave --amount 1 --wait 1");
+  await synod("fault crash peer5");
+  await sees(page, ".absent", "Down: peer5");
+  await sees(page, ".pager", "26 to 50 of 101");
+  assert.equal(await page.textContent(":focus"), "Next");
+  await page.reload();
+  await sees(page, ".pager", "26 to 50 of 101");
+});
+
+test("every view has an address, and fits a narrow screen", async () => {
+  await page.setViewportSize({ width: 400, height: 800 });
+  for (const [address, heading] of [
+    ["home", "Blocks and wallets"],
+    [`tx&id=${honest.id}`, "Transaction"],
+    [`block&id=${staleBlock.id}`, "Block"],
+    ["address&id=alice", "Wallet alice"],
+    ["mempool", "Mempool"],
+    ["find&id=miner", "Search"],
+  ]) {
+    await page.goto(`${url}#view=${address}`);
+    await title(heading);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), address);
+  }
+});
+
+test("markup in the search field or the page's address stays text", async () => {
+  await lookUp(`${MARKUP}\u202e`);
+  await title(`${MARKUP}\\u202e`);
+  const places = ["address", "block", "mempool", "tx", MARKUP, "constructor"].map((view) => ({ view, id: MARKUP }));
+  for (const place of [...places, { view: "tx", id: ".." }, { view: "address", id: "bob", skip: MARKUP }]) {
+    await page.goto(`${url}#view=mempool`);
+    await title("Mempool");
+    await page.goto(`${url}#${new URLSearchParams(place)}`);
+    await title(/Nothing to show|No such view/);
+    assert.equal(await page.locator("img").count(), 0);
+  }
+  assert.deepEqual(bench.problems, []);
+});
+
+test("a recording of real nodes says that it has no ledger, and has no links to one", async () => {
+  const recording = await fetch(new URL("v1/recording", url));
+  await page.close();
+  const replay = await bench.serve("view", bench.write("run.jsonl", await recording.text()));
+  page = await bench.openAtEnd(replay.url);
+  await sees(page, "#no-ledger", "A recording holds no ledger");
+  assert.equal(await page.locator('a[href*="view="]').count(), 0);
+  await page.goto(`${replay.url}#view=tx&id=${honest.id}`);
+  await title("No ledger");
+});
