@@ -89,7 +89,7 @@ pub fn page(
             let Moment { height, tip, pending: mut transactions } =
                 request.catch_up(pending).await?;
             let read = move |index: &Index| {
-                Ok((index.page(address, before, count_max)?, index.pruned_up_to()?))
+                Ok((index.page(address, before, count_max)?, index.gaps()?.history))
             };
             let Some((page, pruned_up_to)) = request.read(tip, read).await? else { continue };
             transactions.extend(page.entries);
@@ -110,7 +110,7 @@ pub fn spenders(api: &Api, id: TxId) -> BoxFuture<'_, Result<Spenders, Failure>>
             let created = height_of(api, id, tip).await?;
             let read = move |index: &Index| {
                 let confirmed = created.map(|created| index.spenders(id, created)).transpose()?;
-                Ok((confirmed.unwrap_or_default(), index.pruned_up_to()?))
+                Ok((confirmed.unwrap_or_default(), index.gaps()?.spenders))
             };
             let Some((confirmed, pruned)) = request.read(tip, read).await? else { continue };
             spenders.extend(confirmed);
@@ -236,20 +236,6 @@ mod tests {
                 assert_eq!(ask(&history).or_else(|| ask(&history)), Some(1), "page {number}");
             }
         }
-    }
-
-    #[test]
-    fn an_index_with_a_row_for_each_transaction_is_replaced() {
-        type EntryKey = ([u8; 20], (u64, u32));
-        let folder = tempfile::tempdir().expect("a directory");
-        let database = redb::Database::create(folder.path().join(FILE)).expect("a new file");
-        let transaction = database.begin_write().expect("a transaction");
-        let entries = redb::TableDefinition::<EntryKey, ()>::new("entries");
-        transaction.open_table(entries).expect("a new table");
-        transaction.commit().expect("committed");
-        drop(database);
-        let history = History::new(Some(folder.path().to_owned()));
-        assert_eq!([(); 2].map(|()| ask(&history)), [None, Some(1)]);
     }
 
     #[test]

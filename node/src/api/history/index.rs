@@ -1,7 +1,9 @@
 //! The tables of the index. They have all that a page shows, so a page reads no block.
 //!
 //! A row costs far more than its bytes, so each holds many transactions of a block, and no table is
-//! sorted by transaction id. A file with tables of other types is replaced.
+//! sorted by transaction id.
+
+mod earlier;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,20 +18,23 @@ use serde::de::DeserializeOwned;
 use synod_ledger::{Address, BlockId, Height, OutPoint, TxId};
 use synod_machine::{Bytes, wire};
 
+use self::earlier::EarlierRows;
 use super::{Transfer, TxPlace};
 use crate::api::types::{HistoryEntry, Spender};
 
-/// The indexed blocks of the main chain by height: the id, and the height of the last pruned block
-/// up to this one, or 0.
-const BLOCKS: TableDefinition<u64, ([u8; 32], u64)> = TableDefinition::new("blocks");
+/// The indexed blocks of the main chain by height: the id, and the [`Gaps`] up to this one, with 0
+/// for none.
+const BLOCKS: TableDefinition<u64, BlockRow> = TableDefinition::new("chain");
 /// The [`Transfer`]s by height and number of their chunk.
-const TRANSFERS: TableDefinition<(u64, u32), Encoded> = TableDefinition::new("transfers");
+const TRANSFERS: TableDefinition<(u64, u32), Encoded> = TableDefinition::new("chunks");
 /// By address and height: the positions of the transactions that concern the address.
-const ENTRIES: TableDefinition<([u8; 20], u64), Encoded> = TableDefinition::new("entries");
+const ENTRIES: TableDefinition<([u8; 20], u64), Encoded> = TableDefinition::new("positions");
 /// The [`Spend`]s by the heights at which the outputs were created and spent.
 const SPENDS: TableDefinition<(u64, u64), Encoded> = TableDefinition::new("spends");
 /// By height: the heights whose outputs the block spends. A reorganisation finds its rows by them.
 const SOURCES: TableDefinition<u64, Encoded> = TableDefinition::new("sources");
+
+type BlockRow = ([u8; 32], (u64, u64));
 
 /// A list in the wire format.
 type Encoded = &'static [u8];
@@ -63,6 +68,12 @@ pub(super) struct Page {
     pub(super) entries: Vec<HistoryEntry>,
     /// Where the next page begins, if there is one.
     pub(super) next: Option<TxPlace>,
+}
+
+/// The last block that was pruned before it could be indexed, for each use of the index.
+pub(super) struct Gaps {
+    pub(super) history: Option<Height>,
+    pub(super) spenders: Option<Height>,
 }
 
 impl Index {
@@ -105,11 +116,11 @@ impl Index {
         Ok(transaction.commit()?)
     }
 
-    /// The last block that was pruned before it could be indexed.
-    pub(super) fn pruned_up_to(&self) -> Result<Option<Height>, redb::Error> {
+    pub(super) fn gaps(&self) -> Result<Gaps, redb::Error> {
         let blocks = self.database.begin_read()?.open_table(BLOCKS)?;
-        let height = blocks.last()?.map(|(_, block)| Height(block.value().1));
-        Ok(height.filter(|height| *height > Height::GENESIS))
+        let (history, spenders) = blocks.last()?.map_or((0, 0), |(_, block)| block.value().1);
+        let gap = |height| (height > 0).then_some(Height(height));
+        Ok(Gaps { history: gap(history), spenders: gap(spenders) })
     }
 
     /// At most `count_max` transactions of `address` before a place.
@@ -161,7 +172,8 @@ impl Index {
 
 /// The tables while they are written.
 struct Tables<'a> {
-    blocks: Table<'a, u64, ([u8; 32], u64)>,
+    blocks: Table<'a, u64, BlockRow>,
+    earlier: EarlierRows<'a>,
     transfers: Table<'a, (u64, u32), Encoded>,
     entries: Table<'a, ([u8; 20], u64), Encoded>,
     spends: Table<'a, (u64, u64), Encoded>,
@@ -172,6 +184,7 @@ impl<'a> Tables<'a> {
     fn open(transaction: &'a WriteTransaction) -> Result<Self, redb::Error> {
         Ok(Self {
             blocks: transaction.open_table(BLOCKS)?,
+            earlier: EarlierRows::open(transaction)?,
             transfers: transaction.open_table(TRANSFERS)?,
             entries: transaction.open_table(ENTRIES)?,
             spends: transaction.open_table(SPENDS)?,
@@ -201,12 +214,15 @@ impl<'a> Tables<'a> {
     /// Adds the block after the last one.
     fn push(&mut self, block: &IndexedBlock) -> Result<(), redb::Error> {
         let height = block.height.0;
-        let Some(Content { transfers, spends }) = &block.content else {
-            self.blocks.insert(height, (block.id.0.0, height))?;
-            return Ok(());
+        let earlier = self.earlier.take(block.height, block.id)?;
+        let transfers = block.content.as_ref().map_or(&earlier, |content| &content.transfers);
+        let (history, spenders) = self.blocks.last()?.map_or((0, 0), |(_, block)| block.value().1);
+        let gaps = match block.content {
+            Some(_) => (history, spenders),
+            None if earlier.is_empty() => (height, height),
+            None => (history, height),
         };
-        let pruned_up_to = self.blocks.last()?.map_or(0, |(_, block)| block.value().1);
-        self.blocks.insert(height, (block.id.0.0, pruned_up_to))?;
+        self.blocks.insert(height, (block.id.0.0, gaps))?;
         for (number, chunk) in (0..).zip(transfers.chunks(CHUNK_TRANSFERS as usize)) {
             self.transfers.insert((height, number), wire::encode(&chunk).as_slice())?;
         }
@@ -220,6 +236,7 @@ impl<'a> Tables<'a> {
             positions.dedup();
             self.entries.insert((address.0.0, height), wire::encode(&positions).as_slice())?;
         }
+        let Some(Content { spends, .. }) = &block.content else { return Ok(()) };
         for (created, outputs) in spends {
             self.spends.insert((created.0, height), wire::encode(outputs).as_slice())?;
         }
