@@ -282,8 +282,11 @@ pub(crate) fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outco
     if info.is_final || info.replies.is_some() {
         return Outcome::Final;
     }
-    let was_confirmed =
-        !info.taken_back.is_empty() || other_nodes.iter().any(|node| !node.taken_back.is_empty());
+    // After an ordinary fork a node confirms the transaction again, which reverses nothing.
+    let has_reversed = |node: &Sighting| {
+        node.status == TransactionStatus::Conflicted && !node.taken_back.is_empty()
+    };
+    let was_confirmed = !info.taken_back.is_empty() || other_nodes.iter().any(has_reversed);
     match info.status {
         TransactionStatus::Confirmed => Outcome::Confirmed,
         TransactionStatus::Conflicted if was_confirmed => Outcome::Reversed,
@@ -302,3 +305,24 @@ pub(crate) fn is_unknown(error: &LocalnetError) -> bool {
 const SEARCHED_MAX: u32 = 1_000;
 /// How long another node may take to answer. One that hangs must not hold up the report.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::{BlockId, Payment};
+
+    use super::*;
+
+    #[test]
+    fn a_fork_at_another_node_reverses_a_transaction_only_if_it_has_lost_there() {
+        let info = synod_node::api::lookup::conflicted(&Tx::from(Payment::default()));
+        for (status, expected) in [
+            (TransactionStatus::Confirmed, Outcome::Conflicted),
+            (TransactionStatus::Conflicted, Outcome::Reversed),
+            (TransactionStatus::Pending, Outcome::Conflicted),
+        ] {
+            let taken_back = vec![AbandonedBlock { height: Height(1), block: BlockId::default() }];
+            let other = Sighting { peer: "peer2".to_owned(), status, taken_back };
+            assert_eq!(outcome(&info, &[other]), expected, "{status:?}");
+        }
+    }
+}
