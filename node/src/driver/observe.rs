@@ -46,7 +46,9 @@ impl Driver {
             ChainNode::Full(replica) => tree.get(&replica.tip()).expect("the tip is in the tree"),
             ChainNode::Light(_) => tree.best_header(),
         };
-        let chain = std::iter::successors(Some(tip), |block| tree.get(&block.header().parent))
+        // A node that is starting has stored blocks above its tip, and will not report them again.
+        let newest = if chain_node.is_settled() { tip } else { tree.best() };
+        let chain = std::iter::successors(Some(newest), |block| tree.get(&block.header().parent))
             .take(BLOCKS_TOLD);
         let archive = self.parts.handle.archive();
         for id in chain.map(|block| block.id()).collect::<Vec<_>>().iter().rev() {
