@@ -17,6 +17,7 @@ pub mod error;
 mod error_bodies;
 pub mod events;
 pub mod extract;
+mod forks;
 pub mod headers;
 pub mod history;
 pub mod ids;
@@ -72,6 +73,8 @@ pub struct Api {
     history: Arc<History>,
     /// The rules of the eras whose headers were asked for.
     era_rules: Arc<validity::EraCache>,
+    /// The blocks off the main chain.
+    forks: Arc<forks::ForkIndex>,
     /// Permits for concurrent reads.
     readers: Arc<Semaphore>,
     /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all
@@ -128,6 +131,7 @@ pub fn router(
         stop,
         gate: watch::Sender::default(),
         era_rules: Arc::default(),
+        forks: Arc::default(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };

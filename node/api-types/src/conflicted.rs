@@ -27,7 +27,7 @@ pub struct ConflictedQuery {
 /// The answer of `GET /v1/conflicted`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ConflictedList {
-    /// Those of stale blocks, from the latest fork back, and then those that the mempool refused.
+    /// Those of stale blocks, from the highest down, and then those that the mempool refused.
     pub transactions: Vec<TransactionInfo>,
     /// Whether there may be more: beyond the limit, or in stale blocks that were not searched.
     pub is_partial: bool,

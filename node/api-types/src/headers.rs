@@ -47,6 +47,36 @@ pub struct HeaderInfo {
     pub siblings: Vec<BlockId>,
     /// What its seal shows. A block whose `status` is `invalid` has a seal, too.
     pub validity: Validity,
+    /// How its branch compares with the main chain, if it is stale.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fork: Option<ForkInfo>,
+}
+
+/// The heaviest branch through a stale block, compared with the main chain as it is now.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ForkInfo {
+    /// The height of the last block that both have.
+    #[schema(value_type = u64)]
+    pub common_height: Height,
+    /// The number of the branch's blocks after that one.
+    pub blocks: u64,
+    /// The number of the main chain's blocks after that one.
+    pub main_blocks: u64,
+    /// Why the main chain wins. Left out if the branch is heavier, as while its bodies are missing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lead: Option<Lead>,
+}
+
+/// Why the main chain wins against another branch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum Lead {
+    /// Its first block after the fork is final.
+    Final,
+    /// Both have the same weight, so the node stays with the one that it had first.
+    Tie,
+    /// It has more weight: more work, under proof of work.
+    Weight,
 }
 
 /// Why the engine of a block's era accepts its header.

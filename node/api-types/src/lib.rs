@@ -42,7 +42,7 @@ pub use discovery::{
 pub use drain::{DrainInfo, DrainQuery};
 pub use eras::EraInfo;
 pub use error_code::ErrorCode;
-pub use headers::{HeaderInfo, SealProof, StakeDraw, Validity, Voter};
+pub use headers::{ForkInfo, HeaderInfo, Lead, SealProof, StakeDraw, Validity, Voter};
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
     CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,

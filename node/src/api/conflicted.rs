@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::BoxFuture;
-use synod_ledger::{Address, BlockId, BlockStatus, Height, OutPoint, Tx, TxId};
+use synod_ledger::{Address, BlockId, OutPoint, Tx, TxId};
 
 use super::Api;
 use super::client::ErrorCode;
 use super::error::Failure;
+use super::forks::ForkIndex;
 use super::lookup::{self, ATTEMPTS_MAX, BlockPosition, RETRY_INTERVAL};
 use super::types::{
     ConflictedList, ConflictedQuery, OutputInfo, TransactionInfo, TransactionStatus,
@@ -22,7 +23,8 @@ pub fn list(api: &Api, query: ConflictedQuery) -> BoxFuture<'_, Result<Conflicte
     Box::pin(async move {
         let limit = query.limit.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize;
         for _ in 0..ATTEMPTS_MAX {
-            let sources = api.handle.query(Sources::of).await??;
+            let forks = api.forks.clone();
+            let sources = api.handle.query(move |view| Sources::of(view, &forks)).await??;
             let mut candidates = Candidates::default();
             if !sources.is_empty() {
                 let filter = Filter::new(api, query).await?;
@@ -109,7 +111,7 @@ impl Filter {
 
 /// The places where a node has conflicted transactions.
 struct Sources {
-    /// Those of the latest fork first.
+    /// Highest first.
     stale: Vec<BlockPosition>,
     /// Oldest first.
     refused: Vec<Tx>,
@@ -118,36 +120,18 @@ struct Sources {
 }
 
 impl Sources {
-    fn of(view: &View<'_>) -> Result<Self, Failure> {
+    fn of(view: &View<'_>, forks: &ForkIndex) -> Result<Self, Failure> {
         let refused = full(view)?.mempool.conflicts().map(|conflict| conflict.seen.clone());
-        let mut sources = Self { stale: Vec::new(), refused: refused.collect(), is_partial: true };
-        let tree = view.tree;
-        let mut active = tree.index_of(&view.tip()).expect("the tip is in the tree");
-        let mut branches = Vec::new();
-        for _ in 0..VISITED_MAX {
-            if let Some(index) = branches.pop() {
-                let node = tree.at(index);
-                if matches!(node.status(), BlockStatus::Body | BlockStatus::Valid) {
-                    sources.stale.extend(BlockPosition::by_id(view, node.id()));
-                    branches.extend(tree.children_of(index));
-                }
-                if sources.stale.len() == STALE_BLOCKS_MAX {
-                    break;
-                }
-            } else if tree.at(active).height() == Height::GENESIS {
-                sources.is_partial = false;
-                break;
-            } else {
-                let parent = tree.at(active).parent();
-                branches.extend(tree.children_of(parent).filter(|child| *child != active));
-                active = parent;
-            }
-        }
-        Ok(sources)
+        let ids = forks.stale(view.tree, view.tip(), STALE_BLOCKS_MAX);
+        Ok(Self {
+            stale: ids.iter().filter_map(|id| BlockPosition::by_id(view, *id)).collect(),
+            refused: refused.collect(),
+            is_partial: ids.len() == STALE_BLOCKS_MAX,
+        })
     }
 
     const fn is_empty(&self) -> bool {
-        self.stale.is_empty() && self.refused.is_empty() && !self.is_partial
+        self.stale.is_empty() && self.refused.is_empty()
     }
 
     fn search(self, archive: &dyn Archive, filter: &Filter) -> Result<Candidates, Failure> {
@@ -219,8 +203,6 @@ const LIST_DEFAULT: u32 = 25;
 /// The maximum number of transactions in the list. The protocol thread searches its recent blocks
 /// for each.
 const LIST_MAX: u32 = 100;
-/// The maximum number of headers that the protocol thread visits in search of stale blocks.
-const VISITED_MAX: usize = 100_000;
 /// The maximum number of stale blocks that one request reads.
 const STALE_BLOCKS_MAX: usize = 1_000;
 /// A request reads no further stale block after this many bytes.

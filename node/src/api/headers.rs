@@ -4,6 +4,7 @@ use futures::future::BoxFuture;
 use synod_ledger::{BlockId, BlockNode, Height};
 
 use super::error::Failure;
+use super::forks::{self, ForkIndex};
 use super::lookup::BlockPosition;
 use super::types::{BlockRef, HeaderInfo};
 use super::validity::EraRules;
@@ -13,9 +14,10 @@ use crate::handle::View;
 /// The header with an id, or those at a height with the main chain's first.
 pub fn find(api: &Api, block: BlockRef) -> BoxFuture<'_, Result<Vec<HeaderInfo>, Failure>> {
     Box::pin(async move {
+        let index = api.forks.clone();
         let read_view = move |view: &View<'_>| {
             let ids = match block {
-                BlockRef::Height(height) => at_height(view, height),
+                BlockRef::Height(height) => at_height(view, &index, height),
                 BlockRef::Id(id) => vec![id],
             };
             let nodes = ids.iter().filter_map(|id| view.tree.get(id));
@@ -31,8 +33,9 @@ pub fn find(api: &Api, block: BlockRef) -> BoxFuture<'_, Result<Vec<HeaderInfo>,
             Ok(Vec::from_iter(pairs))
         });
         let with_rules = with_rules.await?;
+        let index = api.forks.clone();
         let infos = api.handle.query(move |view| {
-            let level = at_height(view, height);
+            let level = at_height(view, &index, height);
             with_rules.iter().filter_map(|(id, rules)| describe(view, *id, rules, &level)).collect()
         });
         Ok(infos.await?)
@@ -63,13 +66,14 @@ fn describe(
         children: view.tree.children(&id).map(BlockNode::id).take(BRANCHES_MAX).collect(),
         siblings: level.iter().copied().filter(|other| *other != id).collect(),
         validity: rules.validity(view.tree, header),
+        fork: forks::compare(view, node),
     })
 }
 
 /// The blocks at a height: that of the main chain, and then the others as they arrived.
-fn at_height(view: &View<'_>, height: Height) -> Vec<BlockId> {
+fn at_height(view: &View<'_>, index: &ForkIndex, height: Height) -> Vec<BlockId> {
     let active = active_at(view, height);
-    let all = view.tree.iter().filter(|node| node.height() == height).map(BlockNode::id);
+    let all = index.at_height(view.tree, height).into_iter();
     active.into_iter().chain(all.filter(|id| Some(*id) != active)).take(BRANCHES_MAX).collect()
 }
 

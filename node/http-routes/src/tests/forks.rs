@@ -2,7 +2,7 @@
 
 use synod_ledger::{Amount, BlockId, Height, Tx};
 use synod_node::api::types::{
-    AbandonedBlock, ConflictedList, HeaderInfo, SealProof, TransactionInfo,
+    AbandonedBlock, ConflictedList, ForkInfo, HeaderInfo, Lead, SealProof, TransactionInfo,
 };
 
 use super::history::block_by_bob;
@@ -28,6 +28,9 @@ async fn a_height_has_the_headers_of_all_branches_also_without_their_bodies() {
     assert_eq!((active.id, active.confirmations, active.instead), (new, 2, None));
     assert_eq!((active.children, active.siblings), (vec![child], vec![old]));
     assert_eq!((stale.id, stale.active, stale.instead), (old, false, Some(new)));
+    let lead = Some(Lead::Weight);
+    let fork = ForkInfo { common_height: Height(0), blocks: 1, main_blocks: 2, lead };
+    assert_eq!((active.fork, stale.fork), (None, Some(fork)));
     assert_eq!(node.read::<[HeaderInfo; 1]>(&format!("/v1/headers/{old}")).await, [stale]);
     let work = SealProof::Work {
         target: format!("{:0<64}", "7fffff"),
