@@ -12,6 +12,7 @@ use synod_node::api::types::{
 };
 
 use crate::error::LocalnetError;
+use crate::inspect::transaction_report::is_unknown;
 use crate::nodes::reach::ReachablePeer;
 
 /// A transaction in a list.
@@ -131,6 +132,22 @@ impl ReachablePeer {
         end: u64,
         wanted: usize,
     ) -> Result<TransactionList, LocalnetError> {
+        for _ in 0..READINGS_MAX {
+            if let Some(list) = self.read_index(address, end, wanted).await? {
+                return Ok(list);
+            }
+        }
+        let what = format!("{} keeps reorganising its chain; try again", self.name);
+        Err(LocalnetError::Check { what })
+    }
+
+    /// `None` if a reorganisation has replaced a block since the index named its height.
+    async fn read_index(
+        &self,
+        address: Address,
+        end: u64,
+        wanted: usize,
+    ) -> Result<Option<TransactionList>, LocalnetError> {
         let mut list = TransactionList::default();
         let mut last_read = None;
         let mut page = self.history_page(address, None).await?;
@@ -140,26 +157,32 @@ impl ReachablePeer {
             }
             for entry in page.transactions {
                 if list.transactions.len() >= wanted {
-                    return Ok(list);
+                    return Ok(Some(list));
                 }
                 let Some(height) = entry.height else {
                     list.transactions.extend(self.pending_transaction(entry.id).await?);
                     continue;
                 };
                 if height.0 <= end {
-                    return Ok(list);
+                    return Ok(Some(list));
                 }
                 if entry.coinbase || last_read == Some(height) {
                     continue;
                 }
                 last_read = Some(height);
-                match self.transactions_in(BlockRef::Height(height), Some(address)).await? {
-                    Some(found) => list.transactions.extend(found),
-                    None => return Ok(list.pruned_up_to(height)),
+                let found =
+                    match self.transactions_in(BlockRef::Height(height), Some(address)).await {
+                        Err(error) if is_unknown(&error) => return Ok(None),
+                        found => found?,
+                    };
+                let Some(found) = found else { return Ok(Some(list.pruned_up_to(height))) };
+                if !found.iter().any(|tx| tx.id == entry.id) {
+                    return Ok(None);
                 }
+                list.transactions.extend(found);
             }
             if page.next.is_none() {
-                return Ok(list);
+                return Ok(Some(list));
             }
             page = self.history_page(address, page.next).await?;
         }
@@ -257,6 +280,8 @@ impl TransactionList {
     }
 }
 
+/// The maximum number of times that a list is begun, if reorganisations interrupt it.
+const READINGS_MAX: usize = 5;
 /// How long a list waits for the node's index. The next list goes on where the node has got to.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(300);
 /// The maximum number of blocks that the API lists at once.
