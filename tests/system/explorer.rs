@@ -13,12 +13,12 @@ async fn both_halves_of_a_double_spend_are_shown_before_and_after_the_healing() 
     let net = NetDir::new();
     let apis = net.up("--nodes 2 --mine on-demand");
     let explorer = Explorer::start(&net).await;
-    let honest = sign(&net, "bob");
-    let back = sign(&net, "alice");
+    let honest = sign(&net, 5);
+    let back = sign(&net, 1);
     net.run("fault partition peer1");
-    net.run(&format!("tx submit {} --peer peer1", file(&net, "bob")));
-    net.run(&format!("tx submit {} --peer peer2", file(&net, "alice")));
-    net.refuse(&format!("tx submit {} --peer peer1", file(&net, "alice")));
+    net.run(&format!("tx submit {} --peer peer1", file(&net, 5)));
+    net.run(&format!("tx submit {} --peer peer2", file(&net, 1)));
+    net.refuse(&format!("tx submit {} --peer peer1", file(&net, 1)));
     let pools = explorer.get("/mempool").await;
     assert_eq!(each(&pools["groups"], "/transactions/rows/0/id"), json!([honest, back]));
     assert_eq!(each(&pools["groups"], "/conflicts/rows/0/refused"), json!([back, null]));
@@ -26,7 +26,7 @@ async fn both_halves_of_a_double_spend_are_shown_before_and_after_the_healing() 
     mine(&apis[0], 1).await;
     mine(&apis[1], 2).await;
     let bob = explorer.get("/addresses/bob").await;
-    assert_eq!(each(&bob["groups"], "/balance"), json!(["100500000000", "100000000000"]));
+    assert_eq!(each(&bob["groups"], "/balance"), json!(["100500000000", "100100000000"]));
     assert_eq!(each(&explorer.get("").await["groups"], "/blocks/0/height"), json!([1, 2]));
     let shown = explorer.get(&format!("/transactions/{honest}")).await;
     let tx = &shown["transaction"];
@@ -50,11 +50,21 @@ async fn both_halves_of_a_double_spend_are_shown_before_and_after_the_healing() 
     let winner = explorer.get(&format!("/transactions/{back}")).await;
     assert_eq!(each(&winner["transaction"]["groups"], "/nodes"), json!([["peer1", "peer2"]]));
     assert_eq!(each(&winner["rivals"][0]["groups"], "/status"), json!(["reversed"]));
+    assert_eq!(winner["rivals"][0]["was_confirmed_at"], json!(["peer1"]));
+    assert_eq!(each(&winner["losses"], "/amount"), json!(["400000000"]));
+    let fork = json!({
+        "node": "peer1", "engine": "pow", "lead": "weight",
+        "common_height": 0, "blocks": 1, "main_blocks": 2,
+    });
+    assert_eq!(winner["rivals"][0]["fork"], fork);
     let bob = explorer.get("/addresses/bob").await;
-    assert_eq!(each(&bob["groups"], "/balance"), json!(["100000000000"]));
+    assert_eq!(each(&bob["groups"], "/balance"), json!(["100100000000"]));
+    assert_eq!(each(&bob["conflicted"], "/was_confirmed_at"), json!([["peer1"]]));
     assert_eq!(each(&bob["conflicted"], "/status"), json!(["reversed"]));
     let stale = explorer.get(&bobs_block).await;
     assert_eq!(stale["groups"][0]["status"], "stale");
+    assert_eq!(stale["header"]["fork"], fork);
+    assert_eq!(stale["header"]["is_validated"], true);
     assert_eq!(stale["block"]["producer"], "peer1");
     assert_eq!(each(&stale["block"]["transactions"]["rows"], "/id"), json!([honest]));
     let found = explorer.get(&format!("/search?text={}", &honest[..12])).await;
@@ -127,14 +137,14 @@ impl Explorer {
     }
 }
 
-/// Signs a transaction of Alice's, which always spends the same UTXO, and returns its id.
-fn sign(net: &NetDir, to: &str) -> String {
-    let line = format!("tx sign --from alice --to {to} --amount 5 --out {}", file(net, to));
+/// Signs a transaction from Alice to Bob, which always spends the same UTXO, and returns its id.
+fn sign(net: &NetDir, coins: u32) -> String {
+    let line = format!("tx sign --from alice --to bob --amount {coins} --out {}", file(net, coins));
     text(&net.run(&line)["id"]).to_owned()
 }
 
-fn file(net: &NetDir, to: &str) -> String {
-    net.path.with_file_name(format!("{to}.tx")).display().to_string()
+fn file(net: &NetDir, coins: u32) -> String {
+    net.path.with_file_name(format!("{coins}.tx")).display().to_string()
 }
 
 async fn mine(api: &str, blocks: u32) {

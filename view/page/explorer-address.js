@@ -9,6 +9,7 @@ import {
   ask,
   details,
   exactCoins,
+  hadBeenConfirmed,
   heightLink,
   hint,
   listed,
@@ -46,17 +47,19 @@ export async function addressView(place) {
       agreement(groups),
       absences(report.absent),
       report.conflicted.length > 0 && conflicted(report),
+      report.has_more_conflicted &&
+        hint("Not all stale blocks were searched, so reversed or conflicted transactions may be missing."),
       groups.length > 1 && html("ul", { class: "if-narrow" }, ...balances),
       sideBySide(groups.map(side)),
     ],
   };
 }
 
-/** The transactions that have lost against another, and so are in no history. @param {Ledger.AddressReport} report */
-function conflicted({ conflicted, has_more_conflicted }) {
+/** The transactions that cannot be confirmed, and so are in no history. @param {Ledger.AddressReport} report */
+function conflicted({ conflicted }) {
   const lines = conflicted.map((row) => {
     const fate = row.status === "reversed" ? "Reversed" : "Conflicted";
-    const where = ` at ${row.nodes.join(", ")}.`;
+    const where = row.status === "reversed" ? `: it ${hadBeenConfirmed(row)}.` : ` at ${row.nodes.join(", ")}.`;
     return html(
       "li",
       { "data-key": row.id },
@@ -71,10 +74,9 @@ function conflicted({ conflicted, has_more_conflicted }) {
   return html(
     "div",
     { class: "conflicted" },
-    html("b", {}, "Double spend. "),
-    "Another transaction spends the same UTXO, so this is not part of the balance:",
+    html("b", {}, "Not part of the balance. "),
+    "Each of these needs a UTXO that another transaction has spent, or that is not on this chain:",
     html("ul", {}, ...lines),
-    has_more_conflicted && hint("There may be more than these."),
   );
 }
 
@@ -99,18 +101,17 @@ function balance({ balance, spendable, immature, pending_in, pending_out, stake 
 function history(place, { history }, groups) {
   const heading = html("h4", {}, "History");
   if (!history) return html("div", {}, heading, hint("These nodes cannot tell, for the reason above."));
-  // A page of a longer history says nothing about the rows on other pages.
-  const whole = groups.flatMap(({ history: it }) =>
-    it && it.next === null && it.pruned_up_to === null && !place.pages.before ? [it.rows] : [],
-  );
-  const mark = (/** @type {string} */ id) =>
-    whole.some((rows) => !rows.some((row) => row.id === id)) && html("small", { class: "loss" }, "only at some nodes");
+  // On a later page, other nodes may have the transaction in a newer block.
+  const mark = (/** @type {Ledger.HistoryRow} */ row) =>
+    !place.pages.before &&
+    groups.some((other) => lacks(other.history, row)) &&
+    html("small", { class: "loss" }, "only at some nodes");
   return html(
     "div",
     {},
     heading,
     table("history", history.rows, ({ id }) => id, [
-      { title: "Transaction", cell: ({ id }) => span(txLink(id), " ", mark(id)) },
+      { title: "Transaction", cell: (row) => span(txLink(row.id), " ", mark(row)) },
       { title: "Block", cell: ({ height }) => (height === null ? "pending" : heightLink(height)) },
       { title: "From or to", cell: counterparties },
       {
@@ -123,6 +124,15 @@ function history(place, { history }, groups) {
     history.pruned_up_to !== null &&
       hint(`Blocks up to ${number(history.pruned_up_to)} are pruned, so the history may be incomplete.`),
   );
+}
+
+/** Whether the first page of a history reaches down to a row, and does not have it.
+ * @param {Ledger.Holdings["history"]} history @param {Ledger.HistoryRow} row
+ */
+function lacks(history, { id, height }) {
+  if (!history || history.rows.some((row) => row.id === id)) return false;
+  const lowest = history.next === null ? -1 : (history.rows.at(-1)?.height ?? Infinity);
+  return (height ?? Infinity) > Math.max(lowest, history.pruned_up_to ?? -1);
 }
 
 /** @param {Ledger.HistoryRow} row */

@@ -9,6 +9,7 @@ import {
   details,
   exactCoins,
   hint,
+  joined,
   listed,
   namedBlockLink,
   olderPager,
@@ -18,6 +19,7 @@ import {
   span,
   table,
   transactionTable,
+  whyLost,
 } from "./explorer-parts.js";
 import { addressLink, blockLink, txLink } from "./links.js";
 import { count, engineName, number, short } from "./words.js";
@@ -35,11 +37,13 @@ export async function homeView(place) {
   const chains = groups.map((group) =>
     answer(
       group,
-      table("blocks", group.blocks, ({ id }) => id, [
-        { title: "Main chain", cell: namedBlockLink },
-        { title: "Producer", cell: producer },
-        { title: "Transactions", cell: load, isFigure: true },
-      ]),
+      group.blocks.length === 0
+        ? html("p", {}, "The main chain ends with ", namedBlockLink(group.tip), ". Its blocks cannot be listed.")
+        : table("blocks", group.blocks, ({ id }) => id, [
+            { title: "Main chain", cell: namedBlockLink },
+            { title: "Producer", cell: producer },
+            { title: "Transactions", cell: load, isFigure: true },
+          ]),
       olderPager(place, group.next),
     ),
   );
@@ -50,34 +54,40 @@ export async function homeView(place) {
 /** @param {Place} place @returns {Promise<View>} */
 export async function blockView(place) {
   /** @type {Ledger.BlockReport} */
-  const { block, groups, absent } = await ask(place, ["blocks", place.id], { skip: place.pages.skip });
+  const { header, block, groups, absent } = await ask(place, ["blocks", place.id], { skip: place.pages.skip });
   // Nodes that have the same other block at this height agree, whether or not they have seen this one.
   const isReplaced =
     groups.length > 0 && groups.every(({ instead }) => instead !== null && instead === groups[0].instead);
-  const sides = isReplaced ? [{ nodes: groups.flatMap(({ nodes }) => nodes) }] : groups;
-  const standings = [agreement(sides), absences(absent), sideBySide(groups.map(standing))];
-  if (!block) {
-    const missing = html("p", {}, "No node that answers has this block's content.");
+  const sides = isReplaced ? agreement([joined(groups)], "it is not in the main chain") : agreement(groups);
+  const standings = [sides, absences(absent), sideBySide(groups.map(standing))];
+  if (!header) {
+    const missing = html("p", {}, "No node that answers has this block.");
     return { title: `Block ${short(place.id)}`, body: [missing, ...standings] };
   }
-  const { transactions, validity } = block;
-  const era = validity.era > 1 ? `, in era ${validity.era}` : "";
-  const rule = `Why it is valid under ${engineName(validity.engine)}${era}`;
-  const isInvalid = groups.some(({ status }) => status === "invalid");
+  const { validity, fork } = header;
+  const has = (/** @type {Ledger.BlockStanding["status"]} */ status) => groups.some((it) => it.status === status);
+  const claim = header.is_validated && !has("invalid") ? "Why it is valid" : "Its seal";
+  const rule = `${claim} under ${engineName(validity.engine)}${validity.era > 1 ? `, in era ${validity.era}` : ""}`;
   return {
-    title: `Block ${number(block.height)}`,
+    title: `Block ${number(header.height)}`,
     body: [
       ...standings,
+      fork !== null && whyLost(fork),
       sideBySide([
-        html("div", {}, html("h4", {}, "Header"), header(block)),
-        html("div", { class: "validity" }, html("h4", {}, isInvalid ? "Its seal" : rule), ...reasons(block)),
+        html("div", {}, html("h4", {}, "Header"), facts(header, block, has("main") || has("final"))),
+        html("div", { class: "validity" }, html("h4", {}, rule), ...reasons(header, block?.miner)),
       ]),
-      html("h4", {}, `Transactions (${number(transactions.total)})`),
-      transactionTable("transactions", transactions.rows),
-      pager(place, "skip", transactions),
+      ...(block ? content(place, block) : [html("p", {}, "No node that answers has this block's content.")]),
     ],
   };
 }
+
+/** @param {Place} place @param {Ledger.Block} block @returns {Child[]} */
+const content = (place, { transactions }) => [
+  html("h4", {}, `Transactions (${number(transactions.total)}, besides the coinbase)`),
+  transactionTable("transactions", transactions.rows),
+  pager(place, "skip", transactions),
+];
 
 /** @param {Ledger.BlockRow} block */
 const producer = ({ producer, miner }) => producer ?? (miner !== null && ownerLink(miner));
@@ -96,40 +106,43 @@ function standing(group) {
     invalid: ["Invalid", ": it breaks a rule, or follows a block that does."],
     main: ["In the main chain", depth],
     stale: ["Stale", ": it is not in the main chain, so it confirms nothing."],
-    unknown: ["Unknown", "."],
+    unknown: ["Unknown", ": it has not arrived there."],
   }[group.status];
   const instead = group.instead !== null && span(" The main chain has ", blockLink(group.instead), " at this height.");
   return answer(group, html("p", {}, html("b", { class: "status" }, status), meaning, instead));
 }
 
-/** @param {Ledger.Block} block */
-function header(block) {
-  const { coinbase, height, slashed } = block;
+/** @param {Ledger.TransactionRow} coinbase @param {boolean} isPaid */
+function reward({ id, amount, to, to_total }, isPaid) {
+  if (to_total === 0) return txLink(id);
+  const verb = isPaid ? "pays" : "would have paid";
+  return span(txLink(id), ` ${verb} ${exactCoins(amount)} to `, listed(to.map(ownerLink), to_total));
+}
+
+/** @param {Ledger.BlockHeader} header @param {Ledger.Block | null} block @param {boolean} isInMainChain */
+function facts(header, block, isInMainChain) {
+  const { height } = header;
   const links = (/** @type {string[]} */ ids, /** @type {number} */ height) =>
     ids.length > 0 && listed(ids.map((id) => namedBlockLink({ id, height })));
-  const receivers = listed(coinbase.to.map(ownerLink), coinbase.to_total);
   return details([
-    ["Id", code(block.id)],
-    ["Producer", producer(block)],
+    ["Id", code(header.id)],
+    ["Producer", block !== null && producer(block)],
     [
       "Time",
-      new Date(block.time_unix_ms).toLocaleString("en", { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" }),
+      new Date(header.time_unix_ms).toLocaleString("en", { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" }),
     ],
-    [
-      "Coinbase",
-      span(txLink(coinbase.id), coinbase.to_total > 0 && span(`: ${exactCoins(coinbase.amount)} to `, receivers)),
-    ],
-    ["Slashes", slashed.length > 0 && listed(slashed.map(ownerLink))],
-    ["Parent", height > 0 && links([block.parent], height - 1)],
-    ["Children", links(block.children, height + 1) || "none"],
-    ["Same height", links(block.siblings, height)],
-    ["Merkle root", code(block.root)],
-    ["Size", count(block.bytes, "byte")],
+    ["Coinbase", block !== null && reward(block.coinbase, isInMainChain)],
+    ["Slashes", block !== null && block.slashed.length > 0 && listed(block.slashed.map(ownerLink))],
+    ["Parent", height > 0 && links([header.parent], height - 1)],
+    ["Children", links(header.children, height + 1) || "none"],
+    ["Same height", links(header.siblings, height)],
+    ["Merkle root", code(header.root)],
+    ["Size", block !== null && count(block.bytes, "byte")],
   ]);
 }
 
-/** Why a block is valid. @param {Ledger.Block} block @returns {Child[]} */
-function reasons({ validity, id, height, miner }) {
+/** What a seal shows. @param {Ledger.BlockHeader} header @param {Ledger.Owner | null} [miner] @returns {Child[]} */
+function reasons({ validity, id, height }, miner) {
   switch (validity.kind) {
     case "genesis":
       return [

@@ -2,7 +2,7 @@
 
 import { html } from "./dom.js";
 import { addressLink, blockLink, ledgerUrl, txLink } from "./links.js";
-import { number, short } from "./words.js";
+import { count, number, short } from "./words.js";
 
 /** @import { Child } from "./dom.js" */
 /** @import * as Ledger from "./ledger.js" */
@@ -120,14 +120,46 @@ export function absences(absent) {
 }
 
 /** Says whether the nodes agree. It always takes a line, so that a passing difference moves nothing below it.
- * @param {{ nodes: string[] }[]} groups
+ * @param {{ nodes: string[] }[]} groups @param {string} [claim] What they agree on, if their answers look different.
  */
-export function agreement(groups) {
+export function agreement(groups, claim) {
   if (groups.length === 0) return html("p", { class: "absent" }, "No node gives an answer.");
   if (groups.length > 1)
     return html("p", { class: "disagreement" }, `The nodes disagree: ${groups.length} different answers.`);
   const { length } = groups[0].nodes;
-  return html("p", { class: "agreement" }, length > 1 ? `The ${length} nodes that answer agree.` : "One node answers.");
+  const agree = `The ${length} nodes that answer agree${claim ? ` that ${claim}` : ""}.`;
+  return html("p", { class: "agreement" }, length > 1 ? agree : "One node answers.");
+}
+
+/** Makes one group of several. @param {{ nodes: string[] }[]} groups */
+export const joined = (groups) => ({ nodes: groups.flatMap(({ nodes }) => nodes) });
+
+/** @param {{ was_confirmed_at: string[] }} transaction */
+export const hadBeenConfirmed = ({ was_confirmed_at }) => `had been confirmed at ${was_confirmed_at.join(", ")}`;
+
+/** What a branch's weight is, by engine. */
+const WEIGHTS = new Map([
+  ["pos", "total difficulty"],
+  ["pow", "work"],
+]);
+
+/** Why the main chain has won against a stale block's branch. @param {Ledger.Fork} fork */
+export function whyLost({ node, engine, common_height, blocks, main_blocks, lead }) {
+  const weight = WEIGHTS.get(engine) ?? "weight";
+  const reasons = {
+    final: "The winner has a final block after the fork, so no node can leave it.",
+    tie: `Both have the same ${weight}, so a node stays with the branch that it had first.`,
+    weight: `The winner has more ${weight}, and nodes follow the branch with the most.`,
+  };
+  return html(
+    "p",
+    { class: "why-lost" },
+    lead && html("b", {}, "Why its branch lost. "),
+    "The chain forked after block ",
+    heightLink(common_height),
+    `. Since then, this branch has ${count(blocks, "block")}, and the main chain of ${node} has ${number(main_blocks)}. `,
+    lead && reasons[lead],
+  );
 }
 
 /** @template Row @typedef {{ title: string, cell: (row: Row) => Child, isFigure?: boolean }} Column */

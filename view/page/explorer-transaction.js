@@ -9,7 +9,9 @@ import {
   ask,
   details,
   exactCoins,
+  hadBeenConfirmed,
   hint,
+  joined,
   listed,
   namedBlockLink,
   ownerLink,
@@ -19,6 +21,7 @@ import {
   span,
   summary,
   utxoLink,
+  whyLost,
 } from "./explorer-parts.js";
 import { mempoolLink, txLink } from "./links.js";
 import { capitalised, count, number, short } from "./words.js";
@@ -31,10 +34,14 @@ import { capitalised, count, number, short } from "./words.js";
 export async function transactionView(place) {
   const { inputs, outputs } = place.pages;
   /** @type {Ledger.TransactionView} */
-  const { transaction, rivals, rivals_total, absent } = await ask(place, ["transactions", place.id], {
-    inputs,
-    outputs,
-  });
+  const { transaction, rivals, rivals_total, has_more_rivals, losses, absent } = await ask(
+    place,
+    ["transactions", place.id],
+    {
+      inputs,
+      outputs,
+    },
+  );
   const title = `Transaction ${short(place.id)}`;
   if (!transaction)
     return { title, body: [html("p", {}, "No node that answers has this transaction."), absences(absent)] };
@@ -43,12 +50,26 @@ export async function transactionView(place) {
   return {
     title,
     body: [
-      agreement(transaction.groups),
+      sides(transaction.groups),
       absences(absent),
-      rivals.length > 0 && doubleSpend([transaction, ...rivals], rivals_total + 1, [...shared.values()]),
+      rivals.length > 0 && doubleSpend([transaction, ...rivals], rivals_total + 1, [...shared.values()], losses),
+      rivals.length === 0 && transaction.fork !== null && whyLost(transaction.fork),
       sideBySide([card(place, transaction, shared), ...rivalCards]),
+      has_more_rivals &&
+        !transaction.is_coinbase &&
+        hint("Not all stale blocks were searched, so a transaction that lost against this one may be missing."),
     ],
   };
+}
+
+/** Nodes that do not accept a transaction agree, seen or not, unless they believe different rivals.
+ * @param {Ledger.Group<Ledger.Verdict>[]} groups
+ */
+function sides(groups) {
+  const against = groups.filter(({ status }) => ["conflicted", "reversed", "unknown"].includes(status));
+  const rivals = new Set(against.flatMap(({ rival }) => rival ?? []));
+  if (against.length < 2 || rivals.size > 1) return agreement(groups);
+  return agreement([joined(against), ...groups.filter((it) => !against.includes(it))], "it is not in the main chain");
 }
 
 /** @param {Ledger.Input} input */
@@ -57,15 +78,17 @@ const keyOf = ({ utxo }) => `${utxo.tx}:${utxo.index}`;
 /** The maximum number of shared UTXOs that a sentence names. */
 const SHARED_MAX = 3;
 
-/** @param {Ledger.Transaction[]} transactions @param {number} total @param {Ledger.Input[]} shared */
-function doubleSpend(transactions, total, shared) {
+/** @param {Ledger.Transaction[]} transactions @param {number} total @param {Ledger.Input[]} shared
+ * @param {Ledger.TransactionView["losses"]} losses
+ */
+function doubleSpend(transactions, total, shared, losses) {
   const utxos = shared
     .slice(0, SHARED_MAX)
     .map((it) =>
       span(utxoLink(it.utxo), " (", it.amount !== null && `${exactCoins(it.amount)} of `, ownerLink(it), ")"),
     );
   const line = (/** @type {Ledger.Transaction} */ it) =>
-    html("li", {}, txLink(it.id), ": ", summary(it), ". ", outcome(it, transactions));
+    html("li", {}, txLink(it.id), ": ", summary(it), ". ", outcome(it, losses), it.fork !== null && whyLost(it.fork));
   return html(
     "div",
     { class: "double-spend" },
@@ -79,9 +102,10 @@ function doubleSpend(transactions, total, shared) {
 }
 
 /** Which nodes believe a transaction, or what it means that none does.
- * @param {Ledger.Transaction} transaction @param {Ledger.Transaction[]} all It and its rivals.
+ * @param {Ledger.Transaction} transaction @param {Ledger.TransactionView["losses"]} losses
  */
-function outcome({ id, groups, from, to }, all) {
+function outcome(transaction, losses) {
+  const { id, groups } = transaction;
   const nodes = (/** @type {Ledger.Verdict["status"][]} */ ...statuses) =>
     groups.flatMap((group) => (statuses.includes(group.status) ? group.nodes : [])).join(", ");
   const confirmed = nodes("confirmed", "final");
@@ -90,18 +114,18 @@ function outcome({ id, groups, from, to }, all) {
     return html("b", {}, confirmed && `Confirmed at ${confirmed}. `, pending && `Pending at ${pending}.`);
   if (groups.length === 0) return false;
   if (!nodes("reversed")) return html("b", {}, "No node that answers accepts it.");
-  // A receiver whom a rival pays as well may have lost nothing.
-  const spared = [...from, ...all.flatMap((other) => (other.id === id ? [] : other.to))];
-  const losers = to.filter(({ address }) => !spared.some((owner) => owner.address === address));
-  const losses = losers.map((it) => span(ownerLink(it), ` lost these ${exactCoins(it.amount)}`));
-  return html(
-    "b",
-    { class: "loss" },
-    "Confirmed, then reversed when another branch won",
-    losses.length > 0 && ": ",
-    listed(losses),
-    ".",
-  );
+  const lost = losses
+    .filter(({ tx }) => tx === id)
+    .map((it) =>
+      span(
+        ownerLink(it),
+        " lost ",
+        it.amount !== it.paid && `${amount(it.amount)} of `,
+        `these ${exactCoins(it.paid)}`,
+      ),
+    );
+  const reversal = `It ${hadBeenConfirmed(transaction)}, and was reversed when another branch won`;
+  return html("b", { class: "loss" }, reversal, lost.length > 0 && ": ", listed(lost), ".");
 }
 
 /** @param {Place} place @param {Ledger.Transaction} transaction @param {Map<string, Ledger.Input>} shared */
@@ -134,7 +158,7 @@ function card(place, transaction, shared) {
     ]),
     html("div", { class: "flow" }, sources, html("span", { class: "arrow", "aria-hidden": "true" }, "→"), targets),
     html("h4", {}, "What each node says"),
-    ...groups.map(verdict),
+    ...groups.map((group) => verdict(group, transaction)),
   );
 }
 
@@ -167,17 +191,20 @@ function outputBox(output, nodeCount, isMarked) {
   );
 }
 
-/** @param {Ledger.Group<Ledger.Verdict>} group */
-function verdict(group) {
+/** @param {Ledger.Group<Ledger.Verdict>} group @param {Ledger.Transaction} transaction */
+function verdict(group, transaction) {
   const { status, block, confirmations, rival, taken_back, merkle, nodes } = group;
   const where = block !== null && span(" in ", namedBlockLink(block), `, ${count(confirmations, "confirmation")}`);
+  let obstacle = "a UTXO that it spends is spent, or is not on this chain";
+  if (rival !== null) obstacle = "another transaction spends the same UTXO";
+  if (transaction.is_coinbase) obstacle = "its block is stale, so these coins do not exist";
   /** @type {Record<Ledger.Verdict["status"], Child[]>} */
   const meanings = {
     confirmed: [where, ". A reorganisation could still reverse it."],
-    conflicted: [": another transaction spends the same UTXO."],
+    conflicted: [`: ${obstacle}.`],
     final: [where, "."],
     pending: [": it waits in the ", mempoolLink(nodes[0], "mempool"), "."],
-    reversed: [": it was confirmed, but a reorganisation replaced its block."],
+    reversed: [`: it ${hadBeenConfirmed(transaction)} until a reorganisation. Now ${obstacle}.`],
     unknown: [": it is neither in the main chain nor in the mempool."],
   };
   return answer(
@@ -185,7 +212,7 @@ function verdict(group) {
     html("p", {}, html("b", { class: "status" }, capitalised(status)), ...meanings[status]),
     details([
       ["Believed instead", rival !== null && txLink(rival)],
-      ["Taken back with", taken_back.length > 0 && listed(taken_back.map(namedBlockLink))],
+      ["Was in", taken_back.length > 0 && listed(taken_back.map(namedBlockLink))],
     ]),
     merkle !== null && merklePath(merkle),
   );
@@ -198,7 +225,7 @@ function merklePath({ index, leaves, leaf, siblings, root }) {
   return html(
     "details",
     { class: "merkle" },
-    html("summary", {}, `Merkle path: leaf ${number(index + 1)} of ${number(leaves)}`),
+    html("summary", {}, `Merkle path: leaf ${number(index + 1)} of ${number(leaves)}, counting the coinbase`),
     hint(
       "The leaf, hashed with each sibling and then with the number of leaves, gives the root in the block's header.",
     ),

@@ -50,6 +50,7 @@ export function explorer({ model }) {
     const place = placeAt(location.hash, requests.signal);
     const before = placeAt(left, requests.signal);
     if (!place.view && !before.view) return;
+    field("find").value = place.view === "find" ? place.id : "";
     visits.set(left, currentVisit());
     if (visits.size > VISITS_MAX) visits.delete([...visits.keys()][0]);
     document.body.classList.toggle("exploring", isExploring());

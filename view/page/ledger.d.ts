@@ -72,8 +72,8 @@ export interface BlockRow extends BlockName {
 /** `GET /v1/ledger?before=HEIGHT`: the wallets, and the main chain of each side of a fork. */
 export interface Overview {
   wallets: Owner[];
-  /** Newest first. `next` is the `before` of the next page. */
-  groups: Group<{ blocks: BlockRow[]; next: number | null }>[];
+  /** Newest first. `next` is the `before` of the next page. Light clients list no blocks. */
+  groups: Group<{ tip: BlockName; blocks: BlockRow[]; next: number | null }>[];
   absent: Absent[];
 }
 
@@ -88,22 +88,42 @@ export interface Matches {
 
 /** `GET /v1/ledger/blocks/ID?skip=N`. `block` is null if no node that answers has its content. */
 export interface BlockReport {
+  header: BlockHeader | null;
   block: Block | null;
   groups: Group<BlockStanding>[];
   absent: Absent[];
 }
 
-export interface Block extends BlockRow {
+export interface BlockHeader extends BlockName {
+  parent: string;
+  time_unix_ms: number;
   root: string;
-  /** Why it is valid, as the node's API says it. */
+  /** What its seal shows, as the node's API says it. */
   validity: Validity;
+  /** Whether a node has checked its content, too. */
+  is_validated: boolean;
+  children: string[];
+  /** The other blocks at its height. */
+  siblings: string[];
+  fork: Fork | null;
+}
+
+export interface Block extends BlockRow {
   coinbase: TransactionRow;
   transactions: Page<TransactionRow>;
   /** The owners of the stakes that it slashes. */
   slashed: Owner[];
-  children: string[];
-  /** The other blocks at its height. */
-  siblings: string[];
+}
+
+/** A stale branch and the main chain of `node`, each with its blocks since `common_height`. */
+export interface Fork {
+  node: string;
+  engine: string;
+  common_height: number;
+  blocks: number;
+  main_blocks: number;
+  /** Why the main chain wins. Left out if the branch is heavier. */
+  lead?: "final" | "tie" | "weight";
 }
 
 /** By the engine of the block's own era. Large numbers are decimal digits. */
@@ -135,6 +155,10 @@ export interface TransactionView {
   /** The first few transactions that spend one of the same UTXOs, which are in `shared`. */
   rivals: (Transaction & { shared: Input[] })[];
   rivals_total: number;
+  /** Whether a node has not searched all its stale blocks. */
+  has_more_rivals: boolean;
+  /** What the reversed transaction `tx` had `paid` a receiver, and the `amount` of it that no winner pays. */
+  losses: (Owner & { tx: string; amount: Units; paid: Units })[];
   absent: Absent[];
 }
 
@@ -143,6 +167,9 @@ export interface Transaction extends TransactionRow {
   inputs: Page<Input>;
   outputs: Page<Output>;
   groups: Group<Verdict>[];
+  /** The nodes whose own reorganisation has reversed it. */
+  was_confirmed_at: string[];
+  fork: Fork | null;
 }
 
 export interface Input extends Owner {
@@ -187,8 +214,8 @@ export interface MerklePath {
 /** `GET /v1/ledger/addresses/ADDRESS_OR_WALLET?skip=N&before=NEXT`. `skip` is for the UTXOs. */
 export interface AddressReport extends Owner {
   groups: Group<Holdings>[];
-  /** Transactions from or to it that have lost a double spend at `nodes`. No history has them. */
-  conflicted: Group<TransactionRow & { status: "conflicted" | "reversed" }>[];
+  /** Transactions from or to it whose UTXOs are taken or gone at `nodes`. No history has them. */
+  conflicted: Group<TransactionRow & { status: "conflicted" | "reversed"; was_confirmed_at: string[] }>[];
   has_more_conflicted: boolean;
   absent: Absent[];
 }

@@ -7,6 +7,7 @@ import { Bench, MARKUP, sees, until } from "./harness.js";
 const bench = new Bench();
 const synod = (line) => bench.synod(...line.split(" "));
 let url;
+let nodes;
 let page;
 /** The two transactions of the tutorial's double spend, and the block that has confirmed the first. */
 let honest;
@@ -14,8 +15,8 @@ let back;
 let staleBlock;
 
 before(async () => {
-  ({ url } = await bench.serve("up", "--with-parent", "--block-time", "500ms"));
-  page = await bench.open(url);
+  ({ url } = await bench.serve("up", "--with-parent", "--mine", "on-demand"));
+  [page, { peers: nodes }] = await Promise.all([bench.open(url), synod("status")]);
 });
 after(() => bench.close());
 
@@ -27,6 +28,13 @@ const click = (selector, hasText) => page.locator(selector, { hasText }).first()
 const title = (text) => sees(page, "#explorer-title", text);
 const says = (transaction, status, nodes) => sees(page, `${card(transaction)} [data-status=${status}] .nodes`, nodes);
 
+/** Lets one node make blocks, and returns the first. */
+async function mine(name, blocks) {
+  const { api } = nodes.find((node) => node.name === name);
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ blocks }) };
+  return (await (await fetch(`http://${api}/v1/mine`, request)).json()).blocks[0];
+}
+
 async function lookUp(text) {
   await page.keyboard.press("/");
   await page.keyboard.insertText(text);
@@ -36,8 +44,12 @@ async function lookUp(text) {
 /** Presses Tab until an element has the focus, and then Enter. */
 async function enter(selector) {
   await page.locator(selector).first().waitFor();
+  // One key at a time is slow. So they go in batches, and those after the goal have no effect.
+  await page.evaluate((wanted) => {
+    window.onkeydown = ({ key, target }) => !(key === "Tab" && target.matches(wanted));
+  }, selector);
   await until(`Tab reaches ${selector}`, async () => {
-    await page.keyboard.press("Tab");
+    await Promise.all(Array.from({ length: 8 }, () => page.keyboard.press("Tab")));
     return page.evaluate((wanted) => document.activeElement.matches(wanted), selector);
   });
   await page.keyboard.press("Enter");
@@ -47,17 +59,17 @@ test("clicks lead from a wallet's name to both sides of a double spend, and to i
   honest = await synod("tx sign --from alice --to bob --amount 5 --out honest.tx");
   const [utxo] = honest.spends;
   back = await synod(`tx sign --from alice --spend ${utxo.tx}:${utxo.index} --to alice --amount 5 --out back.tx`);
-  // With two miners, Bob's side could come to rest in a fork.
-  await synod("fault rest peer2");
   await synod("fault partition peer1,peer2|rest");
-  await synod("tx submit honest.tx --peer peer1 --wait 1");
-  await synod("fault rest peer1,peer2");
-  await synod("tx submit back.tx --peer peer5 --wait 1");
+  await Promise.all([synod("tx submit honest.tx --peer peer1"), synod("tx submit back.tx --peer peer5")]);
+  const onward = await synod(`tx sign --from bob --spend ${honest.id}:0 --to erin --amount 4 --peer peer1 --out on.tx`);
+  await synod("tx submit on.tx --peer peer1");
+  [staleBlock] = await Promise.all([mine("peer1", 1), mine("peer5", 2)]);
 
   await click("#ledger-links a", "alice");
   await sees(page, ".disagreement", "The nodes disagree");
   await sees(page, ".answer", /^peer1, peer2 say994\.99999\scoins/);
   await sees(page, ".answer", /^peer3, peer4, peer5 say999\.99999\scoins/);
+  await sees(page, `.history [data-key="${back.id}"]`, "only at some nodes");
   await click(`.history ${linkTo(back)}`);
   await sees(page, card(back), /alice pays 9\.99999\scoins back to alice/);
   await page.goBack();
@@ -71,27 +83,31 @@ test("clicks lead from a wallet's name to both sides of a double spend, and to i
   const [left, right] = await Promise.all([honest, back].map((it) => page.locator(card(it)).boundingBox()));
   assert.ok(left.x + left.width <= right.x, "they stand side by side");
 
-  staleBlock = { id: (await synod("tx submit honest.tx --peer peer1 --wait 1")).block };
-  // Alice's side needs a lead, however lucky Bob's was.
-  const height = async (node) => (await synod(`chain --limit 1 --peer ${node}`)).height;
-  const { confirmations } = await synod("tx submit back.tx --peer peer5");
-  const missing = (await height("peer1")) + 6 - (await height("peer5"));
-  await synod(`tx submit back.tx --peer peer5 --wait ${confirmations + Math.max(1, missing)}`);
   await synod("fault heal");
   await says(honest, "reversed", /^peer1, peer2/);
   await says(back, "confirmed", "peer1, peer2, peer3, peer4, peer5");
   await sees(page, ".double-spend", /bob lost these 5\scoins/);
+  await sees(page, ".why-lost", /this branch has 1 block, and the main chain of peer1 has 2\. .* more work/);
   await click(`${card(honest)} ${linkTo(staleBlock)}`);
   await sees(page, ".answer[data-status=stale]", "peer1");
-  await sees(page, ".validity", "target");
+  await sees(page, ".validity", /Why it is valid.*target/);
+  await sees(page, ".terms", "would have paid");
   await click("table.transactions a", "bob");
   await sees(page, ".balance", /^1,000\scoins/);
-  await sees(page, ".conflicted", /alice pays 5\scoins to bob.*Reversed/);
+  await sees(page, ".conflicted", /alice pays 5\scoins to bob.*Reversed: it had been confirmed at peer1, peer2\./);
+
+  // Bob has passed the coins on, which is no double spend of his.
+  await click(`.conflicted ${linkTo(onward)}`);
+  await sees(page, "[data-status=reversed]", "is spent, or is not on this chain");
+  await sees(page, ".agreement", "The 5 nodes that answer agree");
+  assert.equal(await page.locator(".double-spend").count(), 0);
 });
 
 test("the keyboard alone follows a UTXO across a switch of the engine", async () => {
   await synod("switch pbft");
   const later = await synod(`tx sign --from alice --spend ${back.id}:0 --to carol --amount 2 --out later.tx`);
+  await synod("tx submit later.tx");
+  await synod("mine");
   const { block } = await synod("tx submit later.tx --wait 1");
   await lookUp(back.id.slice(0, 12));
   await enter(`${card(back)} .outputs ${linkTo(later)}`);
@@ -118,9 +134,11 @@ test("the keyboard alone follows a UTXO across a switch of the engine", async ()
 test("a list keeps its page and the focus while the ledger changes, and a node that is down is named", async () => {
   await lookUp("dave");
   await title("Wallet dave");
+  assert.equal(await page.inputValue("#find"), "");
   await enter('.pager [data-key="skip Next"]');
   await sees(page, ".pager", "26 to 50 of 100");
-  await synod("tx send --from erin --to dave --amount 1 --wait 1");
+  await synod("tx send --from erin --to dave --amount 1");
+  await synod("mine");
   await synod("fault crash peer5");
   await sees(page, ".absent", "Down: peer5");
   await sees(page, ".pager", "26 to 50 of 101");

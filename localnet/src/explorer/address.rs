@@ -77,12 +77,13 @@ struct HistoryRow {
     time_unix_ms: Option<u64>,
 }
 
-/// A transaction that has lost against another, and is therefore in no history.
+/// A transaction that spends a UTXO which is taken or gone, and is therefore in no history.
 #[derive(Serialize)]
 struct Conflicted {
     #[serde(flatten)]
     row: TransactionRow,
     status: Outcome,
+    was_confirmed_at: Vec<String>,
 }
 
 impl Explorer {
@@ -122,7 +123,9 @@ impl Explorer {
             for info in &list.transactions {
                 let Some(tx) = &info.payment else { continue };
                 let row = self.names.transaction_row(info.id, &tx.inputs, &tx.outputs);
-                let loser = Conflicted { row, status: outcome(info, &[]) };
+                let status = outcome(info, &[]);
+                let witness = (status == Outcome::Reversed).then(|| peer.name.clone());
+                let loser = Conflicted { row, status, was_confirmed_at: Vec::from_iter(witness) };
                 conflicted.merge(peer, loser, Conflicted::absorb);
             }
         }
@@ -218,6 +221,7 @@ impl Conflicted {
         let is_same = self.row.id == other.row.id;
         if is_same && other.status == Outcome::Reversed {
             self.status = Outcome::Reversed;
+            self.was_confirmed_at.extend_from_slice(&other.was_confirmed_at);
         }
         is_same
     }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures::future::join_all;
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
 use synod_collections::{Collect, SharedSort};
@@ -9,12 +10,12 @@ use synod_ledger::{BlockId, Height};
 use synod_machine::Bytes;
 use synod_node::api::client::ClientError;
 use synod_node::api::types::{
-    BlockInfo, BlockQuery, BlockRef, ChainQuery, HeaderInfo, NodeStatus, Validity,
+    BlockInfo, BlockQuery, BlockRef, ChainQuery, ForkInfo, HeaderInfo, NodeStatus, Validity,
 };
 
 use super::Explorer;
 use super::poll::{Groups, Reason};
-use super::rows::{BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
+use super::rows::{BlockName, BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
 use crate::nodes::reach::ReachablePeer;
 
 #[derive(Serialize)]
@@ -25,27 +26,50 @@ pub(super) struct Overview {
 
 #[derive(Clone, PartialEq, Serialize)]
 struct MainChain {
+    tip: BlockName,
+    /// Empty if no node with this tip can list them.
     blocks: Vec<BlockRow>,
     next: Option<Height>,
 }
 
 #[derive(Serialize)]
 pub(super) struct BlockReport {
+    header: Option<Header>,
     block: Option<Block>,
     groups: Groups<Standing>,
+}
+
+/// What light clients and pruned nodes know of a block, too.
+#[derive(Serialize)]
+struct Header {
+    id: BlockId,
+    height: Height,
+    parent: BlockId,
+    time_unix_ms: u64,
+    root: Bytes<32>,
+    validity: Validity,
+    is_validated: bool,
+    children: BTreeSet<BlockId>,
+    siblings: BTreeSet<BlockId>,
+    fork: Option<Fork>,
 }
 
 #[derive(Serialize)]
 struct Block {
     #[serde(flatten)]
     row: BlockRow,
-    root: Bytes<32>,
-    validity: Validity,
     coinbase: TransactionRow,
     transactions: Page<TransactionRow>,
     slashed: Vec<Owner>,
-    children: BTreeSet<BlockId>,
-    siblings: BTreeSet<BlockId>,
+}
+
+/// Why a stale block's branch loses at a node.
+#[derive(Serialize)]
+pub(super) struct Fork {
+    node: String,
+    engine: String,
+    #[serde(flatten)]
+    info: ForkInfo,
 }
 
 /// What a node says of a block.
@@ -71,28 +95,44 @@ type Headers<'a> = Vec<(&'a ReachablePeer, Vec<HeaderInfo>)>;
 
 impl Explorer {
     pub(super) async fn overview(&self, before: Option<Height>) -> Overview {
-        // Nodes with the same tip have the same chain, so only one of them reads its blocks.
-        let mut chains: BTreeMap<BlockId, MainChain> = BTreeMap::new();
-        for peer in self.poll.full() {
-            if chains.contains_key(&peer.status.tip) {
-                continue;
+        let mut by_tip: BTreeMap<BlockName, Vec<&ReachablePeer>> = BTreeMap::new();
+        for peer in self.poll.all() {
+            let tip = BlockName { height: peer.status.height, id: peer.status.tip };
+            by_tip.entry(tip).or_default().push(peer);
+        }
+        let mut requests = Vec::new();
+        for (tip, peers) in by_tip {
+            requests.push(self.main_chain(tip, peers, before));
+        }
+        let chains = join_all(requests).await;
+        let mut groups = Groups::new();
+        for peer in self.poll.all() {
+            if let Some(chain) = chains.iter().find(|chain| chain.tip.id == peer.status.tip) {
+                groups.add(peer, chain.clone());
             }
-            let end = peer.status.height.0.saturating_add(1);
-            let before = before.map_or(end, |before| before.0.min(end));
+        }
+        Overview { wallets: self.names.wallets(), groups }
+    }
+
+    /// Nodes with the same tip have the same chain, so only one of `peers` reads its blocks.
+    async fn main_chain(
+        &self,
+        tip: BlockName,
+        mut peers: Vec<&ReachablePeer>,
+        before: Option<Height>,
+    ) -> MainChain {
+        let end = tip.height.0.saturating_add(1);
+        let before = before.map_or(end, |before| before.0.min(end));
+        peers.retain(|peer| !peer.status.light);
+        for peer in peers {
             let query = ChainQuery { before: Some(before), limit: Some(PAGE_ROWS) };
             let request = peer.client.chain(query).err_into().boxed();
             let Some(blocks) = self.poll.ask(peer, request).await else { continue };
             let blocks = Vec::from_iter(blocks.iter().map(|block| self.names.block_row(block)));
             let next = blocks.last().map(|block| block.height).filter(|height| height.0 > 0);
-            chains.insert(peer.status.tip, MainChain { blocks, next });
+            return MainChain { tip, blocks, next };
         }
-        let mut groups = Groups::new();
-        for peer in self.poll.all() {
-            if let Some(chain) = chains.get(&peer.status.tip) {
-                groups.add(peer, chain.clone());
-            }
-        }
-        Overview { wallets: self.names.wallets(), groups }
+        MainChain { tip, blocks: Vec::new(), next: None }
     }
 
     pub(super) async fn block(&self, id: BlockId, skip: u32) -> BlockReport {
@@ -111,13 +151,14 @@ impl Explorer {
         }
         // A node that has connected the block also knows the amounts of its inputs.
         holders.shared_sort_by_key(|(_, it)| (!it.active, it.status != NodeStatus::Valid));
-        for (peer, header) in holders {
+        let header = Header::of(id, &headers);
+        for (peer, _) in holders {
             if let Some(Some(body)) = self.poll.ask(peer, body(peer, id, skip).boxed()).await {
-                let block = Some(self.describe_block(header, &body, &headers, skip));
-                return BlockReport { block, groups };
+                let block = Some(self.describe_block(&body, skip));
+                return BlockReport { header, block, groups };
             }
         }
-        BlockReport { block: None, groups }
+        BlockReport { header, block: None, groups }
     }
 
     pub(super) async fn headers(&self, block: BlockRef) -> Headers<'_> {
@@ -125,28 +166,48 @@ impl Explorer {
         self.poll.ask_each(peers, |peer| peer.client.headers(block).err_into().boxed()).await
     }
 
-    fn describe_block(
-        &self,
-        header: &HeaderInfo,
-        body: &BlockInfo,
-        at_height: &Headers<'_>,
-        skip: u32,
-    ) -> Block {
+    fn describe_block(&self, body: &BlockInfo, skip: u32) -> Block {
         let names = &self.names;
         let rows = (body.transactions.iter())
             .map(|tx| names.transaction_row(tx.id, &tx.payment.inputs, &tx.payment.outputs));
-        let (copies, siblings): (Vec<_>, Vec<_>) =
-            at_height.iter().flat_map(|(_, headers)| headers).partition(|it| it.id == header.id);
         Block {
             row: names.block_row(&body.summary),
-            root: body.root,
-            validity: header.validity.clone(),
             coinbase: names.transaction_row(body.coinbase.id, &[], &body.coinbase.outputs),
             transactions: Page::new(rows, skip, body.summary.payments),
             slashed: body.evidence.iter().map(|evidence| names.owner(evidence.owner)).collect(),
+        }
+    }
+}
+
+impl Header {
+    fn of(id: BlockId, at_height: &Headers<'_>) -> Option<Self> {
+        let (copies, siblings): (Vec<_>, Vec<_>) =
+            at_height.iter().flat_map(|(_, headers)| headers).partition(|it| it.id == id);
+        let header = copies.iter().min_by_key(|it| (it.status != NodeStatus::Valid, !it.active))?;
+        Some(Self {
+            id,
+            height: header.height,
+            parent: header.parent,
+            time_unix_ms: header.time_unix_ms,
+            root: header.root,
+            validity: header.validity.clone(),
+            is_validated: header.status == NodeStatus::Valid,
             children: copies.iter().flat_map(|copy| &copy.children).copied().collect_set(),
             siblings: siblings.iter().map(|sibling| sibling.id).collect_set(),
-        }
+            fork: Fork::of(id, at_height),
+        })
+    }
+}
+
+impl Fork {
+    /// The answer of the first node that knows the most of the block's branch.
+    pub(super) fn of(id: BlockId, headers: &Headers<'_>) -> Option<Self> {
+        let forks = headers.iter().filter_map(|(peer, headers)| {
+            let header = headers.iter().find(|header| header.id == id)?;
+            let engine = header.validity.engine.clone();
+            Some(Self { node: peer.name.clone(), engine, info: header.fork? })
+        });
+        forks.rev().max_by_key(|fork| fork.info.blocks)
     }
 }
 

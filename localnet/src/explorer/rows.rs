@@ -35,6 +35,12 @@ pub(super) struct Page<T> {
     total: u64,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct BlockName {
+    pub(super) height: Height,
+    pub(super) id: BlockId,
+}
+
 #[derive(Clone, PartialEq, Serialize)]
 pub(super) struct BlockRow {
     id: BlockId,
@@ -99,6 +105,13 @@ impl<T> Page<T> {
     /// The page that begins with the first of `rows`.
     pub(super) fn new(rows: impl Iterator<Item = T>, skip: u32, total: u64) -> Self {
         Self { rows: rows.take(PAGE_ROWS as usize).collect(), skip, size: PAGE_ROWS, total }
+    }
+}
+
+impl TransactionRow {
+    /// The receivers that it names, each once.
+    pub(super) fn receivers(&self) -> BTreeSet<Address> {
+        self.to.iter().map(|receiver| receiver.owner.address).collect_set()
     }
 }
 

@@ -6,18 +6,21 @@ use futures::future::join_all;
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
 use synod_collections::Collect;
-use synod_ledger::{BlockId, Height, OutputKind, TxId};
+use synod_ledger::{Address, OutputKind, TxId};
 use synod_machine::Bytes;
 use synod_node::api::types::{
-    CoinRef, ConflictedQuery, InputInfo, OutputInfo, ProofInfo, Spenders, TransactionInfo,
-    TransactionStatus,
+    BlockRef, CoinRef, ConflictedQuery, InputInfo, OutputInfo, ProofInfo, Spenders,
+    TransactionInfo, TransactionStatus,
 };
 
 use super::Explorer;
-use super::poll::{Groups, Reason};
-use super::rows::{Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
+use super::block::Fork;
+use super::poll::{Groups, Poll, Reason};
+use super::rows::{BlockName, Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
 use crate::inspect::transaction_proof::Verified;
-use crate::inspect::transaction_report::{Outcome, Sighting, TransactionReport, is_unknown};
+use crate::inspect::transaction_report::{
+    Outcome, Sighting, TransactionReport, is_unknown, outcome,
+};
 use crate::nodes::reach::ReachablePeer;
 
 /// The numbers of inputs and of outputs on earlier pages.
@@ -32,6 +35,18 @@ pub(super) struct TransactionView {
     transaction: Option<Transaction>,
     rivals: Vec<Rival>,
     rivals_total: usize,
+    has_more_rivals: bool,
+    losses: Vec<Loss>,
+}
+
+/// What a receiver of a reversed transaction has lost.
+#[derive(Serialize)]
+struct Loss {
+    tx: TxId,
+    #[serde(flatten)]
+    owner: Owner,
+    amount: Units,
+    paid: Units,
 }
 
 #[derive(Serialize)]
@@ -49,6 +64,10 @@ struct Transaction {
     inputs: Page<Input>,
     outputs: Page<Output>,
     groups: Groups<Verdict>,
+    was_confirmed_at: Vec<String>,
+    fork: Option<Fork>,
+    #[serde(skip)]
+    all_outputs: Vec<OutputInfo>,
     #[serde(skip)]
     all_inputs: Vec<InputInfo>,
 }
@@ -90,12 +109,6 @@ struct Verdict {
     merkle: Option<MerklePath>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-struct BlockName {
-    height: Height,
-    id: BlockId,
-}
-
 #[derive(Serialize)]
 struct MerklePath {
     #[serde(flatten)]
@@ -125,13 +138,44 @@ impl Explorer {
         }
         let mut rivals = Vec::new();
         for rival in join_all(requests).await.into_iter().flatten() {
-            let is_shared =
-                |it: &&InputInfo| rival.all_inputs.iter().any(|own| own.coin == it.coin);
+            let is_shared = |it: &&InputInfo| rival.spends(it);
             let shared = transaction.all_inputs.iter().filter(is_shared).take(PAGE_ROWS as usize);
             let shared = shared.map(|input| self.input(input)).collect();
             rivals.push(Rival { transaction: rival, shared });
         }
-        TransactionView { transaction: Some(transaction), rivals, rivals_total: ids.len() }
+        let mut all = vec![&transaction];
+        all.extend(rivals.iter().map(|rival| &rival.transaction));
+        TransactionView {
+            losses: all.iter().flat_map(|it| self.losses(it, &all)).collect(),
+            transaction: Some(transaction),
+            rivals,
+            rivals_total: ids.len(),
+            has_more_rivals: losers.iter().any(|(_, list)| list.is_partial),
+        }
+    }
+
+    /// What a reversed transaction paid to others, less what they get from those among `all` that
+    /// the node believes instead.
+    fn losses(&self, loser: &Transaction, all: &[&Transaction]) -> Vec<Loss> {
+        let Some(node) = loser.was_confirmed_at.first() else { return Vec::new() };
+        let winners = all.iter().filter(|it| {
+            it.is_believed_at(node) && loser.all_inputs.iter().any(|input| it.spends(input))
+        });
+        let mut losses = Vec::new();
+        for address in loser.row.receivers() {
+            let paid = loser.pays(address);
+            let lost = paid - winners.clone().map(|it| it.pays(address)).sum::<i128>();
+            if lost > 0 && loser.all_inputs.iter().all(|input| input.key.address() != address) {
+                let owner = self.names.owner(address);
+                losses.push(Loss {
+                    tx: loser.row.id,
+                    owner,
+                    amount: Units(lost),
+                    paid: Units(paid),
+                });
+            }
+        }
+        losses
     }
 
     /// `None` if no node knows the transaction.
@@ -140,6 +184,20 @@ impl Explorer {
         let info = fullest(&lookups)?;
         let (groups, spenders) =
             tokio::join!(self.verdicts(info, &lookups), self.spenders(id, &lookups));
+        let mut was_confirmed_at = Vec::new();
+        let mut stale = None;
+        for (peer, known) in &lookups {
+            if let Some(known) = known
+                && outcome(&known.info, &[]) == Outcome::Reversed
+            {
+                was_confirmed_at.push(peer.name.clone());
+                stale = stale.max(known.info.taken_back.last());
+            }
+        }
+        let fork = match stale {
+            Some(stale) => Fork::of(stale.block, &self.headers(BlockRef::Id(stale.block)).await),
+            None => None,
+        };
         let (inputs, outputs) = match &info.payment {
             Some(payment) => (payment.inputs.clone(), &payment.outputs),
             None => (Vec::new(), &info.coinbase.as_ref()?.outputs),
@@ -156,6 +214,9 @@ impl Explorer {
             inputs: Page::new(input_rows, skip.inputs, inputs.len() as u64),
             outputs: Page::new(output_rows, skip.outputs, outputs.len() as u64),
             groups,
+            was_confirmed_at,
+            fork,
+            all_outputs: outputs.clone(),
             all_inputs: inputs,
         })
     }
@@ -168,7 +229,7 @@ impl Explorer {
         );
         let mut requests = Vec::new();
         for lookup in lookups {
-            let verdict = Verdict::of(lookup, info, sightings.clone());
+            let verdict = Verdict::of(&self.poll, lookup, info, sightings.clone());
             requests.push(self.poll.ask(lookup.0, verdict.boxed()));
         }
         let mut groups = Groups::new();
@@ -258,6 +319,24 @@ fn fullest<'a>(lookups: &'a [Lookup<'_>]) -> Option<&'a TransactionInfo> {
     })
 }
 
+impl Transaction {
+    fn spends(&self, input: &InputInfo) -> bool {
+        self.all_inputs.iter().any(|own| own.coin == input.coin)
+    }
+
+    fn pays(&self, address: Address) -> i128 {
+        let outputs = self.all_outputs.iter().filter(|output| output.to == address);
+        outputs.map(|output| i128::from(output.amount.0)).sum()
+    }
+
+    fn is_believed_at(&self, node: &str) -> bool {
+        self.groups.0.iter().any(|group| {
+            matches!(group.answer.status, Outcome::Confirmed | Outcome::Final | Outcome::Pending)
+                && group.nodes.iter().any(|it| it == node)
+        })
+    }
+}
+
 impl Verdict {
     const UNKNOWN: Self = Self {
         status: Outcome::Unknown,
@@ -270,6 +349,7 @@ impl Verdict {
 
     /// `content` is the transaction as any node describes it.
     async fn of(
+        poll: &Poll,
         (peer, known): &Lookup<'_>,
         content: &TransactionInfo,
         sightings: Vec<Sighting>,
@@ -283,7 +363,11 @@ impl Verdict {
         };
         let TransactionReport { outcome, info, conflict, search_error, .. } = report;
         if let Some(error) = search_error {
-            return Err(error.into());
+            // Only a node that has not seen the transaction needs the rival for its verdict.
+            if known.is_none() {
+                return Err(error.into());
+            }
+            poll.note(&peer.name, error.into());
         }
         let root = known.as_ref().and_then(|known| known.root);
         let taken_back = info.taken_back.iter();
