@@ -85,6 +85,8 @@ mod output;
 mod outside;
 #[path = "system/overlays.rs"]
 mod overlays;
+#[path = "system/overlays_tuned.rs"]
+mod overlays_tuned;
 #[path = "system/overwriting.rs"]
 mod overwriting;
 #[path = "system/partition.rs"]
@@ -101,6 +103,8 @@ mod readiness;
 mod reading;
 #[path = "system/released.rs"]
 mod released;
+#[path = "system/searches.rs"]
+mod searches;
 #[path = "system/selfish.rs"]
 mod selfish;
 #[path = "system/signals.rs"]
@@ -127,6 +131,8 @@ mod support;
 mod text_files;
 #[path = "system/timelines.rs"]
 mod timelines;
+#[path = "system/traces.rs"]
+mod traces;
 #[path = "system/tutorials.rs"]
 mod tutorials;
 #[path = "system/wallets.rs"]

@@ -194,7 +194,7 @@ enum Command {
     Find(discover::FindArgs),
     /// Show a node's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
-    /// Show the routing tables of the DHTs and other overlays as a graph
+    /// Show the routing tables of the DHTs and other overlays, or draw them as a graph
     Overlay(overlay::OverlayArgs),
     /// Send transactions at a steady rate and measure throughput and latency
     Load(load::LoadArgs),

@@ -260,7 +260,7 @@ impl Driver {
         Ok(Self {
             dialler: Dialler::new(
                 Instant::now(),
-                parts.overlays.is_on(),
+                &parts.overlays,
                 parts.connections_max,
                 validators,
             ),
@@ -418,7 +418,10 @@ impl Driver {
                 let message = codec::decode_message(&bytes).map_err(reject_reason);
                 match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {
                     Ok(message) => {
-                        self.observe(|| Detail::received(peer.to_string(), &message, bytes.len()));
+                        self.observe(|| {
+                            Detail::received(peer.to_string(), &message, bytes.len())
+                                .with_search(&message)
+                        });
                         DriverInput::Message { peer, message }
                     }
                     Err(reason) => DriverInput::InvalidBytes { peer, reason },

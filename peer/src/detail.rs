@@ -1,13 +1,19 @@
 //! [Observations](crate::observation) with what only the engine can tell: the values on its
 //! messages, and its own state. Hosts ask for these only while somebody watches.
 
+mod search;
+
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Description;
 
+#[doc(hidden)]
+pub use self::search::{SEARCH_KIND, SearchFacts, SearchStep};
 use crate::observation::{MessageFacts, Observation, Observed, ShortId};
 use crate::{Message, Peer};
 
@@ -28,6 +34,10 @@ pub enum Detail<N> {
         /// The values on a message that has arrived.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         text: Option<String>,
+        /// The values on a message that searches use. Only real nodes tell them.
+        #[doc(hidden)]
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        search: Option<Box<SearchFacts>>,
     },
     /// The engine's state has changed.
     Engine(EngineFacts),
@@ -59,7 +69,28 @@ impl<N> Detail<N> {
     pub fn received(from: N, message: &Message, bytes: usize) -> Self {
         let text = if let Message::Replica(message) = message { message.describe() } else { None };
         let message = MessageFacts::of(message);
-        Self::Observation { what: Observation::Receive { from, message, bytes }, text }
+        Self::Observation {
+            what: Observation::Receive { from, message, bytes },
+            text,
+            search: None,
+        }
+    }
+
+    /// Describes a message that is sent.
+    #[doc(hidden)]
+    pub fn sent(to: Vec<N>, message: &Message) -> Self {
+        Observation::Send { to, message: MessageFacts::of(message) }.into()
+    }
+
+    /// Adds what the observed message tells about a search.
+    #[doc(hidden)]
+    pub fn with_search(mut self, message: &Message) -> Self {
+        if let (Self::Observation { search, .. }, Message::Discovery(message)) =
+            (&mut self, message)
+        {
+            *search = SearchFacts::of(message).map(Box::new);
+        }
+        self
     }
 
     /// The observation, if it is one.
@@ -69,13 +100,20 @@ impl<N> Detail<N> {
 
     /// See [`Observation::is_of_kind`] and [`ENGINE_KIND`].
     pub fn is_of_kind(&self, kind: &str) -> bool {
-        self.observation().map_or(kind == ENGINE_KIND, |what| what.is_of_kind(kind))
+        match self {
+            Self::Observation { what, search, .. } => {
+                what.is_of_kind(kind) || (search.is_some() && kind == SEARCH_KIND)
+            }
+            Self::Engine(_) => kind == ENGINE_KIND,
+        }
     }
 
     /// See [`Observation::rename`].
     pub fn rename<M>(self, f: impl Fn(N) -> Option<M>) -> Option<Detail<M>> {
         Some(match self {
-            Self::Observation { what, text } => Detail::Observation { what: what.rename(f)?, text },
+            Self::Observation { what, text, search } => {
+                Detail::Observation { what: what.rename(f)?, text, search }
+            }
             Self::Engine(facts) => Detail::Engine(facts),
         })
     }
@@ -83,7 +121,7 @@ impl<N> Detail<N> {
 
 impl<N> From<Observation<N>> for Detail<N> {
     fn from(what: Observation<N>) -> Self {
-        Self::Observation { what, text: None }
+        Self::Observation { what, text: None, search: None }
     }
 }
 

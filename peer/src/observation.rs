@@ -121,7 +121,8 @@ pub enum SealFacts {
 pub struct MessageFacts {
     /// Its kind, as in metrics.
     pub kind: Cow<'static, str>,
-    /// The block or transaction that it carries or votes for, or the key that it looks up.
+    /// The block or transaction that it carries or votes for, or the key that it looks up or
+    /// stores under.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub about: Option<ShortId>,
 }
@@ -291,9 +292,9 @@ impl MessageFacts {
     pub fn of_overlay(message: &content_routing::Message) -> Self {
         let key = match message {
             content_routing::Message::Chord(chord::Message::Step { key, .. })
-            | content_routing::Message::Kademlia(kademlia::Message::FindValue { key, .. }) => {
-                Some(*key)
-            }
+            | content_routing::Message::Kademlia(
+                kademlia::Message::FindValue { key, .. } | kademlia::Message::Store { key, .. },
+            ) => Some(*key),
             _ => None,
         };
         Self { kind: message.kind().into(), about: key.map(short_id) }

@@ -81,7 +81,7 @@ export function routeOf(model, search) {
   const steps = search.path.filter(([, , kind]) => kind === "chord_step").map(([, to]) => to);
   const ids = new Ids(model, search.time_ms, search.key, steps.length > 0 ? [search.node, ...steps.slice(0, -1)] : []);
   const isRequest = (/** @type {Search["path"][0]} */ [, to, kind]) =>
-    to !== search.node && !kind.startsWith("content_");
+    to !== search.node && !kind.startsWith("content_") && kind !== "kad_store";
   const requests = search.path.filter(isRequest).map(([from, to, kind, time]) => ({
     from,
     to,

@@ -25,6 +25,8 @@ pub(crate) struct Path {
     /// The nodes that Chord's lookup has asked and that have not answered. Maintenance uses the
     /// same kinds of messages.
     asked: BTreeSet<usize>,
+    /// The number of records that Kademlia's reader has cached, and that are not confirmed yet.
+    cached: usize,
     pub(crate) hops: Vec<Hop>,
     pub(crate) messages: u64,
 }
@@ -32,7 +34,15 @@ pub(crate) struct Path {
 impl Path {
     pub(crate) fn new(searcher: usize, mode: FindMode, question: &Question) -> Self {
         let key = short_id(search_key(question));
-        Self { searcher, mode, key, asked: BTreeSet::new(), hops: Vec::new(), messages: 0 }
+        Self {
+            searcher,
+            mode,
+            key,
+            asked: BTreeSet::new(),
+            cached: 0,
+            hops: Vec::new(),
+            messages: 0,
+        }
     }
 
     /// Adds a received message if it belongs to the search. Messages must be added in the order of
@@ -54,6 +64,18 @@ impl Path {
                 true
             }
             "chord_next" | "chord_owner" => to == self.searcher && self.asked.remove(&from),
+            "kad_store"
+                if self.mode == FindMode::KademliaLab
+                    && from == self.searcher
+                    && message.about == Some(self.key) =>
+            {
+                self.cached += 1;
+                true
+            }
+            "kad_stored" if to == self.searcher && self.cached > 0 => {
+                self.cached -= 1;
+                true
+            }
             kind => search_message_kinds(self.mode).contains(&kind),
         };
         self.messages += u64::from(belongs);

@@ -1,7 +1,10 @@
 //! `synod put` shares a file. `synod find` searches for files with each overlay and search
 //! protocol, fetches them and measures the cost.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod hits;
+mod trace;
+
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -17,6 +20,7 @@ use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::search::content::{
     SearchResult, fetch, peer_without, search, search_modes, share, unshare,
 };
+use synod_localnet::search::trace::{Trace, trace};
 use synod_localnet::setup::files;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
@@ -69,16 +73,18 @@ pub(super) struct PutArgs {
 Example:
   synod find annual figures                  # with every protocol that the network runs
   synod find --name notes --mode chord
+  synod find notes --trace                   # each hop of each search
   synod find 5b1f... --mode flood --ttl 3 --out notes.txt
   synod find block 12 --mode chord           # the block at height 12
 
 A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or transaction, or
 the beginning of one. Any other query is a list of keywords. Without --peer, a node that lacks the
-item searches. The first result is fetched and checked against its hash.
+item searches. All results are listed, and the first is fetched and checked against its hash. To
+fetch another one, search for its hash.
 
-Messages and bytes are totals of all nodes, without maintenance traffic. Hops and queried peers are
-counted by the node that searches. With libp2p's Kademlia, hops and bytes are unknown, and messages
-are the requests that it reports.")]
+Messages and bytes are the requests and answers of all nodes, without maintenance traffic. Hops and
+queried peers are counted by the node that searches. libp2p tells neither hops nor bytes, and its
+messages are its requests and one answer for each that has not failed.")]
 pub(super) struct FindArgs {
     /// The keywords or the hash to search for
     #[arg(required_unless_present = "name", conflicts_with = "name")]
@@ -86,19 +92,23 @@ pub(super) struct FindArgs {
     /// Search for this exact name
     #[arg(long)]
     name: Option<String>,
-    /// The protocol: chord, kademlia, kademlia-lab, flood, superpeer, index, a plugin, or all
+    /// The protocol: chord, kademlia-lab, kademlia-libp2p, flood, superpeer, index, a plugin, or
+    /// all
     #[arg(long, default_value = "all", value_parser = mode_arg)]
     mode: ModeArg,
-    /// With flood and superpeer: the maximum number of hops
-    #[arg(long, default_value_t = 7, value_name = "HOPS")]
+    /// With flood and superpeer: the maximum number of hops, up to the network's [default: the
+    /// network's `ttl` and `flood-strategy`, usually one flood of 7 hops]
+    #[arg(long, default_value_t = 0, hide_default_value = true, value_name = "HOPS")]
     ttl: u8,
     /// The number of results after which a search can stop
     #[arg(long, default_value_t = 1, value_name = "N")]
     wanted: u16,
-    /// With chord and kademlia-lab: the number of replicas of a record to query [default: 3]
+    /// With chord and kademlia-lab: the number of replicas of a record to query [default: 3, or all
+    /// if there are fewer]
     #[arg(long, value_name = "N")]
     replicas: Option<u8>,
-    /// The number of replicas that must answer [default: 2 with chord, 1 with kademlia-lab]
+    /// The number of replicas that must answer [default: 1, or 2 with chord in a network that has
+    /// three or more]
     #[arg(long, value_name = "R")]
     read: Option<u8>,
     /// Write the fetched content to this file
@@ -107,6 +117,9 @@ pub(super) struct FindArgs {
     /// Do not fetch the content
     #[arg(long, conflicts_with = "out")]
     no_fetch: bool,
+    /// Show each hop: who asked whom, why, and how long it took
+    #[arg(long)]
+    trace: bool,
     #[command(flatten)]
     peer: PeerArg,
 }
@@ -119,9 +132,8 @@ fn mode_arg(text: &str) -> Result<ModeArg, String> {
     if text == "all" {
         return Ok(ModeArg(None));
     }
-    let found = FindMode::all().into_iter().find(|mode| mode.name() == text);
-    let names: Vec<&str> = FindMode::all().iter().map(|mode| mode.name()).collect();
-    found
+    let names: Vec<&str> = FindMode::all().iter().map(|mode| mode.label()).collect();
+    FindMode::named(text)
         .map(|mode| ModeArg(Some(mode)))
         .ok_or_else(|| format!("expected one of: {}, all", names.join(", ")))
 }
@@ -133,6 +145,8 @@ struct ModeResult {
     result: SearchResult,
     #[serde(skip_serializing_if = "Option::is_none")]
     fetched: Option<Fetched>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trace: Option<Trace>,
 }
 
 /// The result of fetching the first search result.
@@ -255,7 +269,15 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
             replicas: args.replicas,
             read: args.read,
         };
-        let result = search(peer, &all, &request).await?;
+        let (result, trace) = if args.trace {
+            let spinner = context.shell.spinner(&format!("tracing {}", mode.label()));
+            let traced = trace(context.network().ok().as_ref(), peer, &all, &request).await;
+            spinner.finish_and_clear();
+            let (result, trace) = traced?;
+            (result, Some(trace))
+        } else {
+            (search(peer, &all, &request).await?, None)
+        };
         let hits = if args.no_fetch { &[] } else { &result.hits[..] };
         let mut fetched = fetch_first(&args, peer, hits, &peer_names).await?;
         if fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some()) {
@@ -264,10 +286,15 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
             let further = search(peer, &all, &request).await?.hits;
             fetched = fetch_first(&args, peer, &further, &peer_names).await?.or(fetched);
         }
-        rows.push(ModeResult { result, fetched });
+        rows.push(ModeResult { result, fetched, trace });
     }
     let value = json!({ "query": question, "peer": peer.name, "modes": rows });
-    context.shell.result_verbatim(&value, || table(context, &rows, &peer_names));
+    context.shell.result_verbatim(&value, || {
+        let traces = rows.iter().filter_map(|row| {
+            Some(trace::text(context.shell, row.result.mode, row.trace.as_ref()?))
+        });
+        Vec::from_iter(traces.chain([table(context, &rows, &peer_names)])).join("\n\n")
+    });
     let fetch_failed =
         |row: &ModeResult| row.fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some());
     Ok(if rows.iter().all(|row| row.result.found && !fetch_failed(row)) {
@@ -320,8 +347,8 @@ async fn fetch_first(
     }))
 }
 
-/// Formats the results as a table, with a line for each reason why something was not found, for
-/// each alarm, and for each fetched item.
+/// Formats the results as a table, with a list of the hits if there are several, and a line for
+/// each reason why something was not found, for each alarm, and for each fetched item.
 fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, String>) -> String {
     let mut table = context.shell.table(&[
         "MODE",
@@ -335,7 +362,7 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
     ]);
     let mut notes: Vec<String> = Vec::new();
     let optional = |value: Option<u64>| value.map_or("-".to_owned(), |value| value.to_string());
-    for ModeResult { result: row, fetched } in rows {
+    for ModeResult { result: row, fetched, .. } in rows {
         let found = match (&row.failure, row.hits.len()) {
             (Some(_), _) => "no".to_owned(),
             (None, 1) => "yes".to_owned(),
@@ -345,23 +372,19 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
             .hits
             .first()
             .map(|hit| peer_names.get(&hit.holder).cloned().unwrap_or_else(|| hit.holder.clone()));
-        notes.extend(row.failure.iter().map(|failure| format!("{}: {failure}", row.mode.name())));
+        notes.extend(row.failure.iter().map(|failure| format!("{}: {failure}", row.mode.label())));
         if row.alarm == Some(true) {
             notes.push(format!(
                 "{}: alarm: the nodes next to the key are closer than random ids would be; they \
                  may be Sybils",
-                row.mode.name()
+                row.mode.label()
             ));
         }
-        notes.extend(fetched.iter().map(|fetched| match &fetched.failure {
-            None => format!(
-                "fetched {}: {} bytes, the hash is valid",
-                fetched.item.name, fetched.item.bytes
-            ),
-            Some(failure) => format!("{}: not fetched: {failure}", row.mode.name()),
-        }));
+        if let Some(Fetched { failure: Some(failure), .. }) = fetched {
+            notes.push(format!("{}: not fetched: {failure}", row.mode.label()));
+        }
         table.add_row([
-            row.mode.name().to_owned(),
+            row.mode.label().to_owned(),
             found,
             optional(row.hops.map(u64::from)),
             row.messages.to_string(),
@@ -371,12 +394,11 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
             provider.unwrap_or_else(|| "-".to_owned()),
         ]);
     }
-    // Usually all protocols find the same item.
-    let mut shown = BTreeSet::new();
-    notes.retain(|note| shown.insert(note.clone()));
-    if notes.is_empty() {
-        render(&table)
-    } else {
-        format!("{}\n\n{}", render(&table), notes.join("\n"))
+    notes.extend(hits::fetched_lines(rows));
+    let mut blocks = vec![render(&table)];
+    blocks.extend(hits::table(context.shell, rows, peer_names));
+    if !notes.is_empty() {
+        blocks.push(notes.join("\n"));
     }
+    blocks.join("\n\n")
 }

@@ -1,5 +1,7 @@
 //! `synod peers` and `synod overlay`: show connections, and the routing tables of the overlays.
 
+mod tables;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -14,6 +16,8 @@ use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_ent
 use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
 use synod_text::escape;
 
+use self::tables::Tables;
+pub(super) use self::tables::{leading_bits, leading_digits, names_or_dash, ring_percent};
 use super::context::{Context, PeerArg};
 use super::layout;
 use crate::error::CommandError;
@@ -40,14 +44,21 @@ pub(super) struct PeersArgs {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
+  synod overlay --ring
+  synod overlay --mode superpeer
   synod overlay --mode chord --dot | dot -Tsvg > ring.svg
-  synod overlay --json")]
+  synod overlay --json
+
+Each overlay gets a table with a row for each node. --json and --dot have every entry of the routing
+tables, and `synod peers --table` has those of one node.")]
 pub(super) struct OverlayArgs {
+    /// Show Chord's nodes in the order of the ring, with their successors, fingers and records
+    #[arg(long, conflicts_with = "mode")]
+    ring: bool,
     /// Print the graph in the DOT language of Graphviz
     #[arg(long)]
     dot: bool,
-    /// Show only the edges of this overlay: chord, kademlia-lab, flood, superpeer or an added one
-    /// [default: all]
+    /// Show only this overlay: chord, kademlia-lab, flood, superpeer or a plugin [default: all]
     #[arg(long, value_parser = parse_mode)]
     mode: Option<FindMode>,
 }
@@ -136,7 +147,7 @@ fn table_text(
     for TableEntry { overlay, role, node } in table_entries(overlays) {
         let id = node.id.to_string();
         table.add_row([
-            overlay.name().to_owned(),
+            overlay.label().to_owned(),
             role.to_owned(),
             peer_name(names, &node.peer_id),
             id[..16].to_owned(),
@@ -172,25 +183,29 @@ fn peer_name(names: &BTreeMap<String, String>, peer: &str) -> String {
 }
 
 pub(super) async fn overlay(context: &Context, args: OverlayArgs) -> Result<(), CommandError> {
+    let mut nodes = Vec::new();
     let mut vertices = BTreeMap::new();
     for peer in context.reachable().await? {
         let overlays = peer.client.overlays().await.map_err(|error| peer.error(error))?;
+        nodes.push(overlays.clone());
         vertices.insert(peer.name, overlays);
     }
-    let edges = edges(&vertices, &peer_names(context), args.mode);
-    let dot = || dot(&vertices, &edges);
+    let names = peer_names(context);
+    let tables = Tables { shell: context.shell, nodes: &nodes, names: &names };
+    let ring = Vec::from_iter(tables.ring().iter().map(|(it, _)| peer_name(&names, &it.peer_id)));
+    if args.ring && ring.is_empty() {
+        return Err(CommandError::usage(
+            "--ring shows Chord, which this network does not run; `synod overlay` shows what it runs",
+        ));
+    }
+    let mode = if args.ring { Some(FindMode::Chord) } else { args.mode };
+    let edges = edges(&vertices, &names, mode);
     if args.dot && !context.shell.json {
-        context.shell.print_verbatim(&dot());
+        context.shell.print_verbatim(&dot(&vertices, &edges));
         return Ok(());
     }
-    let value = json!({ "peers": vertices, "edges": edges });
-    context.shell.result(&value, || {
-        let mut table = context.shell.table(&["OVERLAY", "ROLE", "FROM", "TO"]);
-        for edge in &edges {
-            table.add_row([edge.overlay.name(), edge.role, &edge.from, &edge.to]);
-        }
-        render(&table)
-    });
+    let value = json!({ "peers": vertices, "edges": edges, "ring": ring });
+    context.shell.result(&value, || tables.text(mode));
     Ok(())
 }
 

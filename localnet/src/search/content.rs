@@ -30,9 +30,8 @@ pub struct SearchResult {
     pub alarm: Option<bool>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
     pub hops: Option<u32>,
-    /// The number of messages that all nodes sent for the search. For libp2p's Kademlia, the number
-    /// of requests. If [`search`] was not given all nodes, only the messages that the searching
-    /// node knows of.
+    /// The number of messages that all nodes sent for the search, requests and answers alike. If
+    /// [`search`] was not given all nodes, only the messages that the searching node knows of.
     pub messages: u64,
     /// The size of these messages; `None` for libp2p's Kademlia, and if [`search`] was not given
     /// all nodes.
@@ -131,16 +130,21 @@ pub async fn search(
     // libp2p's Kademlia reports neither hops nor bytes.
     let is_libp2p = mode == FindMode::Kademlia;
     let is_counted = !is_libp2p && !all.is_empty();
+    let messages = if all.is_empty() {
+        cost.messages.into()
+    } else if is_libp2p {
+        // libp2p shows no messages, but each request that has not failed has one answer.
+        u64::from(cost.messages) + u64::from(cost.messages.saturating_sub(cost.timeouts))
+    } else {
+        after.messages.saturating_sub(before.messages)
+    };
     Ok(SearchResult {
         mode,
         found: failure.is_none(),
         failure,
         alarm,
         hops: (!is_libp2p).then_some(cost.hops),
-        messages: match is_counted {
-            true => after.messages.saturating_sub(before.messages),
-            false => u64::from(cost.messages),
-        },
+        messages,
         bytes: is_counted.then(|| after.bytes.saturating_sub(before.bytes)),
         latency_us,
         asked: cost.asked,
@@ -194,10 +198,15 @@ pub async fn fetch(
 }
 
 /// The messages that all nodes together have sent so far for searches of this mode.
-async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
+pub(super) async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     let overlays = join_all(all.iter().map(|peer| peer.client.overlays())).await;
     let mut sum = TrafficInfo::default();
     for overlays in overlays.iter().flatten() {
+        if let Some(sent) = overlays.search_traffic.get(mode.name()) {
+            sum.messages += sent.messages;
+            sum.bytes += sent.bytes;
+            continue;
+        }
         let steps = (mode == FindMode::Chord).then_some(&overlays.chord_search_steps);
         for sent in search_message_kinds(mode)
             .iter()

@@ -109,7 +109,7 @@ pub struct EventsQuery {
     #[param(value_type = Option<String>)]
     pub address: Option<Address>,
     /// Send observations of these kinds instead, separated by commas, or `all`: block, connection,
-    /// fault, message, payment, timer, tip, vote. The kind `engine` must be named besides
+    /// fault, message, payment, search, timer, tip, vote. The kind `engine` must be named besides
     /// `all`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kinds: Option<String>,

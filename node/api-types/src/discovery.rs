@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_dht::added;
 use synod_machine::Bytes;
+use synod_node_config::DhtKind;
 use utoipa::{IntoParams, ToSchema};
 
-/// An overlay in which to search.
+/// An overlay in which to search. `kademlia` is libp2p's, which a request can also call
+/// `kademlia-libp2p`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum FindMode {
@@ -53,6 +56,16 @@ impl FindMode {
             Self::Superpeer => "superpeer",
         }
     }
+
+    /// The name in text for people. Unlike `kademlia`, it means the same in scenarios.
+    pub const fn label(self) -> &'static str {
+        if matches!(self, Self::Kademlia) { DhtKind::Kademlia.label() } else { self.name() }
+    }
+
+    /// The mode with this name or label.
+    pub fn named(text: &str) -> Option<Self> {
+        Self::all().into_iter().find(|mode| mode.name() == text || mode.label() == text)
+    }
 }
 
 impl Serialize for FindMode {
@@ -63,7 +76,9 @@ impl Serialize for FindMode {
 
 impl<'de> Deserialize<'de> for FindMode {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        synod_node_config::by_name(deserializer, &Self::all(), Self::name)
+        let text = String::deserialize(deserializer)?;
+        let label = Self::named(&text).map_or(text.as_str(), |mode| mode.label());
+        synod_node_config::by_name(label.into_deserializer(), &Self::all(), Self::label)
     }
 }
 
@@ -88,16 +103,19 @@ pub struct FindRequest {
     pub mode: FindMode,
     /// What to search for.
     pub question: FindQuestion,
-    /// The time to live in hops, with `flood` and `superpeer`; 0 for the default of 7.
+    /// The time to live in hops, with `flood` and `superpeer`, up to the network's `ttl`. With 0,
+    /// that and its `flood-strategy` hold.
     #[serde(default)]
     pub ttl: u8,
     /// The number of different hits that end the search (default 1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<u16>,
-    /// The number of replicas of a record, with `chord` and `kademlia-lab` (default 3).
+    /// The number of replicas of a record to query, with `chord` and `kademlia-lab`. By default 3,
+    /// or as many as the network has if these are fewer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replicas: Option<u8>,
-    /// The number of replicas that must answer (default 2 with `chord`, 1 with `kademlia-lab`).
+    /// The number of replicas that must answer. By default 1, or 2 with `chord` in a network that
+    /// has three or more.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<u8>,
 }
@@ -252,6 +270,10 @@ pub struct OverlaysInfo {
     /// they cannot be told from maintenance.
     #[serde(default)]
     pub chord_search_steps: TrafficInfo,
+    /// This node's part of the messages of searches and lookups, for each mode but libp2p's
+    /// Kademlia. The sum over all nodes has each message once.
+    #[serde(default)]
+    pub search_traffic: BTreeMap<String, TrafficInfo>,
     /// The names of the added overlays that it takes part in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub added: Vec<String>,
@@ -303,6 +325,9 @@ pub struct ChordInfo {
     pub fingers: Vec<NodeRef>,
     /// The number of keys that it stores.
     pub keys: u64,
+    /// The number of provider records under these keys. Earlier releases do not tell it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub records: Option<u64>,
 }
 
 /// A node's state in this project's own Kademlia.

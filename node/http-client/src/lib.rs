@@ -375,6 +375,13 @@ impl Client {
         })
     }
 
+    /// `GET /v1/events?kinds=search`: the node's messages of the kinds that searches use.
+    pub fn search_observations(
+        &self,
+    ) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
+        Box::pin(async move { self.stream("/v1/events?kinds=search").await })
+    }
+
     async fn stream<T: DeserializeOwned>(&self, path: &str) -> Result<Events<T>, ClientError> {
         let url = self.url(path);
         let response =

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::sse::Event;
 use futures::{Stream, stream};
-use synod_peer::detail::ENGINE_KIND;
+use synod_peer::detail::{ENGINE_KIND, SEARCH_KIND};
 use synod_peer::observation::KINDS;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -24,7 +24,7 @@ pub(super) async fn stream(
     api: &Api,
     kinds: &str,
 ) -> Result<impl Stream<Item = Result<Event, Infallible>> + use<>, Failure> {
-    let known = [&KINDS[..], &[ENGINE_KIND]].concat();
+    let known = [&KINDS[..], &[SEARCH_KIND, ENGINE_KIND]].concat();
     let parse = |name: &str| match known.iter().find(|kind| **kind == name) {
         Some(kind) => Ok(vec![*kind]),
         // Readers that were written for `all` may not know the engine's events.

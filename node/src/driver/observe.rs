@@ -117,10 +117,10 @@ impl Driver {
         let observation = match effect {
             Effect::Broadcast { to, .. } if to.is_empty() => None,
             Effect::Broadcast { to, message } => {
-                Some(Observation::Send { to: names(to), message: MessageFacts::of(message) })
+                return self.observe(|| Detail::sent(names(to), message).with_search(message));
             }
             Effect::Send { to, message } => {
-                Some(Observation::Send { to: names(&[*to]), message: MessageFacts::of(message) })
+                return self.observe(|| Detail::sent(names(&[*to]), message).with_search(message));
             }
             Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => Some(Observation::Send {
                 to: Vec::new(),

@@ -4,8 +4,8 @@ use synod_dht::search::{Index, Item, Superpeer};
 use synod_dht::{Chord, Kademlia, Node};
 use synod_machine::MessageCount;
 use synod_node::api::types::{
-    BucketInfo, ChordInfo, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
-    TrafficInfo,
+    BucketInfo, ChordInfo, FindMode, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo,
+    SuperpeerInfo, TrafficInfo,
 };
 use synod_node::handle::{PeerNames, View};
 
@@ -26,6 +26,13 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
             .map(|(kind, count)| ((*kind).to_owned(), traffic(*count)))
             .collect(),
         chord_search_steps: traffic(overlays.traffic.chord_search_steps),
+        search_traffic: (FindMode::all().into_iter())
+            .filter(|mode| *mode != FindMode::Kademlia)
+            .map(|mode| {
+                let count = overlays.traffic.searches.get(&mode).copied().unwrap_or_default();
+                (mode.name().to_owned(), traffic(count))
+            })
+            .collect(),
         added: machine.added().map(str::to_owned).collect(),
         added_tables: (machine.added_searches().iter())
             .map(|added| {
@@ -65,12 +72,15 @@ fn node_refs<'a>(names: &dyn PeerNames, nodes: impl IntoIterator<Item = &'a Node
 }
 
 fn chord_info(names: &dyn PeerNames, chord: &Chord) -> ChordInfo {
+    // An entry without a value withdraws a record.
+    let records = chord.keys().flat_map(|key| chord.entries(key)).filter(|it| !it.value.is_empty());
     ChordInfo {
         member: chord.is_member(),
         predecessor: chord.predecessor().and_then(|node| node_ref(names, node)),
         successors: node_refs(names, chord.successors()),
         fingers: node_refs(names, chord.fingers()),
         keys: chord.keys().count() as u64,
+        records: Some(records.count() as u64),
     }
 }
 

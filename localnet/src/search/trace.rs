@@ -1,0 +1,186 @@
+//! Traces a search: reads the messages that the nodes observe, as the live page does, picks those
+//! of the search, and explains each hop by the routing tables.
+
+mod directory;
+mod hops;
+mod messages;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::future::join_all;
+use futures::stream::{self, BoxStream, SelectAll};
+use serde::Serialize;
+use synod_dht::Id;
+use synod_dht::content_routing::search_key;
+use synod_dht::search::{Name, Question};
+use synod_node::api::client::ClientError;
+use synod_node::api::types::{FindQuestion, FindRequest};
+use synod_peer::detail::Detailed;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use self::directory::Directory;
+pub use self::hops::{ChordEntry, Hop, Outcome, Reason, ring_share};
+use self::messages::Log;
+pub use self::messages::TracedMessage;
+use super::content::{SearchResult, search, search_traffic};
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::nodes::reach::ReachablePeer;
+
+/// What the nodes have sent for one search. Nodes have their names, or else their peer ids.
+#[derive(Clone, Debug, Serialize)]
+pub struct Trace {
+    /// The node that has searched.
+    pub searcher: String,
+    /// Its overlay id.
+    pub searcher_id: Id,
+    /// The key under which a DHT has the provider records.
+    pub key: Id,
+    /// The messages, each with its reason, and each request together with its answer.
+    pub hops: Vec<Hop>,
+    /// All messages, in the order in which they were sent.
+    pub messages: Vec<TracedMessage>,
+    /// The nodes that the search has sent to, but whose observations could not be read.
+    pub unobserved: BTreeSet<String>,
+}
+
+/// Searches as [`search`] does, and traces the search at `peer` and at `all` nodes. The `network`
+/// tells their names and the errors of their machines' clocks.
+pub async fn trace(
+    network: Option<&Network>,
+    peer: &ReachablePeer,
+    all: &[ReachablePeer],
+    request: &FindRequest,
+) -> Result<(SearchResult, Trace), LocalnetError> {
+    let own = peer.client.overlays().await.map_err(|error| peer.error(error))?;
+    let searcher_id = own.own.id.into();
+    let others = Vec::from_iter(all.iter().filter(|it| it.status.peer_id != peer.status.peer_id));
+    let mut watch = Watch::begin(peer, &others).await?;
+    let tables = join_all(others.iter().map(|peer| peer.client.overlays())).await;
+    let directory = Directory::new(network, tables.into_iter().flatten().chain([own]).collect());
+    let searcher = directory.name(&peer.status.peer_id);
+
+    let before = search_traffic(request.mode, all).await;
+    let mut result = search(peer, all, request).await?;
+    let key = key_of(&request.question)?;
+    let mut log = Log::new(request.mode, searcher.clone(), key);
+    let ended_at = Instant::now();
+    let mut changed_at = ended_at;
+    let mut messages = Vec::new();
+    // A flood goes on after its first hit, and observations come later than the answer.
+    loop {
+        for observed in watch.read(POLL).await {
+            log.add(&directory, observed);
+        }
+        let latest = log.messages();
+        if latest != messages {
+            changed_at = Instant::now();
+            messages = latest;
+        }
+        let after = search_traffic(request.mode, all).await;
+        if result.bytes.is_some() {
+            result.messages = after.messages.saturating_sub(before.messages);
+            result.bytes = Some(after.bytes.saturating_sub(before.bytes));
+        }
+        let watched = BTreeSet::from_iter(watch.peer_ids.iter().map(|id| directory.name(id)));
+        let is_whole = |message: &TracedMessage| {
+            (message.sent_ms.is_some() || !watched.contains(&message.from))
+                && (message.arrived_ms.is_some() || !watched.contains(&message.to))
+        };
+        let is_complete = !all.is_empty()
+            && before.messages + messages.len() as u64 >= after.messages
+            && messages.iter().all(is_whole);
+        if is_complete || changed_at.elapsed() > LOST_AFTER || ended_at.elapsed() > WAIT_MAX {
+            let receivers = BTreeSet::from_iter(messages.iter().map(|it| it.to.clone()));
+            let unobserved = &receivers - &watched;
+            let hops = hops::explain(request.mode, &directory, &messages);
+            return Ok((result, Trace { searcher, searcher_id, key, hops, messages, unobserved }));
+        }
+    }
+}
+
+/// The interval between two checks whether a trace is complete. Nodes gather observations for
+/// 50 ms.
+const POLL: Duration = Duration::from_millis(80);
+/// A message counts as lost when the search has been quiet for this long, which is more than the
+/// overlays wait for an answer by default.
+const LOST_AFTER: Duration = Duration::from_secs(3);
+/// The longest wait after a search, for a plugin whose messages never end.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+fn key_of(question: &FindQuestion) -> Result<Id, LocalnetError> {
+    let question = match question {
+        FindQuestion::Hash(hash) => Ok(Question::Hash(*hash)),
+        FindQuestion::Name(name) => Name::new(name).map(Question::Name),
+        FindQuestion::Words(words) => Question::words(words),
+    };
+    match question {
+        Ok(question) => Ok(search_key(&question)),
+        Err(error) => Err(LocalnetError::InvalidRequest { message: error.to_string() }),
+    }
+}
+
+/// A node's observations. When they break off, the last item is an error with its peer id.
+type Observations = BoxStream<'static, Result<Detailed<String>, String>>;
+
+/// The observations of several nodes.
+struct Watch {
+    streams: SelectAll<Observations>,
+    /// The nodes of which no observation is missing.
+    peer_ids: BTreeSet<String>,
+}
+
+impl Watch {
+    /// Fails only if the searching node cannot be observed.
+    async fn begin(
+        searcher: &ReachablePeer,
+        others: &[&ReachablePeer],
+    ) -> Result<Self, LocalnetError> {
+        let own = observe(searcher).await.map_err(|error| match error {
+            ClientError::Api(error) if error.status == 400 => LocalnetError::InvalidRequest {
+                message: format!(
+                    "{} runs an earlier release, which cannot trace a search; restart it",
+                    searcher.name
+                ),
+            },
+            error => searcher.error(error),
+        })?;
+        let peer_ids = BTreeSet::from([searcher.status.peer_id.clone()]);
+        let mut watch = Self { streams: stream::select_all([own]), peer_ids };
+        let streams = join_all(others.iter().copied().map(observe)).await;
+        for (peer, stream) in others.iter().zip(streams) {
+            if let Ok(stream) = stream {
+                watch.streams.push(stream);
+                watch.peer_ids.insert(peer.status.peer_id.clone());
+            }
+        }
+        Ok(watch)
+    }
+
+    /// The observations that come within this time.
+    async fn read(&mut self, time: Duration) -> Vec<Detailed<String>> {
+        let end = Instant::now() + time;
+        let mut observations = Vec::new();
+        while let Ok(Some(item)) = timeout_at(end, self.streams.next()).await {
+            match item {
+                Ok(observed) => observations.push(observed),
+                Err(peer_id) => _ = self.peer_ids.remove(&peer_id),
+            }
+        }
+        sleep_until(end).await;
+        observations
+    }
+}
+
+async fn observe(peer: &ReachablePeer) -> Result<Observations, ClientError> {
+    let events = peer.client.search_observations().await?;
+    let observations = stream::unfold(events, |mut events| async move {
+        let observed = events.next().await.ok()??;
+        Some((Ok(observed), events))
+    });
+    Ok(observations.chain(stream::iter([Err(peer.status.peer_id.clone())])).boxed())
+}
