@@ -15,11 +15,13 @@ use self::transcript::{Ids, Step};
 use crate::support::{PATIENCE, program, synod_in};
 
 /// The commands that change nothing. They are repeated until the network has the state shown.
-const QUERIES: [&str; 10] = [
+const QUERIES: [&str; 12] = [
     "synod block",
     "synod chain",
     "synod fault show",
+    "synod find",
     "synod mempool",
+    "synod overlay",
     "synod peers",
     "synod status",
     "synod tx list",
@@ -48,6 +50,11 @@ fn the_double_spend_works_as_written() {
 #[test]
 fn swapping_the_consensus_works_as_written() {
     follow(include_str!("../../docs/tutorials/swap-the-consensus.md"));
+}
+
+#[test]
+fn finding_a_file_works_as_written() {
+    follow(include_str!("../../docs/tutorials/find-a-file.md"));
 }
 
 #[test]

@@ -40,6 +40,7 @@ pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
     let mut steps: Vec<Step> = Vec::new();
     let mut exact = Exact::Only(Vec::new());
     let mut is_console = false;
+    let mut is_sample = false;
     let mut edits = Vec::new();
     let mut lines = (1..).zip(page.lines());
     while let Some((line, text)) = lines.next() {
@@ -47,6 +48,8 @@ pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
             is_console = text == "```console";
             if text == "<!-- exact -->" {
                 exact = Exact::All;
+            } else if text == "<!-- sample -->" {
+                is_sample = true;
             } else if let Some(list) = text.strip_prefix("<!-- exact:") {
                 exact = Exact::Only(words(list));
             } else if let Some(file) = text.strip_prefix("<!-- edit: ") {
@@ -56,12 +59,16 @@ pub(super) fn steps(page: &str) -> Vec<Step<'_>> {
             }
         } else if text == "```" {
             is_console = false;
+            is_sample = false;
             exact = Exact::Only(Vec::new());
         } else if let Some(command) = text.strip_prefix("$ ") {
             let edits = std::mem::take(&mut edits);
             steps.push(Step { line, command, edits, shown: Vec::new(), exact: exact.clone() });
         } else {
-            steps.last_mut().expect("a command comes before its output").shown.push(text);
+            let step = steps.last_mut().expect("a command comes before its output");
+            if !is_sample || step.shown.is_empty() {
+                step.shown.push(text);
+            }
         }
     }
     steps
@@ -201,6 +208,16 @@ fn exact_numbers_must_be_the_same_in_the_next_block_only() {
     assert_eq!(accepted("height 3: 12.5"), [true, true, true]);
     assert_eq!(accepted("height 4: 12.5"), [false, true, true]);
     assert_eq!(accepted("height 3: 13"), [false, true, false]);
+}
+
+#[test]
+fn only_the_first_line_of_a_sample_must_be_printed() {
+    let block = "```console\n$ go\nthe waves\nleft right\n```\n";
+    let page = format!("<!-- sample -->\n{block}{block}");
+    let steps = steps(&page);
+    assert!(steps[0].compare(true, "the waves\nright").is_ok());
+    assert!(steps[0].compare(true, "left right").is_err());
+    assert!(steps[1].compare(true, "the waves\nright").is_err());
 }
 
 #[test]
