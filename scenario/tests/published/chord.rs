@@ -10,37 +10,23 @@
 
 use std::time::Duration;
 
-use synod_dht::chord::LookupStyle;
+use synod_dht::content_routing::Dht;
 use synod_dht::overlay::Id;
 use synod_machine::Rng;
-use synod_scenario::overlay::chord::{CompletedRequest, RequestResult, Ring, RingConfig, owner};
 use synod_scenario::stats::{Interval, mean, probability};
 
+use crate::network::Network;
+use crate::ring::{owner, ring};
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
-/// Builds a consistent ring with correct fingers. Without `shortcut`, nodes do not use successors
-/// as fingers.
-fn ring(seed: u64, peers: u32, successors: usize, shortcut: bool) -> Ring {
-    let mut config = RingConfig::new(seed, peers);
-    config.params.fingers_per_round = 256;
-    config.params.successors = successors;
-    config.params.shortcut = shortcut;
-    let ring = Ring::build(config, Duration::from_secs(120));
-    assert_eq!(ring.inconsistency(), None);
-    assert_eq!(ring.wrong_fingers().0, 0, "every finger must be correct");
-    ring
-}
-
 /// The hops of `count` lookups of random keys, all of which must return the owner.
-fn hops(ring: &mut Ring, count: usize) -> Vec<f64> {
+fn hops(ring: &mut Network, count: usize) -> Vec<f64> {
     let live = ring.live();
-    let answers = ring.run_lookups(count, Duration::from_millis(1), LookupStyle::Iterative);
-    assert_eq!(answers.len(), count, "every lookup must complete");
-    let is_right = |answer: &CompletedRequest| {
-        answer.what == RequestResult::Owner(Ok(owner(&live, answer.key)))
-    };
-    assert!(answers.iter().all(is_right), "every lookup must return the owner");
-    answers.iter().map(|answer| f64::from(answer.cost.hops)).collect()
+    let answers = ring.lookups(Dht::Chord, count, Duration::from_millis(1));
+    for (key, answer) in &answers {
+        assert!(answer.begins_with(owner(&live, *key)), "every lookup must return the owner");
+    }
+    answers.iter().map(|(_, answer)| f64::from(answer.cost.hops)).collect()
 }
 
 /// The number of nodes, the mean path length (SIGCOMM 2001, figure 10(a), read to ±0.02), the
@@ -62,7 +48,7 @@ fn path_lengths_have_the_published_mean_and_a_binomial_distribution() {
     for (peers, published, rings, lookups) in PATHS {
         let mut paths = Vec::new();
         for seed in 0..rings * sample_multiplier() {
-            paths.extend(hops(&mut ring(seed, peers, 8, false), lookups));
+            paths.extend(hops(&mut ring(seed, peers, 8, "overlays.shortcut = false"), lookups));
         }
         let interval = mean(&paths, SIGNIFICANCE / PATHS.len() as f64);
         paths.sort_by(f64::total_cmp);
@@ -112,8 +98,10 @@ fn longer_successor_lists_shorten_paths_as_published() {
     const NODES: u32 = 1_024;
     println!("\n| nodes | r | published | mean path |\n|---|---|---|---|");
     for successors in [4, 8, 16] {
-        let paths =
-            hops(&mut ring(1, NODES, successors, true), 3_000 * sample_multiplier() as usize);
+        let paths = hops(
+            &mut ring(1, NODES, successors, "overlays.shortcut = true"),
+            3_000 * sample_multiplier() as usize,
+        );
         let interval = mean(&paths, SIGNIFICANCE / 3.0);
         let path = f64::midpoint(interval.low, interval.high) + 1.0;
         let published = (libm::log2(f64::from(NODES)) - libm::log2(successors as f64)) / 2.0 + 1.0;
@@ -137,7 +125,7 @@ fn only_lookups_of_lost_keys_fail_when_many_nodes_fail_at_once() {
          |\n|---|---|---|---|---|"
     );
     for tenths in [1_u32, 2, 3, 4, 5] {
-        let mut ring = ring(u64::from(tenths), 500, 20, true);
+        let mut ring = ring(u64::from(tenths), 500, 20, "overlays.shortcut = true");
         let original_nodes = ring.live();
         let mut shuffled = original_nodes.clone();
         Rng::new(u64::from(tenths), 0, "failures").shuffle(&mut shuffled);
@@ -145,21 +133,17 @@ fn only_lookups_of_lost_keys_fail_when_many_nodes_fail_at_once() {
         failed_nodes.iter().for_each(|node| ring.crash(node.peer));
         let count = 2_000 * sample_multiplier() as usize;
         // All lookups begin within ten seconds, and a round of stabilisation takes thirty.
-        let answers = ring.run_lookups(
-            count,
-            Duration::from_millis(5) / sample_multiplier() as u32,
-            LookupStyle::Iterative,
-        );
-        assert_eq!(answers.len(), count, "every lookup must complete");
+        let interval = Duration::from_millis(5) / sample_multiplier() as u32;
+        let answers = ring.lookups(Dht::Chord, count, interval);
         let is_lost = |key: Id| failed_nodes.contains(&owner(&original_nodes, key));
-        let lost = answers.iter().filter(|answer| is_lost(answer.key)).count();
-        let is_wrong = |answer: &&CompletedRequest| {
-            answer.what != RequestResult::Owner(Ok(owner(&original_nodes, answer.key)))
-        };
+        let lost = answers.iter().filter(|(key, _)| is_lost(*key)).count();
         // Only lookups of keys whose owner is still online.
-        let failed_lookups =
-            answers.iter().filter(is_wrong).filter(|answer| !is_lost(answer.key)).count();
-        let timeouts: u32 = answers.iter().map(|answer| answer.cost.timeouts).sum();
+        let failed_lookups = answers
+            .iter()
+            .filter(|(key, _)| !is_lost(*key))
+            .filter(|(key, answer)| !answer.begins_with(owner(&original_nodes, *key)))
+            .count();
+        let timeouts: u32 = answers.iter().map(|(_, answer)| answer.cost.timeouts).sum();
         let p = f64::from(tenths) / 10.0;
         let interval =
             probability(failed_lookups as u64, (count - lost) as u64, SIGNIFICANCE / 5.0);
@@ -194,9 +178,7 @@ fn virtual_nodes_balance_the_load() {
     );
     let table = [(1_000, 1, (0.0, 4.8), (0.05, 1.0)), (200, 20, (0.5, 1.6), (0.12, 0.25))];
     for (nodes, virtual_nodes, published, tolerance) in table {
-        let ring = Ring::build(RingConfig::new(3, nodes * virtual_nodes), Duration::from_secs(60));
-        assert_eq!(ring.inconsistency(), None);
-        let live = ring.live();
+        let live = ring(3, nodes * virtual_nodes, 8, "").live();
         let mut loads = vec![0_usize; nodes as usize];
         let mut rng = Rng::new(3, 0, "keys");
         for _ in 0..KEYS * nodes as usize {

@@ -17,12 +17,13 @@
 
 use std::time::Duration;
 
-use synod_dht::chord::LookupStyle;
-use synod_dht::overlay::{Id, Node};
+use synod_dht::content_routing::Dht;
+use synod_dht::overlay::{Id, Node, QueryId};
 use synod_machine::{PeerId, Rng};
-use synod_scenario::overlay::chord::{RequestResult, Ring, RingConfig, owner};
 use synod_scenario::stats::probability;
 
+use crate::network::Network;
+use crate::ring::{owner, ring};
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
 const NODES: u32 = 500;
@@ -50,7 +51,8 @@ struct LookupCounts {
 
 /// A lookup that has not completed.
 struct OutstandingLookup {
-    number: usize,
+    query: QueryId,
+    requester: PeerId,
     key: Id,
     /// The node that owned the key when the lookup started.
     owner: Node,
@@ -59,7 +61,7 @@ struct OutstandingLookup {
 
 /// A ring under churn.
 struct Churn {
-    ring: Ring,
+    ring: Network,
     rng: Rng,
     /// The number of nodes that have started.
     started: u32,
@@ -71,19 +73,10 @@ impl Churn {
     fn build(seed: u64, rate: f64) -> Self {
         // Far more than the expected number of joins.
         let spare = (1.5 * rate * SPAN.as_secs_f64()) as u32 + 50;
-        let mut config = RingConfig::new(seed, NODES + spare);
-        config.params.fingers_per_round = 256;
-        config.params.successors = 20;
-        config.params.shortcut = false;
-        let doubling = config.doubling;
-        let start_delay = |peer: u32| doubling.mul_f64(libm::log2(f64::from(peer + 1)));
-        let mut ring = Ring::new(config);
-        (0..NODES).for_each(|peer| ring.start(PeerId(peer), start_delay(peer)));
-        ring.run_for(start_delay(NODES) + Duration::from_secs(120));
-        assert_eq!(ring.inconsistency(), None);
-        assert_eq!(ring.wrong_fingers().0, 0, "every finger must be correct");
+        let peers = NODES + spare;
+        let fields = format!("overlays.shortcut = false\nabsent = ['{NODES}-{}']", peers - 1);
         Self {
-            ring,
+            ring: ring(seed, peers, 20, &fields),
             rng: Rng::new(seed, 0, "churn"),
             started: NODES,
             outstanding: Vec::new(),
@@ -108,7 +101,7 @@ impl Churn {
             now = next;
             self.count_completed(now);
             if now == next_join {
-                self.ring.start(PeerId(self.started), Duration::ZERO);
+                self.ring.start(PeerId(self.started));
                 self.started += 1;
                 next_join += self.draw_interval(rate);
             } else if now == next_failure {
@@ -127,31 +120,29 @@ impl Churn {
 
     fn start_lookup(&mut self, now: Duration) {
         let key = Id::random(&mut self.rng);
-        let owner = owner(&self.ring.live(), key);
-        let number =
-            self.ring.lookup(key, LookupStyle::Iterative).expect("at least one node is online");
-        self.outstanding.push(OutstandingLookup { number, key, owner, started_at: now });
+        let live = self.ring.live();
+        let owner = owner(&live, key);
+        let requester = self.rng.pick(&live).expect("at least one node is online").peer;
+        let query = self.ring.look_up(requester, Dht::Chord, key);
+        self.outstanding.push(OutstandingLookup { query, requester, key, owner, started_at: now });
     }
 
     /// Counts the lookups that have completed, and removes those whose requesting node has failed.
     fn count_completed(&mut self, now: Duration) {
         let Self { ring, outstanding, counts, .. } = self;
         outstanding.retain(|lookup| {
-            let Some(answer) = ring.answer(lookup.number) else {
+            let Some(answer) = ring.answer(lookup.query) else {
                 let is_in_time = now - lookup.started_at < LOOKUP_TIME_MAX;
-                let requester = ring.requester(lookup.number);
-                let has_failed = !ring.live().iter().any(|node| node.peer == requester);
+                let requester = lookup.requester;
+                let has_failed = !ring.net().is_up(requester);
                 assert!(
                     is_in_time || has_failed,
                     "a lookup by {requester:?} did not complete in {LOOKUP_TIME_MAX:?}"
                 );
                 return is_in_time && !has_failed;
             };
-            let RequestResult::Owner(result) = answer.what else {
-                unreachable!("a lookup returns an owner")
-            };
-            let is_right =
-                result == Ok(lookup.owner) || result == Ok(owner(&ring.live(), lookup.key));
+            let is_right = answer.begins_with(lookup.owner)
+                || answer.begins_with(owner(&ring.live(), lookup.key));
             counts.answered += 1;
             counts.hops += u64::from(answer.cost.hops);
             counts.timeouts += u64::from(answer.cost.timeouts);

@@ -8,57 +8,52 @@
 
 use std::time::Duration;
 
-use synod_dht::overlay::Cost;
+use synod_dht::content_routing::Dht;
+use synod_dht::overlay::{Cost, Id};
 use synod_machine::{PeerId, Rng, Time};
-use synod_scenario::overlay::kademlia::{CompletedRequest, Network, NetworkConfig, RequestResult};
 use synod_scenario::stats::{Interval, mean, moments};
 use synod_sim::model::{Churn, ChurnEvent, Distribution, Span};
 
+use crate::network::{Answer, Network};
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
 const SEED: u64 = 1;
 /// The round-trip time between two nodes, in seconds.
 const ROUND_TRIP: f64 = 0.1;
 
-fn network(peers: u32, k: u8, alpha: u8) -> Network {
-    let mut config = NetworkConfig::new(SEED, peers);
-    config.params.k = k;
-    config.params.alpha = alpha;
-    Network::build(config)
+fn network(seed: u64, peers: u32, k: u8, alpha: u8) -> Network {
+    let fields = format!(
+        "overlays.kinds = ['kademlia']
+        overlays.round = '1 h'
+        overlays.timeout = '5 s'
+        overlays.k = {k}
+        overlays.alpha = {alpha}"
+    );
+    Network::of_table(seed, peers, &fields)
 }
 
-/// Runs lookups, each of which must find the true closest node.
-fn lookups(network: &mut Network, count: u64) -> Vec<CompletedRequest> {
-    let answers = network.run_lookups(count as u32, Duration::from_millis(20));
-    assert_eq!(answers.len() as u64, count, "every lookup must complete");
-    for (key, completed) in &answers {
-        let RequestResult::Found(Ok(found)) = &completed.answer else { panic!("{completed:?}") };
-        assert_eq!(
-            found.first(),
-            network.closest_nodes(*key, 1).first(),
-            "a lookup must find the closest node to {key:?}"
-        );
-    }
-    answers.into_iter().map(|(_, completed)| completed).collect()
+/// The number of lookups that have found the closest online node.
+fn count_correct(network: &Network, answers: &[(Id, Answer)]) -> u64 {
+    let live = network.live();
+    let closest = |key| *live.iter().min_by_key(|node| node.id.xor(key)).expect("a node is up");
+    answers.iter().filter(|(key, answer)| answer.begins_with(closest(*key))).count() as u64
+}
+
+fn lookups(network: &mut Network, count: u64) -> Vec<(Id, Answer)> {
+    network.lookups(Dht::Kademlia, count as usize, Duration::from_millis(20))
 }
 
 /// The confidence interval of a mean cost per lookup.
-fn mean_cost(
-    answers: &[CompletedRequest],
-    significance: f64,
-    cost: impl Fn(&Cost) -> u32,
-) -> Interval {
+fn mean_cost(answers: &[(Id, Answer)], significance: f64, cost: impl Fn(&Cost) -> u32) -> Interval {
     let figures: Vec<f64> =
-        answers.iter().map(|completed| f64::from(cost(&completed.cost))).collect();
+        answers.iter().map(|(_, answer)| f64::from(cost(&answer.cost))).collect();
     mean(&figures, significance)
 }
 
 /// The confidence interval of the mean number of steps.
-fn steps(answers: &[CompletedRequest], significance: f64) -> Interval {
-    let steps = |completed: &CompletedRequest| {
-        completed.at.since(completed.since).as_secs_f64() / ROUND_TRIP
-    };
-    mean(&answers.iter().map(steps).collect::<Vec<f64>>(), significance)
+fn steps(answers: &[(Id, Answer)], significance: f64) -> Interval {
+    let steps = answers.iter().map(|(_, answer)| answer.took.as_secs_f64() / ROUND_TRIP);
+    mean(&Vec::from_iter(steps), significance)
 }
 
 /// The number of nodes, and the requests per lookup of other implementations: libp2p's kad 0.49 on
@@ -85,7 +80,10 @@ fn lookups_send_little_more_than_k_requests_and_take_at_most_log2_n_plus_one_hop
          |\n|---|---|---|---|---|"
     );
     for (peers, others) in SIZES {
-        let answers = lookups(&mut network(peers, 20, 3), 400 * sample_multiplier());
+        let mut network = network(SEED, peers, 20, 3);
+        let count = 400 * sample_multiplier();
+        let answers = lookups(&mut network, count);
+        assert_eq!(count_correct(&network, &answers), count, "lookups must find the closest node");
         let requests = mean_cost(&answers, significance, |cost| cost.messages);
         let hops = mean_cost(&answers, significance, |cost| cost.hops);
         println!(
@@ -134,7 +132,12 @@ fn a_larger_alpha_or_k_needs_more_requests_and_a_larger_k_saves_hops() {
     println!("\n| k | α | requests | hops | steps |\n|---|---|---|---|---|");
     let mut rows = Vec::new();
     for (k, alpha) in [(20, 1), (20, 3), (20, 10), (5, 3), (10, 3)] {
-        let answers = unchecked_lookups(&mut network(PEERS, k, alpha), 300 * sample_multiplier());
+        let mut network = network(SEED, PEERS, k, alpha);
+        // The paper assumes full buckets. A node refreshes a far one with only α contacts, and
+        // leaves the rest to lookups, so a new network with α = 1 needs more requests, not fewer.
+        lookups(&mut network, 10 * u64::from(PEERS));
+        // α = 1 and α = 3 then differ little, which takes a large sample.
+        let answers = lookups(&mut network, 3_000 * sample_multiplier());
         let requests = mean_cost(&answers, significance, |cost| cost.messages);
         let hops = mean_cost(&answers, significance, |cost| cost.hops);
         let steps = steps(&answers, significance);
@@ -158,15 +161,6 @@ fn a_larger_alpha_or_k_needs_more_requests_and_a_larger_k_saves_hops() {
     );
 }
 
-/// Runs lookups that may miss the closest node, as they can with a small k.
-fn unchecked_lookups(network: &mut Network, count: u64) -> Vec<CompletedRequest> {
-    network
-        .run_lookups(count as u32, Duration::from_millis(20))
-        .into_iter()
-        .map(|(_, completed)| completed)
-        .collect()
-}
-
 /// There are no published figures to compare with. Section 2.2: if each node fails with the
 /// probability p, all k contacts of a bucket fail with a probability of only p^k. Lookups therefore
 /// still find the closest online node after half of all nodes have failed at once, before any
@@ -183,7 +177,7 @@ fn lookups_find_the_closest_online_node_after_half_of_the_nodes_fail_and_a_large
     );
     let mut durations = Vec::new();
     for (percent, alpha) in [(10, 3), (30, 1), (30, 3), (30, 10), (50, 3)] {
-        let mut network = network(PEERS, 20, alpha);
+        let mut network = network(SEED, PEERS, 20, alpha);
         let mut peers: Vec<PeerId> = network.net().peers().collect();
         Rng::new(SEED, percent, "failures").shuffle(&mut peers);
         for &peer in &peers[..(u64::from(PEERS) * percent / 100) as usize] {
@@ -191,17 +185,11 @@ fn lookups_find_the_closest_online_node_after_half_of_the_nodes_fail_and_a_large
         }
         let count = 200 * sample_multiplier();
         // All lookups run at once, so that none profits from what others learn.
-        let answers = network.run_lookups(count as u32, Duration::ZERO);
-        let is_correct = |(key, completed): &&(_, CompletedRequest)| {
-            let RequestResult::Found(Ok(found)) = &completed.answer else { return false };
-            found.first() == network.closest_nodes(*key, 1).first()
-        };
-        let correct = answers.iter().filter(is_correct).count() as u64;
-        let completed: Vec<CompletedRequest> =
-            answers.into_iter().map(|(_, completed)| completed).collect();
-        let requests = mean_cost(&completed, significance, |cost| cost.messages);
-        let timeouts = mean_cost(&completed, significance, |cost| cost.timeouts);
-        let seconds = steps(&completed, significance);
+        let answers = network.lookups(Dht::Kademlia, count as usize, Duration::ZERO);
+        let correct = count_correct(&network, &answers);
+        let requests = mean_cost(&answers, significance, |cost| cost.messages);
+        let timeouts = mean_cost(&answers, significance, |cost| cost.timeouts);
+        let seconds = steps(&answers, significance);
         let seconds = Interval { low: seconds.low * ROUND_TRIP, high: seconds.high * ROUND_TRIP };
         println!(
             "| {percent} % | {alpha} | {correct} of {count} | {} | {} | {} |",
@@ -266,10 +254,8 @@ fn contact_advantage(seed: u64, peers: u32) -> (f64, f64) {
     let churn = Churn { sessions: distribution(20), gaps: distribution(20) }
         .compile()
         .expect("the churn model is valid");
-    let mut config = NetworkConfig::new(seed, peers);
     // With k = 20, few buckets would become full in such a small network.
-    config.params.k = 5;
-    let mut network = Network::build(config);
+    let mut network = network(seed, peers, 5, 3);
     let start = network.net().now();
     let sampled_at = start + Duration::from_secs(4 * 3_600);
     let end = start + Duration::from_secs(5 * 3_600);
@@ -289,17 +275,17 @@ fn contact_advantage(seed: u64, peers: u32) -> (f64, f64) {
     let mut uptime_ratio = 0.0;
     for (at, peer, event) in events {
         if at >= sampled_at && all.is_empty() {
-            network.run_for(sampled_at.since(network.net().now()));
+            network.run_until(sampled_at);
             (contacts, all, uptime_ratio) = sample_contacts(&network, sampled_at, &up_since);
         }
-        network.run_for(at.since(network.net().now()));
+        network.run_until(at);
         up_since[peer.0 as usize] = match event {
             ChurnEvent::Down => {
                 network.crash(peer);
                 None
             }
             ChurnEvent::Up => {
-                network.net_mut().start(at, peer);
+                network.start(peer);
                 Some(at)
             }
         };
@@ -323,7 +309,9 @@ fn sample_contacts(
 ) -> (Vec<PeerId>, Vec<PeerId>, f64) {
     let is_up = |peer: &PeerId| up_since[peer.0 as usize].is_some();
     let full = network
-        .protocols()
+        .net()
+        .peers()
+        .filter_map(|peer| network.routing(peer)?.kademlia())
         .flat_map(|protocol| protocol.buckets())
         .filter(|bucket| bucket.contacts().len() == 5);
     let contacts: Vec<PeerId> = full

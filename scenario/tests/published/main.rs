@@ -10,22 +10,22 @@
 
 mod attacks;
 mod averaging;
-#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod chord;
-#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod chord_churn;
 mod double_spend;
 #[expect(deprecated, reason = "it builds its plans field by field")]
 mod forks;
 #[expect(deprecated, reason = "it changes a plan of `forks`")]
 mod intervals;
-#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod kademlia;
 mod large_messages;
+mod network;
+mod ring;
 mod rumours;
-#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod search;
 mod strategies;
+#[expect(deprecated, reason = "nodes elect their superpeers, and the formula fixes them")]
+mod superpeers;
 
 use synod_scenario::stats::Interval;
 

@@ -1,5 +1,5 @@
-//! The cost of queries by floods, superpeers, expanding rings and random walks, and how evenly the
-//! nodes appear in sampled views.
+//! The cost of queries by floods, expanding rings and random walks, and how evenly the nodes
+//! appear in sampled views.
 //!
 //! Counts that follow from the graph alone are tested exactly. All links have the same delay, so
 //! that a query reaches each node by a shortest path first, as in the papers' round-based models.
@@ -8,89 +8,42 @@
 
 use std::time::Duration;
 
-use synod_dht::Node;
-use synod_dht::search::flood::{self, Strategy, TTL_MAX};
-use synod_dht::search::superpeer::{self, Election};
-use synod_dht::search::{FloodSearch, Item, Question, Sampling, Superpeer};
-use synod_machine::{Bytes, PeerId, Rng, Time};
-use synod_scenario::overlay::search::{
-    SearchAction, SearchExperiment, SearchProtocol, node, world,
-};
+use synod_dht::search::flood::TTL_MAX;
+use synod_machine::{PeerId, Rng, Time};
 use synod_scenario::stats::{mean, moments};
-use synod_sim::World;
-use synod_sim::model::{Distribution, Graph, LinkModel, Links, Span, Topology};
 
+use crate::network::Network;
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
 const SEED: u64 = 1;
-const START: Time = Time::from_secs(5);
+const REGULAR: &str = "topology = { kind = 'random-regular', degree = 4 }";
 
-fn links() -> LinkModel {
-    let delay = Some(Distribution::constant(Span::from_millis(10)));
-    let links = Links { delay, ..Links::default() }
-        .compile(SEED, |_| unreachable!("no model refers to a file"));
-    links.expect("the link model is valid")
+/// Nodes that flood along their links, with so many copies of one item at random nodes.
+fn network(peers: u32, copies: u32, fields: &str, file: &str) -> Network {
+    let fields = format!(
+        "links.delay = '10 ms'
+        searches = {{ count = 0, items = 1, copies = {copies}, free-riders = 0.0 }}
+        overlays.kinds = ['flood']
+        overlays.flood-degree = 0
+        overlays.hop = '20 ms'
+        {fields}"
+    );
+    let mut network = Network::new(SEED, peers, &fields, file);
+    network.run_until(Time::from_secs(5));
+    network
 }
 
-fn graph(peers: u32, topology: &Topology) -> Graph {
-    let mut rng = Rng::new(SEED, 0, "topology");
-    topology
-        .build(peers, &mut rng, |_| unreachable!("no model refers to a file"))
-        .expect("the topology is valid")
-}
-
-fn item() -> Item {
-    Item::new(Bytes([7; 32]), "red fox", "", 100).expect("the item is valid")
-}
-
-fn search_rng(own: Node) -> Rng {
-    Rng::new(SEED, u64::from(own.peer.0), "search")
-}
-
-fn flood_params(own: Node) -> flood::Params {
-    flood::Params {
-        ttl_max: TTL_MAX,
-        hop_wait: Duration::from_millis(20),
-        ..flood::Params::new(own, search_rng(own))
+/// Floods a network from each of `requesters`. Returns the mean number of messages of a search, and
+/// the number of hits at other nodes of each search.
+fn floods(mut network: Network, requesters: &[u32]) -> (f64, Vec<usize>) {
+    let mut hits = Vec::new();
+    for requester in requesters.iter().copied().map(PeerId) {
+        let query = network.flood(requester, u16::MAX);
+        network.run_for(Duration::from_secs(10));
+        let holders = network.answer(query).expect("every search must end").peers;
+        hits.push(holders.iter().filter(|holder| **holder != requester).count());
     }
-}
-
-/// Starts a search for the item by each of `requesters`, one after the other at this interval. Runs
-/// the simulation until one interval after the start of the last search.
-fn search<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
-    world: &mut World<SearchExperiment<M, F>>,
-    requesters: impl IntoIterator<Item = u32>,
-    interval: Duration,
-    options: &M::Options,
-) {
-    world.run(START, u64::MAX);
-    let mut at = START;
-    for requester in requesters {
-        let question = Question::words("fox").expect("the query is valid");
-        world
-            .net_mut()
-            .alarm(at, SearchAction::Ask(PeerId(requester), question, u16::MAX, options.clone()));
-        at = at + interval;
-    }
-    world.run(at, u64::MAX);
-}
-
-/// The number of messages of a kind that all nodes have sent.
-fn sent_messages<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
-    world: &World<SearchExperiment<M, F>>,
-    kind: &'static str,
-) -> u64 {
-    world.net().counters().traffic.of(kind).sent.messages
-}
-
-/// Floods a graph from each of `requesters`. All nodes share the item. Returns the mean number of
-/// messages of a search, and the number of hits of each search.
-fn floods(graph: Graph, requesters: &[u32], ttl: u8) -> (f64, Vec<usize>) {
-    let shared = vec![vec![item()]; graph.peer_count() as usize];
-    let mut world = world::<FloodSearch, _>(SEED, graph, links(), false, shared, flood_params);
-    search(&mut world, requesters.iter().copied(), Duration::from_secs(10), &Strategy::flood(ttl));
-    let hits = world.experiment().searches().iter().map(|search| search.hits.len()).collect();
-    (sent_messages(&world, "flood_query") as f64 / requesters.len() as f64, hits)
+    (network.sent("flood_query") as f64 / requesters.len() as f64, hits)
 }
 
 /// Each node forwards a query to all neighbours except the one that sent it, so a flood costs
@@ -100,19 +53,20 @@ fn a_flood_that_reaches_all_peers_costs_twice_the_links_minus_the_peers_plus_one
     println!(
         "\n| topology | peers | links | 2E - N + 1 | messages | hits |\n|---|---|---|---|---|---|"
     );
+    // A search reports at most 512 hits. A ring is smaller, so that the TTL covers its diameter.
     let topologies = [
-        ("random regular, 4", Topology::RandomRegular { degree: 4 }),
-        ("scale-free, 3", Topology::ScaleFree { links: 3 }),
-        ("ring, 2 on each side", Topology::Ring { neighbours: 2 }),
+        ("random regular, 4", 500, REGULAR),
+        ("scale-free, 3", 500, "topology = { kind = 'scale-free', links = 3 }"),
+        ("ring, 2 on each side", 200, "topology = { kind = 'ring', neighbours = 2 }"),
     ];
-    for (name, topology) in topologies {
-        // A search reports at most 512 hits. A ring is smaller, so that the TTL covers its
-        // diameter.
-        let peers = if matches!(topology, Topology::Ring { .. }) { 200 } else { 500 };
-        let graph = graph(peers, &topology);
-        let links = graph.link_count();
-        let expected = 2 * graph.link_count() - u64::from(peers) + 1;
-        let (cost, hits) = floods(graph, &[0, 7, 99], TTL_MAX);
+    for (name, peers, topology) in topologies {
+        // Enough copies for every node to get one.
+        let network =
+            network(peers, 20 * peers, &format!("{topology}\noverlays.ttl = {TTL_MAX}"), "");
+        let net = network.net();
+        let links = net.peers().flat_map(|peer| net.neighbours(peer)).count() / 2;
+        let expected = 2 * links - peers as usize + 1;
+        let (cost, hits) = floods(network, &[0, 7, 99]);
         println!("| {name} | {peers} | {links} | {expected} | {cost} | {} |", hits[0]);
         assert_eq!(cost, expected as f64, "{name}");
         assert!(
@@ -136,13 +90,11 @@ fn a_flood_sends_one_message_per_link_of_a_tree_as_deep_as_its_ttl() {
         // Each inner node of the tree has four links, and each leaf has one.
         let text: String =
             (1..=expected as u32).map(|peer| format!("{peer} {}\n", parent(peer))).collect();
-        let topology = Topology::File { path: "tree".into() };
-        let tree =
-            topology.build(expected as u32 + 1, &mut Rng::new(SEED, 0, "topology"), |_| Ok(text));
-        let (tree_cost, _) = floods(tree.expect("the tree is valid"), &[0], ttl);
+        let fields = format!("topology = {{ kind = 'file', path = 'tree' }}\noverlays.ttl = {ttl}");
+        let (tree_cost, _) = floods(network(expected as u32 + 1, 1, &fields, &text), &[0]);
         assert_eq!(tree_cost, expected as f64, "T = {ttl}");
-        let (random_cost, _) =
-            floods(graph(20_000, &Topology::RandomRegular { degree: 4 }), &[0, 1, 2, 3], ttl);
+        let fields = format!("{REGULAR}\noverlays.ttl = {ttl}");
+        let (random_cost, _) = floods(network(20_000, 1, &fields, ""), &[0, 1, 2, 3]);
         println!("| {ttl} | {expected} | {tree_cost} | {random_cost} |");
         // Where paths meet, the second copy is dropped, and so is not forwarded. This is more
         // common with a larger TTL.
@@ -164,57 +116,12 @@ const fn parent(peer: u32) -> u32 {
     if peer <= 4 { 0 } else { (peer - 5) / 3 + 1 }
 }
 
-/// N nodes form clusters of c nodes, one of them a superpeer, and superpeers have degree d. A flood
-/// costs 1 + (N/c)(d − 1) messages, and the leaf's query to its superpeer is one more. For
-/// N = 10,000, c = 10 and d = 4 this is 3,002, compared with N(d − 1) + 1 = 30,001 if all nodes
-/// flood.
+/// If N nodes have d neighbours each, a flood costs N(d − 1) + 1 messages. `superpeers.rs` has the
+/// cost with superpeers.
 #[test]
-fn superpeers_need_a_tenth_of_the_messages_of_a_flat_flood() {
-    const PEERS: u32 = 10_000;
-    const SUPERPEERS: u32 = 1_000;
-    const LEAVES: u32 = 9;
-    let requesters = [SUPERPEERS, 4_321, 9_999];
-    let regular = Topology::RandomRegular { degree: 4 };
-    let backbone = graph(SUPERPEERS, &regular);
-    let params_of = |own: Node| {
-        let peer = own.peer.0;
-        let is_superpeer = peer < SUPERPEERS;
-        let superpeers: Vec<Node> = if is_superpeer {
-            backbone.neighbours(peer).iter().map(|&other| node(SEED, PeerId(other))).collect()
-        } else {
-            vec![node(SEED, PeerId((peer - SUPERPEERS) / LEAVES))]
-        };
-        let params = superpeer::Params::new(own, 1, search_rng(own));
-        let election = Election::Fixed { is_superpeer, superpeers };
-        superpeer::Params {
-            election,
-            degree: 4,
-            redundancy: 1,
-            ttl_max: TTL_MAX,
-            hop_wait: Duration::from_millis(20),
-            ..params
-        }
-    };
-    let mut shared = vec![vec![]; PEERS as usize];
-    shared[5_000] = vec![item()];
-    let mut layered =
-        world::<Superpeer, _>(SEED, Graph::empty(PEERS), links(), false, shared.clone(), params_of);
-    search(&mut layered, requesters, Duration::from_secs(5), &TTL_MAX);
-    let mut flat =
-        world::<FloodSearch, _>(SEED, graph(PEERS, &regular), links(), false, shared, flood_params);
-    search(&mut flat, requesters, Duration::from_secs(5), &Strategy::flood(TTL_MAX));
-    let costs = [sent_messages(&layered, "super_query"), sent_messages(&flat, "flood_query")];
-    let costs = costs.map(|messages| messages as f64 / requesters.len() as f64);
-    println!(
-        "\nmessages per query, superpeers and flat flood: {costs:?}, published 3002 and 30001"
-    );
-    assert_eq!(costs, [3_002.0, 30_001.0]);
-    for searches in [layered.experiment().searches(), flat.experiment().searches()] {
-        assert!(
-            searches.iter().all(|search| search.hits.len() == 1),
-            "every search must find the single copy"
-        );
-    }
+fn a_flat_flood_among_ten_thousand_nodes_finds_a_single_copy_at_the_published_cost() {
+    let network = network(10_000, 1, &format!("{REGULAR}\noverlays.ttl = {TTL_MAX}"), "");
+    assert_eq!(floods(network, &[1_000, 4_321, 9_999]), (30_001.0, vec![1; 3]));
 }
 
 /// The results of a strategy.
@@ -229,46 +136,25 @@ struct Measured {
 
 /// Runs queries one after the other over a random graph, for an item with one copy per
 /// `peers_per_copy` nodes.
-fn measure(strategy: &Strategy, peers_per_copy: u32, queries: u32) -> Measured {
+fn measure(strategy: &str, peers_per_copy: u32, queries: u32) -> Measured {
     const PEERS: u32 = 10_000;
-    let mut rng = Rng::new(SEED, u64::from(peers_per_copy), "copies");
-    let mut shared = vec![vec![]; PEERS as usize];
-    (0..PEERS / peers_per_copy)
-        .for_each(|_| shared[rng.below(PEERS.into()) as usize] = vec![item()]);
-    let topology = Topology::RandomRegular { degree: 4 };
-    let requesters: Vec<u32> = (0..queries).map(|_| rng.below(PEERS.into()) as u32).collect();
-    let mut world = world::<FloodSearch, _>(
-        SEED,
-        graph(PEERS, &topology),
-        links(),
-        false,
-        shared,
-        flood_params,
-    );
-    world.run(START, u64::MAX);
-    let count = |world: &World<SearchExperiment<FloodSearch, _>>| {
-        let kinds = ["flood_query", "flood_walk", "flood_check", "flood_checked"];
-        kinds.iter().map(|kind| world.net().counters().traffic.of(kind).sent.messages).sum::<u64>()
-    };
+    const KINDS: [&str; 4] = ["flood_query", "flood_walk", "flood_check", "flood_checked"];
+    let fields = format!("{REGULAR}\noverlays.flood-strategy = '{strategy}'\noverlays.ttl = 9");
+    let mut network = network(PEERS, PEERS / peers_per_copy, &fields, "");
+    let count = |network: &Network| KINDS.iter().map(|kind| network.sent(kind)).sum::<u64>();
+    let mut rng = Rng::new(SEED, u64::from(peers_per_copy), "requesters");
     let mut messages = vec![];
-    let mut at = START;
-    for requester in requesters {
-        let before = count(&world);
-        let question = Question::words("fox").expect("the query is valid");
-        world
-            .net_mut()
-            .alarm(at, SearchAction::Ask(PeerId(requester), question, 1, strategy.clone()));
-        at = at + Duration::from_secs(30);
-        world.run(at, u64::MAX);
-        messages.push((count(&world) - before) as f64);
+    let mut hops = vec![];
+    for _ in 0..queries {
+        let requester = PeerId(rng.below(PEERS.into()) as u32);
+        let before = count(&network);
+        let query = network.flood(requester, 1);
+        network.run_for(Duration::from_secs(30));
+        messages.push((count(&network) - before) as f64);
+        let hit = network.answer(query).filter(|it| it.peers.iter().any(|peer| *peer != requester));
+        hops.extend(hit.map(|answer| f64::from(answer.cost.hops)));
     }
-    let searches = world.experiment().searches();
-    let hops: Vec<f64> = searches
-        .iter()
-        .filter_map(|search| search.hits.first())
-        .map(|hit| f64::from(hit.hops))
-        .collect();
-    let success_rate = hops.len() as f64 / searches.len() as f64;
+    let success_rate = hops.len() as f64 / f64::from(queries);
     Measured { messages, hops, success_rate }
 }
 
@@ -292,12 +178,12 @@ fn an_expanding_ring_costs_less_than_a_flood_and_random_walks_cost_least_if_copi
         // The cost of floods hardly varies; that of rings and walks varies widely, so they need
         // more queries.
         let strategies = [
-            ("flood, 9", Strategy::flood(9), 20),
-            ("ring, 1, 3, ... 9", Strategy::ring(1, 2, 9), 400),
-            ("32 walkers", Strategy::walks(), 400),
+            ("flood, 9", "flood", 20),
+            ("ring, 1, 3, ... 9", "ring", 400),
+            ("32 walkers", "walks", 400),
         ];
         let measured = strategies.map(|(name, strategy, queries)| {
-            let measured = measure(&strategy, peers_per_copy, queries * sample_multiplier() as u32);
+            let measured = measure(strategy, peers_per_copy, queries * sample_multiplier() as u32);
             let messages = mean(&measured.messages, SIGNIFICANCE / 6.0);
             let hops = mean(&measured.hops, SIGNIFICANCE / 6.0);
             let success_rate = measured.success_rate;
@@ -339,20 +225,20 @@ fn an_expanding_ring_costs_less_than_a_flood_and_random_walks_cost_least_if_copi
 fn all_peers_are_in_about_the_same_number_of_sampled_views() {
     const PEERS: u32 = 1_000;
     const VIEW_SIZE: usize = 20;
-    let params_of = |own: Node| {
-        // All nodes begin with the same few contacts, which is the worst case.
-        let bootstrap: Vec<Node> =
-            (0..VIEW_SIZE as u32).map(|peer| node(SEED, PeerId(peer))).collect();
-        let sampling = Sampling { length: 8, view_max: VIEW_SIZE, ..Sampling::new(bootstrap) };
-        flood::Params { sampling: Some(sampling), ..flood_params(own) }
-    };
-    let shared = vec![vec![]; PEERS as usize];
-    let mut world =
-        world::<FloodSearch, _>(SEED, Graph::empty(PEERS), links(), false, shared, params_of);
-    let in_degree_moments = |world: &World<SearchExperiment<FloodSearch, _>>| {
+    // All nodes are linked to the same few, which is the worst start.
+    let hubs_of =
+        |peer: u32| (0..peer.min(VIEW_SIZE as u32)).map(move |hub| format!("{peer} {hub}\n"));
+    let links: String = (1..PEERS).flat_map(hubs_of).collect();
+    let fields = format!(
+        "topology = {{ kind = 'file', path = 'hubs' }}
+        links.delay = '10 ms'
+        overlays = {{ kinds = ['flood'], flood-degree = {VIEW_SIZE} }}"
+    );
+    let mut network = Network::new(SEED, PEERS, &fields, &links);
+    let in_degree_moments = |network: &Network| {
         let mut degrees = vec![0.0; PEERS as usize];
-        for peer in world.net().peers() {
-            let protocol = world.net().protocol(peer).expect("all peers are online");
+        for peer in network.net().peers() {
+            let protocol = network.routing(peer).and_then(|it| it.flood()).expect("all are online");
             protocol.neighbours().iter().for_each(|other| degrees[other.0 as usize] += 1.0);
         }
         moments(&degrees)
@@ -363,8 +249,8 @@ fn all_peers_are_in_about_the_same_number_of_sampled_views() {
     );
     let mut last = (0.0, 0.0);
     for shuffles in [0, 10, 50, 200] {
-        world.run(Time::from_secs(10 * shuffles), u64::MAX);
-        last = in_degree_moments(&world);
+        network.run_until(Time::from_secs(2 + 10 * shuffles));
+        last = in_degree_moments(&network);
         println!("| {shuffles} | {:.2} | {:.2} | {:.2} |", last.0, last.1, last.0);
     }
     let (mean, variance) = last;
