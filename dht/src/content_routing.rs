@@ -16,6 +16,8 @@
 
 mod added;
 mod api;
+#[doc(hidden)]
+pub mod attribution;
 mod find;
 mod join;
 mod leave;
@@ -38,7 +40,7 @@ use self::join::Joining;
 pub use self::message::{Message, Record};
 use self::publish::Publisher;
 pub use self::publish::{OPEN_PUTS_MAX, provider_keys, search_key};
-pub use self::wiring::{Member, Setup, Wiring};
+pub use self::wiring::{Member, OutOfRange, Setup, Spread, Wiring};
 use crate::added::AddedSearch;
 pub use crate::compat::content_routing::*;
 pub use crate::content::Source;

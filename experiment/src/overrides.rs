@@ -96,7 +96,7 @@ fn tag(table: &Table) -> Option<&Value> {
 }
 
 /// The names of the fields that select a variant.
-const TAGS: [&str; 2] = ["kind", "rule"];
+pub(crate) const TAGS: [&str; 2] = ["kind", "rule"];
 const ENGINE: &str = "chain.engine";
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
+use synod_scenario::overlay::Overlay;
 use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
 use synod_sim::model::{Churn, ModelError, Span};
 use synod_text::list;
@@ -15,7 +16,7 @@ use synod_text::list;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {
-    /// The search protocol: chord, flood, index, kademlia, superpeer, or a plugin such as can.
+    /// The search protocol: chord, flood, index, kademlia-lab, superpeer, or a plugin such as can.
     pub mode: String,
     /// The number of nodes.
     pub peers: u32,
@@ -131,7 +132,8 @@ impl SearchConfig {
 /// The searches of a scenario in words, if it has any.
 pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
     let searches = scenario.searches.as_ref()?;
-    let overlays = match scenario.overlays.as_ref().map_or(&[][..], |it| &it.kinds) {
+    let kinds = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
+    let overlays = match &Vec::from_iter(kinds.map(|name| Overlay::label_of(name)))[..] {
         [] => String::new(),
         [only] => format!(" in {only}"),
         several => format!(" in {} by turns, measured together", list(several, "and")),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use synod_collections::SharedSort;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
+use synod_scenario::overlay::Overlay;
 use synod_text::duration::format_duration;
 use synod_text::{WITHOUT_EXPONENT, decimals_for_three_digits, list, number, wrap_words};
 
@@ -126,9 +127,15 @@ pub fn axis_title(name: &str) -> String {
     if name == "peers" { "nodes".to_owned() } else { name.replace('-', " ") }
 }
 
+/// What people call a label of the axis with this name. Results keep the label itself.
+pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
+    if matches!(axis, "mode" | "overlay") { Overlay::label_of(label) } else { label }
+}
+
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
 pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    let labels = list(&labels.iter().map(|it| plain(it.as_ref())).collect::<Vec<_>>(), "or");
+    let labels = labels.iter().map(|label| plain(label_title(&axis.name, label.as_ref())));
+    let labels = list(&labels.collect::<Vec<_>>(), "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
         (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
@@ -164,7 +171,7 @@ pub(crate) fn rivals<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
             format!("{} \"{label}\"", axis.name.replace('-', " "))
         }
         label if number_with_unit(label).is_some() => setting(axis, &[label]),
-        label => label.to_owned(),
+        label => label_title(&axis.name, label).to_owned(),
     };
     list(&labels.iter().map(name).collect::<Vec<_>>(), "and")
 }

@@ -176,3 +176,22 @@ fn a_report_states_the_settings_of_leaders_whether_they_are_set_or_not() {
     ];
     assert_eq!(leaders(presets::THROUGHPUT, only), expected.join("\n"));
 }
+
+#[test]
+fn the_name_of_a_table_stands_for_its_kind() {
+    for (table, kind) in [("gossip", "chord"), ("topology", "complete")] {
+        let scenario = |field: &str| {
+            let (_, cells) = chosen(presets::FAULTS, &format!("engine=pow {field}={kind}"));
+            cells[0].scenario_for(1).expect("the cell has a scenario").to_toml()
+        };
+        assert_eq!(scenario(table), scenario(&format!("{table}.kind")));
+    }
+}
+
+#[test]
+fn both_names_of_our_kademlia_choose_the_same_cells() {
+    for (preset, axis) in [(presets::SEARCH, "mode"), (presets::HOSTILE_PEERS, "overlay")] {
+        let experiment = |name: &str| chosen(preset, &format!("{axis}={name}")).0;
+        assert_eq!(experiment("kademlia-lab"), experiment("kademlia"));
+    }
+}

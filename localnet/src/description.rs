@@ -8,6 +8,7 @@ mod check;
 mod from_scenario;
 mod node_config;
 mod nodes;
+mod overlay_params;
 #[cfg(test)]
 mod tests;
 mod to_scenario;
@@ -21,6 +22,7 @@ pub use self::chain::ChainDescription;
 pub(crate) use self::check::{check_block_time, check_counts};
 pub(crate) use self::nodes::MINER_PREFIX;
 pub use self::nodes::{Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub use self::overlay_params::{OverlayFields, check_overlay_param};
 pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
 use crate::setup::settings::{Gossip, PlaySettings, Transport};
@@ -53,7 +55,9 @@ pub struct Overlays {
     pub defences: Vec<Defence>,
     /// The search protocols.
     pub search: Vec<SearchKind>,
-    /// The name of the node that serves the central index. By default, it is the first node.
+    /// The other parameters that were set.
+    pub params: OverlayFields,
+    /// The name of a node that serves the central index, besides the `servers` in `params`.
     pub index_server: Option<String>,
     /// The interval of their maintenance, if a scenario sets it.
     pub round_ms: Option<u64>,
@@ -99,10 +103,22 @@ impl Description {
         if self.validators.is_empty() { self.nodes.full() } else { self.validators.nodes() }
     }
 
-    /// The node that serves the central index, if the network has that overlay.
+    /// The first of the [`index_servers`](Self::index_servers).
     pub fn index_server(&self) -> usize {
+        self.index_servers()[0]
+    }
+
+    /// The nodes that serve the central index, if the network has that overlay. By default, the
+    /// first node does.
+    pub fn index_servers(&self) -> Vec<usize> {
+        let mut servers = self.overlays.listed_servers();
+        servers.retain(|index| self.nodes.contains(*index));
         let named = self.overlays.index_server.as_ref().and_then(|name| self.nodes.find(name));
-        named.unwrap_or_else(|| self.nodes.first())
+        servers.extend(named.filter(|index| !servers.contains(index)));
+        if servers.is_empty() {
+            servers.push(self.nodes.first());
+        }
+        servers
     }
 
     /// Whether it is a devnet with blocks on demand, or with a block for each transaction.
@@ -129,13 +145,6 @@ impl Description {
         };
         let of_machines: Option<_> = (0..self.nodes.index_end()).map(region).collect();
         links_between(of_machines.unwrap_or_else(|| self.deployment.regions.clone()))
-    }
-}
-
-impl Overlays {
-    /// Whether the nodes join one of synod's own DHTs.
-    pub fn has_own_dht(&self) -> bool {
-        self.dht.iter().any(|kind| *kind != DhtKind::Kademlia)
     }
 }
 

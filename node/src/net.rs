@@ -314,6 +314,8 @@ pub enum NetEvent {
         peers: Vec<PeerId>,
         /// The number of requests that the lookup sent.
         requests: u32,
+        /// The number of those that have failed.
+        failures: u32,
     },
     /// A node was refused because it is on another chain, in another era, or uses another gossip
     /// protocol. It refuses this node, too.

@@ -12,6 +12,7 @@ pub mod compare;
 pub(crate) mod content;
 mod host;
 mod kind;
+mod log;
 mod plan;
 mod results;
 mod searches;
@@ -21,9 +22,15 @@ mod truth;
 pub(crate) use self::content::Catalogue;
 pub(crate) use self::host::{OverlayHost, routing};
 pub use self::kind::Overlay;
+pub(crate) use self::log::Search;
 pub use self::plan::OverlayPlan;
-pub(crate) use self::plan::{SearchPlan, Tables, node_of};
+pub(crate) use self::plan::{SearchPlan, node_of};
 pub use self::results::{SearchResults, Superpeers};
-pub(crate) use self::searches::Search;
 pub use self::theory::SearchTheory;
+#[doc(hidden)]
+pub use self::{
+    log::{DueSearch, SearchLog},
+    results::OverlayCounts,
+    truth::Ring,
+};
 pub use crate::compat::overlay::*;

@@ -1,14 +1,16 @@
 //! What real nodes make of a scenario: the fields that they refuse, and those that they only
 //! approximate. `synod-localnet` runs the rest.
 
+use synod_consensus::engine::Makers;
+use synod_dht::content_routing::Wiring;
 use synod_sim::model::Span;
 
 pub use crate::by_role::{Roles, Standing};
 pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
 use crate::config::{
-    Action, Certificates, Check, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, SCHEDULED,
-    Tail, ValidatorBehaviour,
+    Action, Certificates, Check, GossipConfig, PeerBehaviour, Relay, SCHEDULED, Tail,
+    ValidatorBehaviour,
 };
 use crate::twins::TWINS;
 use crate::{Scenario, ScenarioPlan, padding};
@@ -18,21 +20,13 @@ pub const PEERS_MAX: usize = 500;
 
 /// The length of Chord's successor lists on real nodes that store a record at `replicas` nodes.
 pub fn successors(replicas: u8) -> usize {
-    OverlaysConfig::default().successors.max(usize::from(replicas).saturating_sub(1))
+    Wiring::usual_successors(replicas)
 }
 
 /// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
 /// scenario's.
 pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, &'static str)> {
     let chain = &scenario.chain;
-    let is_tuned = |overlays: &OverlaysConfig| {
-        let OverlaysConfig { kinds, round, replicas, detection, regions, .. } = overlays.clone();
-        let mut usual = OverlaysConfig { successors: successors(replicas), ..Default::default() };
-        if overlays.servers.listed().count() == 1 {
-            usual.servers = overlays.servers.clone();
-        }
-        *overlays != OverlaysConfig { kinds, round, replicas, detection, regions, ..usual }
-    };
     let fields = [
         (scenario.peers as usize > PEERS_MAX, "peers", "a network has at most 500 nodes"),
         (
@@ -40,7 +34,11 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "links.transport.lanes",
             "two nodes have one connection",
         ),
-        (!chain.enabled, "chain.enabled", "every node has a chain"),
+        (
+            !chain.enabled && plan.chain.about().makers() != Makers::Miners,
+            "chain.engine",
+            "nodes without a chain keep a genesis on which nobody mines; remove the field",
+        ),
         (!is_real_block_time(chain.block_time), "chain.block-time", BLOCK_TIMES),
         (chain.relay != Relay::Push, "chain.relay", "nodes push whole blocks"),
         (
@@ -60,13 +58,17 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "nodes take single transactions; remove the field, and set a rate that they can take",
         ),
         (
-            scenario.overlays.as_ref().is_some_and(is_tuned),
-            "overlays",
-            "nodes take only `kinds`, `round`, `replicas`, `detection`, `regions`, one listed \
-             node in `servers`, and as many `successors` as more than nine replicas need",
+            scenario.overlays.as_ref().is_some_and(|it| !is_real_round(it.round)),
+            "overlays.round",
+            "nodes take from 100 ms to 1 min",
+        ),
+        (
+            plan.overlays()
+                .is_some_and(|it| it.sybils().any(|it| plan.adversaries.contains_key(&it))),
+            "adversaries",
+            "a Sybil cannot also be a Byzantine validator; choose one of the first nodes",
         ),
         (!scenario.schedule.is_empty(), "schedule", "only the simulator sees all rounds at once"),
-        (scenario.searches.is_some(), "searches", "`synod compare search --real` measures them"),
     ];
     let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
     let mut refusals: Vec<_> =
@@ -90,6 +92,12 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
         }
     }
     refusals
+}
+
+/// Whether real nodes can maintain their overlays at this interval.
+#[doc(hidden)]
+pub fn is_real_round(round: Span) -> bool {
+    (0.1..=60.0).contains(&round.secs())
 }
 
 fn is_real_block_time(time: Span) -> bool {
@@ -203,7 +211,35 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
             "oracles: the run fails only if honest nodes have conflicting final blocks",
         ),
     ];
-    approximations.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
+    let all = approximations.into_iter().chain(overlay_approximations(scenario));
+    all.filter_map(|(applies, text)| applies.then_some(text)).collect()
+}
+
+/// The approximations of overlays and searches, and whether each applies.
+fn overlay_approximations(scenario: &Scenario) -> Vec<(bool, &'static str)> {
+    vec![
+        (
+            scenario.overlays.as_ref().is_some_and(|it| it.doubling > Span::ZERO),
+            "overlays.doubling: all nodes start at once",
+        ),
+        (
+            scenario.overlays.is_some(),
+            "overlays.timeout and overlays.hop: nodes wait longer if their round trips take 25 ms \
+             or more",
+        ),
+        (
+            scenario.searches.is_some(),
+            "search latency: it includes a request to the node's API, and opening connections",
+        ),
+        (
+            scenario.searches.as_ref().is_some_and(|it| it.censorship.is_some())
+                && scenario
+                    .actions
+                    .iter()
+                    .any(|action| matches!(action, Action::Heal { .. } | Action::Repair { .. })),
+            "Sybils: no `heal` or `repair` makes them honest",
+        ),
+    ]
 }
 
 /// Whether an action may keep a node's pings from being answered in time.
@@ -254,7 +290,7 @@ mod tests {
         let text = "
             name = 'unreal'
             peers = 4
-            overlays = { kinds = ['index'], servers = [1, 2] }
+            overlays = { kinds = ['index'], servers = [1, 2], round = '2 min' }
             gossip.kind = 'rumour'
             topology.kind = 'complete'
             links.delay = '1 ms'
@@ -263,7 +299,7 @@ mod tests {
                 { at = '1 s', do = 'heal' },
                 { at = '2 s', do = 'reap', peers = [0], most = 1 },
             ]";
-        assert_eq!(refused(text), ["gossip.kind", "overlays", "actions[1]"]);
+        assert_eq!(refused(text), ["gossip.kind", "overlays.round", "actions[1]"]);
     }
 
     #[test]

@@ -264,7 +264,7 @@ fn wrong_command_lines_are_refused() {
         ("raft", "similar are raft-election"),
         ("paxos --crash p9", "expected nodes among alice, bob, p2 … p5"),
         ("raft", "`synod up --consensus raft` runs it"),
-        ("kademlia", "`synod compare search --only mode=kademlia` in the simulator"),
+        ("kademlia", "`synod compare search --only mode=kademlia-lab` in the simulator"),
         ("pbft", "`synod up --consensus pbft` runs it"),
         ("gossip", "`synod compare gossip`"),
         ("Gnutella", "`synod up --search flood`"),

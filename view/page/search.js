@@ -5,12 +5,15 @@ import { onCircle } from "./layout.js";
 import { layoutFor } from "./route.js";
 import { CLASSES, count, duration } from "./words.js";
 
+const LIBP2P = "Asks up to three nodes at once, ever closer to the key. libp2p hides these messages.";
+
 /** How each mode works. */
 const METHODS = new Map([
   ["chord", "Asks nodes ever closer to the word's key on the ring, then each node that has published the word."],
   ["flood", "Each node forwards the query to all its peers, even after a hit."],
   ["index", "Asks the one node that lists all files."],
-  ["kademlia", "Asks up to three nodes at once, ever closer to the key. libp2p hides these messages."],
+  ["kademlia", LIBP2P],
+  ["kademlia-libp2p", LIBP2P],
   [
     "kademlia-lab",
     "Asks up to three nodes at once, ever closer to the word's key, then each node that has published the word.",
@@ -18,7 +21,7 @@ const METHODS = new Map([
   ["superpeer", "Asks a superpeer, which knows its leaves' files and floods the other superpeers."],
 ]);
 
-/** @param {Search} search */
+/** Only the recordings of earlier releases have the mode `kademlia`. @param {Search} search */
 export const messagesOf = ({ mode, messages }) =>
   mode === "kademlia" ? `${count(messages, "request")} (answers not counted)` : count(messages, "message");
 

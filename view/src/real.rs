@@ -237,7 +237,7 @@ fn header(network: &Network, numbering: Numbering) -> Header {
         speed: 1.0,
         nodes: numbering.facts(network),
         wallets: payers,
-        modes: modes(network).map(FindMode::name).collect(),
+        modes: modes(network).map(FindMode::label).collect(),
         behaviours: behaviours(),
         theory: success_by_theory(),
     }

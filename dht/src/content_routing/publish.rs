@@ -131,6 +131,26 @@ impl Publisher {
 }
 
 impl ContentRouting {
+    /// Returns the key and the publisher of each provider record that this peer stores in a DHT, or
+    /// `None` if it takes no part in it.
+    #[doc(hidden)]
+    pub fn stored_records(&self, table: Dht) -> Option<impl Iterator<Item = (Id, Id)>> {
+        let store = match table {
+            Dht::Chord => &self.chord()?.store,
+            Dht::Kademlia => &self.kademlia()?.store,
+        };
+        Some(store.keys().flat_map(|key| {
+            // An entry without a value is a withdrawal.
+            let records = store.get(key).iter().filter(|entry| !entry.value.is_empty());
+            records.map(move |entry| (key, entry.publisher))
+        }))
+    }
+
+    /// Returns the number of nodes at which this peer stores each of its provider records.
+    pub const fn replicas(&self) -> u8 {
+        self.publisher.quorum.replicas()
+    }
+
     /// Makes an item known, in place of one with the same hash.
     pub(super) fn share(&mut self, now: Time, item: Item, out: &mut Out<Self>) {
         for key in provider_keys(&item) {

@@ -1,11 +1,15 @@
 //! How a peer's overlays are configured. Real nodes and simulated peers both take their parameters
 //! from a [`Wiring`], in which one interval, the *round*, sets the pace of all maintenance traffic.
 
+mod bounds;
+
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
 
+pub use self::bounds::OutOfRange;
 use super::Params;
 use crate::added::OverlayType;
 use crate::overlay::{Node, ProviderKey, Quorum};
@@ -40,6 +44,16 @@ pub struct Wiring {
     pub hop: Duration,
     /// The number of nodes of a DHT that store a provider record. One must confirm it.
     pub replicas: u8,
+    /// The length of Chord's successor lists. They are longer if the replicas need that.
+    pub successors: usize,
+    /// Whether Chord's lookups use the whole successor list, and not only the fingers.
+    pub shortcut: bool,
+    /// The number of fingers that Chord checks in a round.
+    pub fingers_per_round: u16,
+    /// The size of Kademlia's buckets.
+    pub k: u8,
+    /// The number of parallel requests of a lookup in Kademlia.
+    pub alpha: u8,
     /// The maximum number of leaves of a superpeer.
     pub leaves: u16,
     /// The number of superpeers of a leaf.
@@ -51,6 +65,22 @@ pub struct Wiring {
     pub flood_degree: Option<usize>,
     /// The greatest time to live of a query, in hops.
     pub ttl: u8,
+    /// How a flood spreads.
+    #[doc(hidden)]
+    pub spread: Spread,
+}
+
+/// The strategies of a flood that users can choose by name (Lv et al. 2002).
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Spread {
+    /// To all neighbours.
+    Flood,
+    /// In an expanding ring.
+    Ring,
+    /// By random walkers.
+    Walks,
 }
 
 /// What sets one peer apart from the others of its network.
@@ -107,12 +137,18 @@ impl Default for Wiring {
             // If five of twenty peers are killed at once, all five replicas are lost in one of
             // 15,504 cases. With three replicas, all would be lost in one of 114 cases.
             replicas: 5,
+            successors: SUCCESSORS,
+            shortcut: true, // As in `chord::Params`.
+            fingers_per_round: 2,
+            k: 20,    // Kademlia's paper, section 2.2.
+            alpha: 3, // Section 2.3.
             // Testbeds have some ten peers. With thirty leaves there would be only one superpeer.
             leaves: 8,
             redundancy: 2,         // Yang and Garcia-Molina 2003, section 5.1.
             superpeer_degree: 8,   // As in `superpeer::Params`.
             flood_degree: Some(8), // As in `Sampling`.
             ttl: TTL,
+            spread: Spread::Flood,
         }
     }
 }
@@ -121,6 +157,8 @@ impl Default for Wiring {
 const ROUND: Duration = Duration::from_secs(1);
 /// Enough for a peer that must be dialled first.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// As in `chord::Params`.
+const SUCCESSORS: usize = 8;
 /// As in Gnutella 0.4.
 const TTL: u8 = 7;
 /// A peer starts an overlay itself if it has no connection after this many rounds, or has not been
@@ -171,6 +209,8 @@ impl Wiring {
                 ..index::Params::new(own, servers.clone(), member.rng("index"))
             }),
             kademlia: self.kademlia.then(|| kademlia::Params {
+                alpha: self.alpha,
+                k: self.k,
                 request_time: timeout,
                 ..kademlia::Params::new(own, member.rng("kademlia"))
             }),
@@ -188,17 +228,32 @@ impl Wiring {
             }
         };
         let added = self.added.iter().map(added).collect();
-        Setup { parts, added, defences, key: None, round, strategy: Strategy::flood(ttl), timeout }
+        Setup { parts, added, defences, key: None, round, strategy: self.strategy(), timeout }
+    }
+
+    /// How a flood spreads whose search names no time to live.
+    pub fn strategy(&self) -> Strategy {
+        match self.spread {
+            Spread::Flood => Strategy::flood(self.ttl),
+            Spread::Ring => Strategy::ring(1, 2, self.ttl),
+            Spread::Walks => Strategy::walks(),
+        }
+    }
+
+    /// The length of Chord's successor lists if only the number of replicas is chosen.
+    pub fn usual_successors(replicas: u8) -> usize {
+        SUCCESSORS.max(usize::from(replicas).saturating_sub(1))
     }
 
     fn chord_params(&self, member: &Member) -> chord::Params {
         let usual = chord::Params::new(member.own, member.rng("chord"));
         chord::Params {
-            fingers_per_round: 2,
+            fingers_per_round: self.fingers_per_round,
             repair: usual.repair.min(REPAIR_ROUNDS * self.round).max(2 * self.round),
             replicas: self.replicas,
             round: self.round,
-            successors: usual.successors.max(usize::from(self.replicas).saturating_sub(1)),
+            shortcut: self.shortcut,
+            successors: self.successors.max(usize::from(self.replicas).saturating_sub(1)),
             time_out: self.timeout,
             ..usual
         }

@@ -211,7 +211,14 @@ fn by_axis(
             &series,
             if words::is_share(metric) { LOG_SHARE_RATIO_MIN } else { LOG_RATIO_MIN },
         ),
-        categories: if numbers.is_some() { Vec::new() } else { axis.values.clone() },
+        categories: if numbers.is_some() {
+            Vec::new()
+        } else {
+            axis.values
+                .iter()
+                .map(|label| words::label_title(&axis.name, label).to_owned())
+                .collect()
+        },
         series,
         marks: overlay.saturations,
         marks_name: "published saturation".to_owned(),
@@ -290,7 +297,7 @@ fn latency_by_carried_rate(cell: &CellSummary) -> Vec<(f64, f64)> {
 pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
     let name = |&axis: &usize| match summary.axes[axis].numbers() {
         Some(_) => words::setting(&summary.axes[axis], &[&cell.values[axis]]),
-        None => cell.values[axis].clone(),
+        None => words::label_title(&summary.axes[axis].name, &cell.values[axis]).to_owned(),
     };
     axes.iter().map(name).collect::<Vec<_>>().join(", ")
 }

@@ -9,6 +9,7 @@ use synod_experiment::answer::{ColumnKind, Table, published_tables};
 use synod_experiment::config::AxisConfig;
 use synod_experiment::folder::Results;
 use synod_experiment::summary::{Estimate, Metric, Platform, Summary};
+use synod_experiment::words::label_title;
 use synod_text::{csv, decimals_for_three_digits, escape, list};
 
 use crate::outputs::figure_file;
@@ -170,7 +171,8 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         let figures = metrics.iter().map(|metric| {
             cell.figures.get(&metric.name).map_or_else(|| "–".to_owned(), format_estimate)
         });
-        let labels = cell.values.iter().map(|label| escape::markdown(label));
+        let labels = summary.axes.iter().zip(&cell.values);
+        let labels = labels.map(|(axis, label)| escape::markdown(label_title(&axis.name, label)));
         add(&row(labels.chain(figures).collect()));
     }
     add("");

@@ -62,7 +62,9 @@ impl<'a> Lineup<'a> {
     ) -> Table {
         let label = self.compared.map(|axis| Column::label(&self.summary.axes[axis].name));
         let row = |member: &Member<'a>| {
-            let label = self.compared.map(|_| Entry::text(member.label));
+            let label = self.compared.map(|axis| {
+                Entry::text(words::label_title(&self.summary.axes[axis].name, member.label))
+            });
             Row { family: None, entries: label.into_iter().chain(entries(member)).collect() }
         };
         Table {

@@ -1,6 +1,7 @@
 //! A table of a report, which the terminal, the page, Markdown and LaTeX all show.
 
 use serde::{Deserialize, Serialize};
+use synod_scenario::metrics::SearchMetric;
 
 use super::published_tables;
 use crate::summary::{Metric, Summary};
@@ -84,6 +85,22 @@ impl Table {
         metrics.chunks(METRICS_ACROSS_MAX).map(table).collect()
     }
 
+    /// The figures of real searches, each beside that of their simulation.
+    pub(super) fn of_backends(summary: &Summary) -> Option<Self> {
+        let pair = |simulated: &SearchMetric| {
+            let real = summary.metric(simulated.simulation_of()?.spec().name)?;
+            Some([real, summary.metric(simulated.spec().name)?])
+        };
+        let metrics = Vec::from_iter(SearchMetric::ALL.iter().filter_map(pair).flatten());
+        let caption = "Real nodes beside the simulation of the same runs";
+        let mut table = Self::of_metrics(summary, "backends", caption, &metrics);
+        for entry in table.rows.iter_mut().flat_map(|row| &mut row.entries) {
+            entry.letters.clear();
+        }
+        table.notes.clear();
+        (!metrics.is_empty()).then_some(table)
+    }
+
     fn of_metrics(summary: &Summary, name: &str, caption: &str, metrics: &[&Metric]) -> Self {
         let axes = summary.varied_axes();
         let labels = axes.iter().map(|axis| Column::label(&summary.axes[*axis].name));
@@ -95,7 +112,9 @@ impl Table {
         };
         for (at, cell) in summary.cells.iter().enumerate() {
             if cell.runs + cell.failed > 0 {
-                let labels = axes.iter().map(|axis| Entry::text(&cell.values[*axis]));
+                let labels = axes.iter().map(|&axis| {
+                    Entry::text(words::label_title(&summary.axes[axis].name, &cell.values[axis]))
+                });
                 let figures = metrics.iter().map(|metric| Entry::figure(summary, at, metric));
                 table.rows.push(Row { family: None, entries: labels.chain(figures).collect() });
             }

@@ -6,13 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_collections::Collect;
+use synod_scenario::config::kinds_with_field;
 use synod_text::escape;
 use toml::{Table, Value};
 
 use super::size::{CELLS_MAX, check_count};
-use super::{Experiment, check_path, invalid};
+use super::{Experiment, Section, check_path, invalid};
 use crate::ExperimentError;
-use crate::overrides::put;
+use crate::overrides::{TAGS, put, tagged_table};
+use crate::words::label_title;
 
 /// An axis of the grid: a factor that is varied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -69,11 +71,19 @@ impl AxisConfig {
     pub fn is_named(&self, name: &str) -> bool {
         let is_synonym =
             [("peers", "nodes"), ("engine", "consensus")].contains(&(&self.name, name));
-        self.name == name || self.fields == [name] || is_synonym
+        let is_kind = matches!(&self.fields[..], [only] if tagged_table(only) == Some(name));
+        self.name == name || self.fields == [name] || is_kind || is_synonym
     }
 
     fn select(&mut self, labels: &[String]) -> Result<(), ExperimentError> {
         check_count(&self.name, labels.len(), CELLS_MAX, "values")?;
+        let known = self.labels();
+        // People also type a label as reports show it.
+        let shown_as = |text: &String| known.iter().find(|it| label_title(&self.name, it) == text);
+        let labels =
+            Vec::from_iter(labels.iter().map(|text| {
+                shown_as(text).filter(|_| !known.contains(text)).unwrap_or(text).clone()
+            }));
         if self.cases.is_empty() {
             // The axis may write the same value in another way, which names its cells.
             let known = |text: &String| {
@@ -85,7 +95,6 @@ impl AxisConfig {
                 .collect();
             return Ok(());
         }
-        let known = self.labels();
         self.cases.retain(|case| labels.contains(&case.name));
         for name in labels.iter().filter(|label| !known.contains(label)) {
             let or_value = match self.fields.first() {
@@ -163,7 +172,7 @@ impl Experiment {
         let exact = self.axes.iter().position(|axis| axis.name == name);
         let index = match exact.or_else(|| self.axes.iter().position(|axis| axis.is_named(name))) {
             Some(index) => index,
-            None => self.add_axis(name)?,
+            None => self.add_axis(name, labels)?,
         };
         let axis = &mut self.axes[index];
         let before = axis.clone();
@@ -180,13 +189,14 @@ impl Experiment {
     }
 
     /// Adds an axis without values for a field, and returns its index.
-    fn add_axis(&mut self, field: &str) -> Result<usize, ExperimentError> {
+    fn add_axis(&mut self, field: &str, labels: &[String]) -> Result<usize, ExperimentError> {
         let field = field.strip_prefix(&format!("{}.", self.section().name())).unwrap_or(field);
         let field = if field == "nodes" { "peers" } else { field };
         check_path(field)
             .or_else(|expected| invalid("axis", expected, field.split('.').count()))?;
         let is_known = self.common_fields().contains_key(field) || TOP_FIELDS.contains(&field);
-        if !field.contains('.') && !is_known {
+        let tag = tag_for(field, labels).filter(|_| matches!(self.section(), Section::Scenario));
+        if !field.contains('.') && !is_known && tag.is_none() {
             let names: Vec<&str> = self.axes.iter().map(|axis| axis.name.as_str()).collect();
             let expected =
                 format!("one of {}, or a field such as chain.block-time", names.join(", "));
@@ -202,7 +212,7 @@ impl Experiment {
         let name = if is_taken { path.replace('.', "-") } else { short.to_owned() };
         self.axes.push(AxisConfig {
             name,
-            fields: vec![field.to_owned()],
+            fields: vec![tag.map_or_else(|| field.to_owned(), |tag| format!("{field}.{tag}"))],
             values: Vec::new(),
             cases: Vec::new(),
             added: Table::new(),
@@ -272,6 +282,13 @@ impl Experiment {
         }
         Ok(())
     }
+}
+
+/// The tag of a scenario's table at `path`, if the labels are meant as its kinds: `gossip=chord` is
+/// short for `gossip.kind=chord`. Some tables can also be written as a value, such as `50 ms`.
+fn tag_for(path: &str, labels: &[String]) -> Option<&'static str> {
+    let are_words = labels.iter().all(|label| label.starts_with(char::is_alphabetic));
+    TAGS.into_iter().find(|tag| are_words && !kinds_with_field(path, tag).is_empty())
 }
 
 /// The maximum length of an axis's name. With a metric's name it must fit the 255 bytes of a

@@ -46,10 +46,11 @@ pub(super) fn swarm() -> impl TypedValueParser<Value = Swarm> {
 
 pub(super) fn overlay() -> impl TypedValueParser<Value = Overlay> {
     let summary = |name| added::find(name).map(|overlay| overlay.about().summary);
-    let value =
-        |name| summary(name).into_iter().fold(PossibleValue::new(name), PossibleValue::help);
-    PossibleValuesParser::new(Overlay::all().map(Overlay::name).map(value))
-        .try_map(|name| name.parse::<Overlay>())
+    let value = |overlay: Overlay| {
+        let value = PossibleValue::new(overlay.label()).alias(overlay.name());
+        summary(overlay.name()).into_iter().fold(value, PossibleValue::help)
+    };
+    PossibleValuesParser::new(Overlay::all().map(value)).try_map(|name| name.parse::<Overlay>())
 }
 
 pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {

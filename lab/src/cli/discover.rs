@@ -80,11 +80,12 @@ Example:
 A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or transaction, or
 the beginning of one. Any other query is a list of keywords. Without --peer, a node that lacks the
 item searches. All results are listed, and the first is fetched and checked against its hash. To
-fetch another one, search for its hash.
+fetch another one, search for its hash. With --wanted, a search waits for more results.
 
 Messages and bytes are the requests and answers of all nodes, without maintenance traffic. Hops and
 queried peers are counted by the node that searches. libp2p tells neither hops nor bytes, and its
-messages are its requests and one answer for each that has not failed.")]
+messages are estimated as its requests and one answer for each that has not failed. Without the
+network's directory, all modes have only the messages that the searching node reports.")]
 pub(super) struct FindArgs {
     /// The keywords or the hash to search for
     #[arg(required_unless_present = "name", conflicts_with = "name")]
@@ -269,7 +270,7 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
             replicas: args.replicas,
             read: args.read,
         };
-        let (result, trace) = if args.trace {
+        let (mut result, trace) = if args.trace {
             let spinner = context.shell.spinner(&format!("tracing {}", mode.label()));
             let traced = trace(context.network().ok().as_ref(), peer, &all, &request).await;
             spinner.finish_and_clear();
@@ -283,8 +284,10 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
         if fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some()) {
             // The search has ended at its first holders, and others may do better.
             let request = FindRequest { wanted: Some(args.wanted.max(FURTHER_HITS)), ..request };
-            let further = search(peer, &all, &request).await?.hits;
+            let mut further = search(peer, &all, &request).await?.hits;
             fetched = fetch_first(&args, peer, &further, &peer_names).await?.or(fetched);
+            further.retain(|hit| !result.hits.contains(hit));
+            result.hits.extend(further);
         }
         rows.push(ModeResult { result, fetched, trace });
     }

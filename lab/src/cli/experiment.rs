@@ -188,7 +188,8 @@ enum Comparison {
     Faults,
     /// Stale blocks by block time, block size and the way in which blocks travel
     Forks,
-    /// The cost of gossip by flooding, a mesh, and rumour spreading
+    /// The cost and reach of gossip by flooding, a mesh, rumours, broadcast along Chord, Kadcast
+    /// and Plumtree
     Gossip,
     /// The time until the last of 1,500 nodes has a large message, beside Vac's figures
     GossipsubLarge,
@@ -222,6 +223,8 @@ Example:
   synod compare consensus
   synod compare consensus --only nodes=4,8,16,32,64 --only consensus=pbft
   synod compare consensus --only nodes=10 --only load=5 --precision 5%
+  synod compare consensus --only nodes=16 --only gossip=mesh,chord
+  synod compare gossip --only gossip=chord,kadcast,plumtree
   synod compare gossip --full --jobs 1
   synod compare load --only line=1-Mbit,5-Mbit
   synod compare forks --only block-bytes=500000 --only block-time=5s,15s,1min

@@ -107,8 +107,7 @@ shown with their defaults:
   [overlays]
   capacity = 1000                      # its capacity as a superpeer, in kilobytes per second
   defences = []                        # of kademlia-lab against Sybils: detection, regions
-  dht = []                             # distributed hash tables to join: chord, kademlia, \
-                         kademlia-lab
+  dht = []                             # DHTs to join: chord, kademlia-lab, kademlia-libp2p
   index = []                           # servers of the central index: \
                          /ip4/ADDRESS/tcp/PORT/p2p/PEER
   ledger = true                        # whether it publishes its part of the blocks and \
@@ -116,7 +115,21 @@ shown with their defaults:
   # replicas = 5                       # the nodes that store a provider record, the same on all
   round_ms = 1000                      # the interval of their maintenance, the same on all nodes
   search = []                          # search protocols to join: flood, index, superpeer, added \
-                         ones";
+                         ones
+  [overlays.params]                    # as `synod up --help` explains them
+  alpha = 3
+  fingers_per_round = 2
+  flood_degree = 8
+  flood_strategy = \"flood\"
+  hop_ms = 100
+  k = 20
+  leaves = 8
+  redundancy = 2
+  shortcut = true
+  # successors = 8
+  superpeer_degree = 8
+  timeout_ms = 2000
+  ttl = 7";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum NodeCommand {

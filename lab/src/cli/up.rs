@@ -1,6 +1,7 @@
 //! `synod up` creates and starts a network and shows its status.
 
 mod args;
+mod overlay_param;
 mod start;
 mod watch;
 mod welcome;

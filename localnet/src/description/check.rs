@@ -31,6 +31,7 @@ impl Description {
         self.check_play()?;
         self.check_regions()?;
         self.check_dht()?;
+        self.check_overlay_params()?;
         let mut names: Vec<&str> =
             self.chain.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
         names.shared_sort();
@@ -46,7 +47,9 @@ impl Description {
         {
             return setting("replicas", "it must be from 1 to 20");
         }
-        if self.overlays.replicas.is_some() && !self.overlays.has_own_dht() {
+        if self.overlays.replicas.is_some()
+            && self.overlays.missing_reader("replicas", self.deployment.gossip).is_some()
+        {
             return setting(
                 "replicas",
                 "it applies to chord and kademlia-lab; add one of them with `--dht`",

@@ -3,15 +3,13 @@
 use synod_consensus::engine::params_of;
 use synod_ledger::EngineFields;
 use synod_machine::PeerId;
-use synod_node::config::{Defence, DhtKind, SearchKind};
+use synod_node::config::{Defence, DhtKind, SABOTEUR, SearchKind};
 use synod_scenario::config::{OverlaysConfig, Retarget};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
-use super::{
-    ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators, peer_name,
-};
+use super::{ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators};
 use crate::scenario::wallet_name;
 use crate::setup::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 
@@ -27,7 +25,7 @@ impl Description {
         Self {
             validators: Validators::first(chain.validators_wanted, &nodes),
             chain,
-            overlays: overlays(scenario, plan),
+            overlays: overlays(scenario, plan, gossip),
             deployment: Deployment {
                 transport: Transport::Tcp,
                 gossip,
@@ -96,28 +94,39 @@ fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
     // The miners divide it among themselves, so light clients count too.
     let hash_rate = (HASH_RATE * u64::from(scenario.peers)) as f64 * plan.hash_rate;
     let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
+    let adversary = |peer: PeerId| {
+        let is_sybil = plan.overlays().is_some_and(|it| it.sybils().any(|sybil| sybil == peer));
+        let of_chain = plan.adversaries.get(&peer).map(|it| it.name());
+        of_chain.or(is_sybil.then_some(SABOTEUR)).map(str::to_owned)
+    };
     let node = |peer: u32| Node {
-        light: !plan.is_full(PeerId(peer)),
+        // Without a chain, all are full nodes that stay at the genesis.
+        light: plan.has_chain() && !plan.is_full(PeerId(peer)),
         own_hash_rate: Some((per_power * plan.power[peer as usize] as f64).ceil() as u64),
-        adversary: plan.adversaries.get(&PeerId(peer)).map(|it| it.name().to_owned()),
+        adversary: adversary(PeerId(peer)),
         neighbours: Some(plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect()),
         ..Node::new(peer as usize)
     };
     (0..scenario.peers).map(node).collect()
 }
 
-fn overlays(scenario: &Scenario, plan: &ScenarioPlan) -> Overlays {
+fn overlays(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Overlays {
     let mut overlays = Overlays::default();
     let Some(config) = &scenario.overlays else { return overlays };
     for overlay in plan.overlays().iter().flat_map(|it| it.modes()) {
         overlays.join(*overlay);
     }
     let is_set = config.replicas != OverlaysConfig::default().replicas;
-    overlays.replicas = (is_set && overlays.has_own_dht()).then_some(config.replicas);
+    let has_dht = overlays.missing_reader("replicas", gossip).is_none();
+    overlays.replicas = (is_set && has_dht).then_some(config.replicas);
     overlays.defences.extend(config.detection.then_some(Defence::Detection));
     overlays.defences.extend(config.regions.then_some(Defence::Regions));
-    let server = config.servers.listed().find(|server| *server != PeerId(0));
-    overlays.index_server = server.map(|server| peer_name(server.0 as usize));
+    overlays.params = overlays.params_in(config, gossip);
+    let with_index = plan.overlays().filter(|it| it.modes().contains(&Overlay::Index));
+    let servers = with_index.map_or(&[][..], |it| it.servers());
+    if !matches!(servers, [] | [PeerId(0)]) {
+        overlays.params.insert("servers".to_owned(), servers.iter().map(|it| it.0).collect());
+    }
     overlays.round_ms = Some(config.round.duration().as_millis() as u64);
     overlays
 }

@@ -49,7 +49,8 @@ impl Description {
     /// The overlays of the network, which all nodes join.
     pub fn overlays_config(&self) -> OverlaysConfig {
         let Overlays { dht, replicas, defences, search, .. } = &self.overlays;
-        let index = self.addresses(self.index_server()).into_iter().take(1);
+        let address = |server| self.addresses(server).into_iter().next();
+        let index = self.index_servers().into_iter().filter_map(address);
         OverlaysConfig {
             defences: defences.clone(),
             dht: dht.clone(),
@@ -57,6 +58,7 @@ impl Description {
             replicas: *replicas,
             round_ms: self.overlay_round_ms(),
             search: search.clone(),
+            params: self.overlay_params(),
             ..OverlaysConfig::default()
         }
     }
@@ -69,7 +71,7 @@ impl Description {
         // It must be the same on all nodes, and a running node cannot change it.
         let members = if has_overlays { self.nodes.founder_count() } else { 0 };
         let usual = OverlaysConfig::default().round_ms.max(ROUND_MS_PER_PEER * members as u64);
-        round_ms.unwrap_or(usual)
+        self.overlays.chosen_round_ms().or(*round_ms).unwrap_or(usual)
     }
 
     /// The nodes that a node dials when it starts.

@@ -3,18 +3,16 @@
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
 use synod_ledger::{EngineFields, Lottery as Draw};
-use synod_node::config::{
-    Defence, DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind,
-};
+use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind};
+use synod_scenario::Scenario;
 use synod_scenario::config::{
     Action, AdversaryConfig, ChainConfig, Coins, EngineConfig, GossipConfig, LoadConfig, Lottery,
     MeshConfig, OtherEngine, OverlaysConfig, PaymentRoute, PeerBehaviour, Retarget,
     ValidatorBehaviour,
 };
-use synod_scenario::{Scenario, real};
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
-use super::{Description, Overlays};
+use super::Description;
 use crate::control::faults::selection;
 use crate::error::LocalnetError;
 use crate::setup::settings::{Consensus, Gossip};
@@ -52,7 +50,7 @@ impl Description {
             }
             other => GossipConfig::named(other.name()).unwrap_or_default(),
         };
-        scenario.overlays = overlays(&self.overlays, self.overlay_round_ms());
+        scenario.overlays = overlays(self);
         if self.chain.consensus.about().is_final() {
             scenario.load = Some(LoadConfig { rate: Some(LOAD_RATE), ..LoadConfig::default() });
         }
@@ -150,20 +148,16 @@ fn add_adversary(scenario: &mut Scenario, index: usize, adversary: &str) {
 }
 
 /// The simulator has synod's own Kademlia in place of libp2p's.
-fn overlays(real: &Overlays, round_ms: u64) -> Option<OverlaysConfig> {
+fn overlays(description: &Description) -> Option<OverlaysConfig> {
+    let real = &description.overlays;
     let table = |kind: &DhtKind| if *kind == DhtKind::Chord { "chord" } else { "kademlia" };
     let searches = real.search.iter().copied().map(SearchKind::name);
-    let mut kinds: Vec<String> =
-        real.dht.iter().map(table).chain(searches).map(str::to_owned).collect();
-    kinds.dedup();
-    let mut overlays = OverlaysConfig::default();
-    overlays.kinds = kinds;
-    overlays.round = Span::from_millis(round_ms);
-    overlays.replicas = real.replicas.unwrap_or(overlays.replicas);
-    overlays.successors = real::successors(overlays.replicas);
-    overlays.detection = real.defences.contains(&Defence::Detection);
-    overlays.regions = real.defences.contains(&Defence::Regions);
-    Some(overlays).filter(|overlays| !overlays.kinds.is_empty())
+    let mut overlays = description.overlay_section();
+    overlays.kinds = real.dht.iter().map(table).chain(searches).map(str::to_owned).collect();
+    overlays.kinds.dedup();
+    // Without kinds, the parameters are for the DHT of the gossip.
+    let has_params = real.replicas.is_some() || !real.params.is_empty();
+    (has_params || !overlays.kinds.is_empty()).then_some(overlays)
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ pub use self::checks::IdleStake;
 pub use self::refusal::Refusal;
 use crate::error::LocalnetError;
 use crate::nodes::network::{ChangeLock, Network, STOP_GRACE, StaleNode};
+use crate::search::census::MovedRecords;
 use crate::search::handover::HandedFile;
 use crate::switch::{SwitchRequest, Switched, ValidatorChange};
 
@@ -43,6 +44,8 @@ pub struct Removal {
     pub removed: Vec<RemovedNode>,
     /// The node that has taken over the central index, if its server was removed.
     pub index_server: Option<String>,
+    /// The records that have moved in each DHT. The caller counts them once these have settled.
+    pub moved_records: Vec<MovedRecords>,
     /// Whether the network runs.
     pub running: bool,
     /// The stakes with which these nodes have minted.
@@ -133,14 +136,14 @@ impl Handover<'_> {
         let Plan { leaving, staying, .. } = &self.plan;
         let network = &mut *self.awake.network;
         let mut new = network.description().clone();
-        let server = new.index_server();
+        let servers = new.index_servers();
         for &index in leaving {
             new.nodes.remove(index);
         }
-        if leaving.contains(&server) {
+        if servers.iter().all(|server| leaving.contains(server)) {
             new.overlays.index_server = None;
             if new.overlays.search.contains(&SearchKind::Index) {
-                let heir = network.index_heir(server, staying).await.unwrap_or(staying[0]);
+                let heir = network.index_heir(servers[0], staying).await.unwrap_or(staying[0]);
                 new.overlays.index_server = Some(new.nodes[heir].name.clone());
                 self.removal.index_server = new.overlays.index_server.clone();
             }

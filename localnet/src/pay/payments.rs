@@ -359,7 +359,7 @@ async fn wait_at(
             Err(ClientError::Api(error)) if error.is(ErrorCode::NoOverlay) => {
                 let reason = format!(
                     "{} has accepted it, but is a light client without a DHT, and cannot look it \
-                     up; wait at a full node, or start the network with `--dht kademlia`",
+                     up; wait at a full node, or start the network with `--dht kademlia-libp2p`",
                     peer.name
                 );
                 return Err(LocalnetError::UnknownResult { id, reason });

@@ -1,14 +1,15 @@
 //! Shares, searches for and fetches files, and measures the cost of each search.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde::Serialize;
 use synod_dht::search::{Item, Question};
 use synod_machine::Bytes;
+use synod_node::api::client::ClientError;
 use synod_node::api::types::{
-    FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, ItemInfo, NewItem,
-    OverlaysInfo, TrafficInfo,
+    CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, ItemInfo,
+    NewItem, OverlaysInfo, TrafficInfo,
 };
 
 use crate::error::LocalnetError;
@@ -124,7 +125,21 @@ pub async fn search(
 ) -> Result<SearchResult, LocalnetError> {
     let mode = request.mode;
     let before = search_traffic(mode, all).await;
-    let answer = peer.client.find(request).await.map_err(|error| peer.error(error))?;
+    let started_at = Instant::now();
+    let answer = peer.client.find(request).await;
+    let has_ended = answer.is_ok();
+    let answer = match answer {
+        Ok(answer) => answer,
+        // With long waits for each hop, a flood without hits outlasts the node's time limit.
+        Err(ClientError::Api(error)) if error.status == GATEWAY_TIMEOUT => FindAnswer {
+            hits: Vec::new(),
+            failure: Some("the search has not ended in time; its cost is incomplete".to_owned()),
+            alarm: None,
+            cost: CostInfo::default(),
+            latency_us: started_at.elapsed().as_micros() as u64,
+        },
+        Err(error) => return Err(peer.error(error)),
+    };
     let after = settled_traffic(mode, all).await;
     let FindAnswer { hits, failure, alarm, cost, latency_us } = answer;
     // libp2p's Kademlia reports neither hops nor bytes.
@@ -143,7 +158,7 @@ pub async fn search(
         found: failure.is_none(),
         failure,
         alarm,
-        hops: (!is_libp2p).then_some(cost.hops),
+        hops: (has_ended && !is_libp2p).then_some(cost.hops),
         messages,
         bytes: is_counted.then(|| after.bytes.saturating_sub(before.bytes)),
         latency_us,
@@ -152,6 +167,9 @@ pub async fn search(
         hits,
     })
 }
+
+/// The status of a search that a node has given up.
+pub(super) const GATEWAY_TIMEOUT: u16 = 504;
 
 /// The first of `peers` that shares no item that answers the question. A search from there has a
 /// cost to show.

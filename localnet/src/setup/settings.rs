@@ -7,6 +7,7 @@ mod change;
 mod consensus;
 mod convert;
 mod file;
+mod overlay;
 mod units;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use synod_scenario::real;
 pub use self::consensus::Consensus;
 pub use self::file::SettingsFile;
 use self::units::{coins, duration, hash_rate};
+use crate::description::OverlayFields;
 
 /// The maximum number of nodes of a network. Each needs about 40 MB of memory.
 pub const NODES_MAX: usize = real::PEERS_MAX;
@@ -95,6 +97,9 @@ pub struct Settings {
     pub defences: Vec<Defence>,
     /// The search protocols that all nodes join.
     pub search: Vec<SearchKind>,
+    /// The other parameters of the overlays, as in a scenario's `[overlays]`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub overlay: OverlayFields,
     /// The Byzantine validators, stakers or miners by node name, with their behaviour.
     pub adversaries: BTreeMap<String, String>,
     /// The parameters of the engine. Those that are left out have the engine's defaults.
@@ -196,6 +201,7 @@ impl Default for Settings {
             replicas: None,
             defences: Vec::new(),
             search: Vec::new(),
+            overlay: OverlayFields::new(),
             adversaries: BTreeMap::new(),
             params: EngineFields::new(),
             play: None,

@@ -18,6 +18,7 @@ pub mod hex;
 mod ids;
 mod node;
 mod play;
+mod records;
 mod spenders;
 mod transactions;
 
@@ -50,6 +51,7 @@ pub use node::{
     ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
+pub use records::{RecordRef, StoredRecords};
 pub use spenders::{Spender, Spenders};
 pub use transactions::{
     AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,

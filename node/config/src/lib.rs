@@ -5,6 +5,7 @@
 //! are relative to its folder, so that a network's folder can be moved.
 
 mod hash_rate;
+mod overlay_params;
 mod overlays;
 mod read;
 mod run_file;
@@ -19,6 +20,7 @@ use synod_consensus::PaymentRoute;
 use synod_ledger::{Address, BlockId};
 
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
+pub use overlay_params::OverlayParams;
 pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind, by_name};
 pub use read::{ConfigError, adversaries, load_genesis, parse_genesis};
 pub use run_file::RunFile;

@@ -1,5 +1,6 @@
 //! The section `[overlays]`: the DHTs and searches that a node takes part in.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multiaddr::{Multiaddr, Protocol};
@@ -9,7 +10,7 @@ use synod_dht::content_routing::Wiring;
 use synod_dht::overlay::Quorum;
 use synod_dht::search::index::SERVERS_MAX;
 
-use super::GossipKind;
+use super::{GossipKind, OverlayParams};
 
 /// A distributed hash table (DHT).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -18,6 +19,7 @@ pub enum DhtKind {
     /// Chord.
     Chord,
     /// libp2p's Kademlia.
+    #[serde(alias = "kademlia-libp2p")]
     Kademlia,
     /// This project's own Kademlia.
     KademliaLab,
@@ -34,6 +36,11 @@ impl DhtKind {
             Self::Kademlia => "kademlia",
             Self::KademliaLab => "kademlia-lab",
         }
+    }
+
+    /// The name in text for people. Unlike `kademlia`, it means the same in scenarios.
+    pub const fn label(self) -> &'static str {
+        if matches!(self, Self::Kademlia) { "kademlia-libp2p" } else { self.name() }
     }
 }
 
@@ -149,6 +156,9 @@ pub struct OverlaysConfig {
     pub round_ms: u64,
     /// The searches that it takes part in.
     pub search: Vec<SearchKind>,
+    /// The other parameters.
+    #[serde(skip_serializing_if = "OverlayParams::is_default")]
+    pub params: OverlayParams,
 }
 
 impl Default for OverlaysConfig {
@@ -163,6 +173,7 @@ impl Default for OverlaysConfig {
             // In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
             round_ms: 1_000,
             search: Vec::new(),
+            params: OverlayParams::default(),
         }
     }
 }
@@ -193,8 +204,32 @@ impl OverlaysConfig {
         Duration::from_millis(self.round_ms)
     }
 
+    /// The overlays with their parameters. An index has no servers yet.
+    pub fn wiring(&self) -> Wiring {
+        let mut wiring = Wiring::default();
+        wiring.chord = self.dht.contains(&DhtKind::Chord);
+        wiring.kademlia = self.dht.contains(&DhtKind::KademliaLab);
+        for kind in BTreeSet::from_iter(&self.search) {
+            match kind {
+                SearchKind::Flood => wiring.flood = true,
+                SearchKind::Index => wiring.index = Some(Vec::new()),
+                SearchKind::Other(name) => wiring.added.extend(added::find(name)),
+                SearchKind::Superpeer => wiring.superpeer = true,
+            }
+        }
+        wiring.round = self.round();
+        wiring.replicas = self.replica_count();
+        wiring.defences.detection = self.defences.contains(&Defence::Detection);
+        wiring.defences.regions = self.defences.contains(&Defence::Regions);
+        self.params.apply_to(&mut wiring);
+        wiring
+    }
+
     /// The keys that lead to the first invalid value, and the reason why it is invalid.
-    pub(super) fn find_error(&self) -> Option<(&'static [&'static str], String)> {
+    pub(super) fn find_error(
+        &self,
+        gossip: GossipKind,
+    ) -> Option<(&'static [&'static str], String)> {
         let has_peer_id =
             |address: &Multiaddr| matches!(address.iter().last(), Some(Protocol::P2p(_)));
         if let Some(address) = self.index.iter().find(|address| !has_peer_id(address)) {
@@ -225,6 +260,7 @@ impl OverlaysConfig {
             let message = "the index needs a server; write its address in overlays.index".into();
             return Some((&["overlays", "search"], message));
         }
-        None
+        let message = self.params.find_error(&self.clone().with_table_of(gossip).wiring())?;
+        Some((&["overlays", "params"], message))
     }
 }

@@ -151,7 +151,7 @@ impl Config {
             );
             return Some((&["network", "api_origins"], message));
         }
-        overlays.find_error()
+        overlays.find_error(network.gossip)
     }
 }
 

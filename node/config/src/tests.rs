@@ -107,6 +107,7 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
             replicas: Some(20),
             round_ms: 5_000,
             search: vec![SearchKind::Flood, SearchKind::Index],
+            params: OverlayParams::default(),
         },
     };
     assert_eq!(parse(&full()).expect("valid"), expected);
@@ -150,6 +151,7 @@ fn only_name_and_genesis_are_required() {
             replicas: None,
             round_ms: 1_000,
             search: vec![],
+            params: OverlayParams::default(),
         },
     };
     assert_eq!(parse("name = \"a\"\ngenesis = \"/etc/genesis.toml\"").expect("valid"), expected);
@@ -424,5 +426,15 @@ fn hash_rates_are_formatted_with_up_to_three_decimals_and_can_be_parsed_again() 
     for rate in (0..2_000_000).step_by(777) {
         let text = format_hash_rate(rate - rate % 1000);
         assert_eq!(parse_hash_rate(&text), Ok(rate - rate % 1000), "{text}");
+    }
+}
+
+#[test]
+fn the_parameters_of_an_overlay_are_checked_if_it_runs_also_for_gossip() {
+    let idle = "name = 'a'\ngenesis = 'g'\noverlays.params.fingers_per_round = 0\n";
+    parse(&format!("{idle}overlays.dht = ['kademlia-libp2p']")).expect("Chord does not run");
+    for reader in ["overlays.dht = ['chord']", "network.gossip = 'chord'"] {
+        let (_, message) = parse_error(&format!("{idle}{reader}"));
+        assert_eq!(message, "fingers_per_round: expected 1 to 256, got 0");
     }
 }

@@ -4,7 +4,7 @@ use axum::http::Method;
 use synod_machine::Bytes;
 use synod_node_api_types::{
     FetchRequest, FindAnswer, FindRequest, ItemInfo, ItemsQuery, LookupAnswer, LookupRequest,
-    NewItem, OverlaysInfo, PublishRequest,
+    NewItem, OverlaysInfo, PublishRequest, StoredRecords,
 };
 
 use super::{Client, ClientError, Payload, parse};
@@ -13,6 +13,11 @@ impl Client {
     /// `GET /v1/overlays`. Fails with the code `no_overlay` if the node takes part in no overlay.
     pub async fn overlays(&self) -> Result<OverlaysInfo, ClientError> {
         self.read("/v1/overlays", &()).await
+    }
+
+    /// `GET /v1/overlays/records`: the provider records that the node stores.
+    pub async fn stored_records(&self) -> Result<Vec<StoredRecords>, ClientError> {
+        self.read("/v1/overlays/records", &()).await
     }
 
     /// `POST /v1/find`: searches an overlay for items.

@@ -1,6 +1,7 @@
 //! Overlays: sharing, searching and fetching items, and the routing tables.
 
 pub(crate) mod publish;
+pub(crate) mod records;
 mod views;
 
 use std::time::{Duration, Instant};
@@ -73,8 +74,8 @@ pub(crate) async fn find(
     State(api): State<Api>,
     Body(request): Body<FindRequest>,
 ) -> Result<Json<FindAnswer>, Failure> {
-    require_overlay(&api).await?;
-    let backend = search_backend(&request)?;
+    let stored = api.handle.query(|view| Some(view.overlays.as_ref()?.machine.replicas())).await?;
+    let backend = search_backend(&request, stored.ok_or_else(no_overlay)?)?;
     let question = question(&request.question)?;
     let wanted = request.wanted.unwrap_or(1);
     let started_at = Instant::now();
@@ -343,11 +344,15 @@ async fn require_overlay(api: &Api) -> Result<(), Failure> {
     if takes_part { Ok(()) } else { Err(no_overlay()) }
 }
 
-fn search_backend(request: &FindRequest) -> Result<SearchBackend, Failure> {
-    let replicas = request.replicas.unwrap_or(content_routing::QUORUM.replicas());
+/// `stored` is the number of replicas that a record has in this network.
+fn search_backend(request: &FindRequest, stored: u8) -> Result<SearchBackend, Failure> {
+    let useful = stored.max(request.read.unwrap_or(1));
+    let replicas = request.replicas.unwrap_or(content_routing::QUORUM.replicas().min(useful));
     // If one replica's answer is enough, Kademlia's search ends at the first records that it finds,
-    // as libp2p's does, instead of continuing to the closest nodes.
-    let default_read = if request.mode == FindMode::KademliaLab {
+    // as libp2p's does, instead of continuing to the closest nodes. A ring with few replicas may
+    // have lists of one successor, and then a lookup finds only the owner.
+    let has_few = stored < content_routing::QUORUM.replicas();
+    let default_read = if request.mode == FindMode::KademliaLab || has_few {
         1
     } else {
         content_routing::QUORUM.needed().min(replicas)

@@ -57,6 +57,7 @@ pub fn routes() -> Routes {
         ("/v1/mine", post(play::mine)),
         ("/v1/overlays", get(discovery::overlays)),
         ("/v1/overlays/publish", post(discovery::publish::publish)),
+        ("/v1/overlays/records", get(discovery::records::records)),
         ("/v1/peers", get(node::peers)),
         ("/v1/reload", post(node::reload)),
         ("/v1/status", get(node::status)),

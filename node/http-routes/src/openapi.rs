@@ -51,6 +51,7 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         discovery::lookup,
         discovery::overlays,
         discovery::publish::publish,
+        discovery::records::records,
         discovery::remove_item,
         drain::drain,
         drain::drain_info,

@@ -108,9 +108,7 @@ async fn search<T: Wire + Send + 'static>(
             "this node stores headers only and takes part in no overlay in which to find {what}"
         );
         let failure = Failure::new(StatusCode::CONFLICT, ErrorCode::NoOverlay.name(), message);
-        return Err(
-            failure.hint("start the network with `synod up --dht kademlia`, or ask a full node")
-        );
+        return Err(failure.hint("use `synod up --dht kademlia-libp2p`, or ask a full node"));
     }
     let question = Question::Name(Name::new(&name.to_string())?);
     for (overlay, backend) in search_backends {
@@ -143,11 +141,14 @@ fn search_backends(view: &View<'_>) -> Vec<(&'static str, SearchBackend)> {
     let Some(overlays) = &view.overlays else { return Vec::new() };
     let single_read =
         Quorum::new(1, content_routing::QUORUM.replicas()).unwrap_or(content_routing::QUORUM);
-    let chord = SearchBackend::Ours(SearchMode::Table(Dht::Chord, content_routing::QUORUM));
+    // A ring with few replicas may have lists of one successor, where a lookup finds one node.
+    let has_few = overlays.machine.replicas() < content_routing::QUORUM.replicas();
+    let quorum = if has_few { single_read } else { content_routing::QUORUM };
+    let chord = SearchBackend::Ours(SearchMode::Table(Dht::Chord, quorum));
     let kademlia = SearchBackend::Ours(SearchMode::Table(Dht::Kademlia, single_read));
     let all = [
         ("chord", chord, overlays.machine.chord().is_some()),
-        ("kademlia", SearchBackend::Libp2p, overlays.libp2p),
+        ("kademlia-libp2p", SearchBackend::Libp2p, overlays.libp2p),
         ("kademlia-lab", kademlia, overlays.machine.kademlia().is_some()),
     ];
     all.into_iter()

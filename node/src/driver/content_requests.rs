@@ -40,13 +40,6 @@ pub(super) enum PendingQuery {
     Lookup(oneshot::Sender<LookupResult>),
 }
 
-impl PendingQuery {
-    /// Whether this is a search that reads the key in Chord.
-    pub(super) fn reads_in_chord(&self, key: Id) -> bool {
-        matches!(self, Self::Find { read, .. } if *read == Some((Dht::Chord, key)))
-    }
-}
-
 /// A search in libp2p's Kademlia. It looks up providers and asks them, again and again while it has
 /// too few hits: an answer names only some providers, and libp2p has no pages.
 pub(super) struct Libp2pSearch {
@@ -134,6 +127,7 @@ impl Driver {
             }
         };
         self.pending_queries.insert(query.0, pending);
+        self.traffic.on_command(&command);
         self.command(Command::Discovery(command));
     }
 
@@ -201,7 +195,13 @@ impl Driver {
 
     /// Handles the providers that libp2p's Kademlia has found: asks the new ones for matching
     /// items.
-    pub(super) fn on_providers(&mut self, query: u64, mut providers: Vec<PeerId>, requests: u32) {
+    pub(super) fn on_providers(
+        &mut self,
+        query: u64,
+        mut providers: Vec<PeerId>,
+        requests: u32,
+        failures: u32,
+    ) {
         let own = self.peer_table.own();
         let Some(PendingQuery::FindInLibp2p(search)) = self.pending_queries.get_mut(&query) else {
             return;
@@ -209,6 +209,7 @@ impl Driver {
         // libp2p counts requests, but not hops.
         search.cost.messages += requests;
         search.cost.asked += requests;
+        search.cost.timeouts += failures;
         search.lookups += 1;
         // The first lookup ends early if it finds anything.
         let is_complete = search.lookups > 1 || providers.is_empty();
@@ -238,6 +239,7 @@ impl Driver {
     }
 
     pub(super) fn on_discovery(&mut self, event: DiscoveryEvent) -> Result<(), DriverError> {
+        self.traffic.on_event(&event);
         match event {
             DiscoveryEvent::Added { ticket, result } => {
                 if let Some(PendingQuery::Add { item, replaced, reply }) =

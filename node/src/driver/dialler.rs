@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use synod_collections::SharedSort as _;
 
+use crate::config::OverlaysConfig;
 use crate::net::PeerId;
 
 /// The maximum number of frames that wait for one dial.
@@ -34,6 +35,8 @@ pub(super) struct Dialler {
     kept: BTreeSet<PeerId>,
     /// The number of connections above which some are closed.
     connections_high: usize,
+    /// The configured timeouts, which hold where round trips take no time.
+    timeouts_min: Timeouts,
     timeouts: Timeouts,
     /// When a connection was last opened for the overlays.
     pub(super) opened_at: Option<Instant>,
@@ -73,20 +76,17 @@ pub(super) struct Timeouts {
 }
 
 impl Timeouts {
-    /// The timeouts on one machine. A flood of seven hops ends after 1.4 s.
-    pub(super) const MIN: Self =
-        Self { hop: Duration::from_millis(100), request: Duration::from_secs(2) };
     /// With a longer round trip, a flood would outlast the API's request.
     const ROUND_TRIP_MAX: Duration = Duration::from_millis(1_250);
 
-    fn for_round_trip(round_trip: Duration) -> Self {
+    fn with_round_trip(self, round_trip: Duration) -> Self {
         // Steps of 25 ms, so that the timeouts do not change with each measurement.
         let round_trip = Duration::from_millis(
             round_trip.min(Self::ROUND_TRIP_MAX).as_millis() as u64 / 25 * 25,
         );
         // A request to a peer that must be dialled first takes up to ten round trips, most of them
         // for handshakes.
-        Self { hop: Self::MIN.hop + round_trip, request: Self::MIN.request + 10 * round_trip }
+        Self { hop: self.hop + round_trip, request: self.request + 10 * round_trip }
     }
 }
 
@@ -104,18 +104,21 @@ impl Dialler {
     /// quarters.
     pub(super) fn new(
         now: Instant,
-        has_overlays: bool,
+        overlays: &OverlaysConfig,
         connections_max: usize,
         kept: BTreeSet<PeerId>,
     ) -> Self {
+        let wiring = overlays.wiring();
+        let timeouts = Timeouts { hop: wiring.hop, request: wiring.timeout };
         Self {
             dials: BTreeMap::new(),
             connections: BTreeMap::new(),
             connections_high: Self::high_mark(connections_max, &kept),
             kept,
-            timeouts: Timeouts::MIN,
+            timeouts_min: timeouts,
+            timeouts,
             opened_at: None,
-            tick_at: has_overlays.then_some(now),
+            tick_at: overlays.is_on().then_some(now),
         }
     }
 
@@ -211,7 +214,7 @@ impl Dialler {
             .iter()
             .rev()
             .nth(round_trips.len() / 10)
-            .map(|high| Timeouts::for_round_trip(*high));
+            .map(|high| self.timeouts_min.with_round_trip(*high));
         let timeouts = timeouts.filter(|new| std::mem::replace(&mut self.timeouts, *new) != *new);
         Due { to_close: self.take_idle(now), to_dial, timeouts }
     }
@@ -242,6 +245,11 @@ impl Dialler {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::DhtKind;
+
+    fn chord() -> OverlaysConfig {
+        OverlaysConfig { dht: vec![DhtKind::Chord], ..OverlaysConfig::default() }
+    }
 
     fn peers<const N: usize>() -> [PeerId; N] {
         std::array::from_fn(|_| PeerId::random())
@@ -255,7 +263,7 @@ mod tests {
     fn frames_wait_for_one_dial_and_a_peer_that_cannot_be_dialled_is_dead() {
         let now = Instant::now();
         let [peer] = peers();
-        let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
+        let mut dialler = Dialler::new(now, &chord(), 64, BTreeSet::new());
         assert!(dialler.queue(now, peer, &frame()));
         assert!(dialler.on_dial_failed(&peer, false));
         assert!(!dialler.on_dial_failed(&peer, false), "the overlays have not asked for this dial");
@@ -267,7 +275,7 @@ mod tests {
     fn a_dial_without_a_result_is_forgotten() {
         let now = Instant::now();
         let [peer] = peers();
-        let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
+        let mut dialler = Dialler::new(now, &chord(), 64, BTreeSet::new());
         dialler.queue(now, peer, &frame());
         dialler.tick(now + DIAL_TIME_MAX);
         assert!(dialler.queue(now, peer, &frame()));
@@ -277,13 +285,13 @@ mod tests {
     fn a_peer_that_a_limit_refuses_is_not_dead_and_is_dialled_again_while_its_request_is_open() {
         let now = Instant::now();
         let [peer] = peers();
-        let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
+        let mut dialler = Dialler::new(now, &chord(), 64, BTreeSet::new());
         dialler.queue(now, peer, &frame());
         assert!(!dialler.on_dial_failed(&peer, true));
         assert_eq!(dialler.tick(now + TICK).to_dial, [peer]);
         assert_eq!(dialler.tick(now + 2 * TICK).to_dial, []);
         assert!(!dialler.on_dial_failed(&peer, true));
-        assert_eq!(dialler.tick(now + Timeouts::MIN.request).to_dial, []);
+        assert_eq!(dialler.tick(now + Duration::from_secs(2)).to_dial, []);
         assert!(dialler.queue(now, peer, &frame()), "a new request must dial again");
     }
 
@@ -293,7 +301,7 @@ mod tests {
         let [neighbour, validator, used, inbound, dialled] = peers();
         let second = Duration::from_secs(1);
         // Up to four connections stay open.
-        let mut dialler = Dialler::new(now, true, 6, [validator].into());
+        let mut dialler = Dialler::new(now, &chord(), 6, [validator].into());
         dialler.on_up(now, neighbour, true);
         dialler.on_up(now, validator, false);
         dialler.on_up(now, used, false);
@@ -310,7 +318,7 @@ mod tests {
     fn timeouts_follow_the_round_trips_of_nine_tenths_of_the_peers() {
         let now = Instant::now();
         let peers = peers::<10>();
-        let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
+        let mut dialler = Dialler::new(now, &chord(), 64, BTreeSet::new());
         for peer in peers {
             dialler.on_up(now, peer, true);
             dialler.on_round_trip(&peer, Duration::from_millis(1));

@@ -85,8 +85,8 @@ impl Driver {
                     self.parts.info.listen.push(address);
                 }
             }
-            NetEvent::Providers { query, peers, requests } => {
-                self.on_providers(query, peers, requests)
+            NetEvent::Providers { query, peers, requests, failures } => {
+                self.on_providers(query, peers, requests, failures)
             }
             NetEvent::Refused { peer, era, reason } => self.on_refused(peer, era, reason),
             NetEvent::Rtt { peer, rtt } => self.dialler.on_round_trip(&peer, rtt),

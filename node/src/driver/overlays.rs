@@ -8,15 +8,14 @@ use std::time::Instant;
 use libp2p::multiaddr::Protocol;
 use synod_collections::Collect as _;
 use synod_consensus::Message as ChainMessage;
-use synod_dht::content_routing::{Member, Setup, Wiring};
-use synod_dht::{Contact, Kademlia, Node, added, chord, content_routing, gossip, kademlia};
+use synod_dht::content_routing::{Member, Setup};
+use synod_dht::{Contact, Kademlia, Node, chord, content_routing, gossip, kademlia};
 use synod_machine::{PeerId as Handle, Reject};
 use synod_peer::{Command, Message, codec};
 
 use super::dialler::Timeouts;
 use super::peer_table::PeerTable;
 use super::{Driver, DriverParts};
-use crate::config::{Defence, DhtKind, SearchKind};
 use crate::net::{Multiaddr, NetCommand, PeerId};
 
 /// The maximum number of nodes that a message names: Chord's fingers.
@@ -25,25 +24,9 @@ const NODES_MAX: usize = chord::FINGERS_SENT_MAX;
 /// The setup of all configured overlays, or `None` if there are none.
 pub(super) fn setup(parts: &DriverParts, peer_table: &mut PeerTable) -> Option<Setup> {
     let config = Some(&parts.overlays).filter(|config| config.is_on())?;
-    let mut wiring = Wiring::default();
-    wiring.round = config.round();
-    wiring.timeout = Timeouts::MIN.request;
-    wiring.hop = Timeouts::MIN.hop;
-    wiring.chord = config.dht.contains(&DhtKind::Chord);
-    wiring.kademlia = config.dht.contains(&DhtKind::KademliaLab);
-    wiring.replicas = config.replica_count();
-    wiring.defences.detection = config.defences.contains(&Defence::Detection);
-    wiring.defences.regions = config.defences.contains(&Defence::Regions);
-    for kind in config.search.iter().collect_set() {
-        match kind {
-            SearchKind::Flood => wiring.flood = true,
-            SearchKind::Index => {
-                let servers = config.index.iter().filter_map(|it| index_server(it, peer_table));
-                wiring.index = Some(servers.collect());
-            }
-            SearchKind::Other(name) => wiring.added.extend(added::find(name)),
-            SearchKind::Superpeer => wiring.superpeer = true,
-        }
+    let mut wiring = config.wiring();
+    if let Some(servers) = &mut wiring.index {
+        servers.extend(config.index.iter().filter_map(|it| index_server(it, peer_table)));
     }
     let own = peer_table.own();
     let contact = peer_table.contact(own.peer).expect("the table contains this node");
@@ -74,9 +57,7 @@ impl Driver {
         let message = are_nodes_known.then(|| Message::Discovery(message.into()))?;
         let frame: Arc<[u8]> = Arc::from(codec::encode_message(&message));
         if let Message::Discovery(message) = &message {
-            let is_searched =
-                |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
-            self.traffic.on_sent(message, to.len(), frame.len(), is_searched);
+            self.traffic.on_sent(message, to.len(), frame.len());
         }
         self.send_dialling(to, frame)
     }

@@ -261,7 +261,12 @@ impl Task {
             running_query.finish();
         }
         let peers = found.into_iter().collect();
-        self.event_queue.push(NetEvent::Providers { query, peers, requests: stats.num_requests() });
+        self.event_queue.push(NetEvent::Providers {
+            query,
+            peers,
+            requests: stats.num_requests(),
+            failures: stats.num_failures(),
+        });
     }
 }
 

@@ -4,25 +4,22 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_dht::chord::SUCCESSORS_MAX;
-use synod_dht::content_routing::Wiring;
-use synod_dht::gossip::DESCRIPTORS_MAX;
-use synod_dht::overlay::Quorum;
-use synod_dht::search::flood::{Strategy, TTL_MAX};
-use synod_dht::search::{ITEMS_MAX, Item, index, superpeer};
+use synod_dht::content_routing::{OutOfRange, Spread, Wiring};
+use synod_dht::search::{ITEMS_MAX, Item, index};
 use synod_machine::{Bytes, PeerId, Rng, Time};
 use synod_sim::model::Span;
 
 use super::{PeerSelection, ScenarioError, StopConfig};
-use crate::overlay::{Overlay, OverlayPlan, SearchPlan, Tables, node_of};
+use crate::overlay::{Overlay, OverlayPlan, SearchPlan, node_of};
 
-/// The overlays that every node runs beside its chain. The defaults are those of real nodes.
+/// The overlays that every node runs beside its chain. The defaults are those of real nodes. The
+/// parameters of overlays that do not run are ignored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct OverlaysConfig {
-    /// Any of `chord`, `flood`, `index`, `kademlia` and `superpeer`, and of the overlays that the
-    /// program has added.
+    /// Any of `chord`, `flood`, `index`, `kademlia-lab` (or `kademlia`) and `superpeer`, and of the
+    /// overlays that the program has added.
     pub kinds: Vec<String>,
     /// The interval of Chord's maintenance. Other intervals are multiples of it: two rounds for the
     /// heartbeats of superpeers, five for those of an index, and ten for the shuffles of views.
@@ -160,8 +157,14 @@ const SPAN_MAX: Span = Span::from_millis(86_400_000);
 
 impl Default for OverlaysConfig {
     fn default() -> Self {
-        let wiring = Wiring::default();
-        let tables = Tables::default();
+        Self::with_params_of(&Wiring::default())
+    }
+}
+
+impl OverlaysConfig {
+    /// The parameters of a wiring, without its overlays and servers.
+    #[doc(hidden)]
+    pub fn with_params_of(wiring: &Wiring) -> Self {
         let span = |time: std::time::Duration| Span::from_nanos(time.as_nanos() as u64);
         Self {
             kinds: Vec::new(),
@@ -170,11 +173,11 @@ impl Default for OverlaysConfig {
             hop: span(wiring.hop),
             doubling: Span::ZERO,
             replicas: wiring.replicas,
-            successors: tables.successors,
-            shortcut: tables.shortcut,
-            fingers_per_round: tables.fingers_per_round,
-            k: tables.k,
-            alpha: tables.alpha,
+            successors: wiring.successors,
+            shortcut: wiring.shortcut,
+            fingers_per_round: wiring.fingers_per_round,
+            k: wiring.k,
+            alpha: wiring.alpha,
             detection: wiring.defences.detection,
             regions: wiring.defences.regions,
             servers: PeerSelection::of([PeerId(0)]),
@@ -182,13 +185,15 @@ impl Default for OverlaysConfig {
             redundancy: wiring.redundancy,
             superpeer_degree: wiring.superpeer_degree,
             flood_degree: wiring.flood_degree.unwrap_or(0),
-            flood_strategy: FloodStrategy::Flood,
+            flood_strategy: match wiring.spread {
+                Spread::Flood => FloodStrategy::Flood,
+                Spread::Ring => FloodStrategy::Ring,
+                Spread::Walks => FloodStrategy::Walks,
+            },
             ttl: wiring.ttl,
         }
     }
-}
 
-impl OverlaysConfig {
     /// These overlays, with the defaults.
     pub fn of(kinds: impl IntoIterator<Item = Overlay>) -> Self {
         Self { kinds: kinds.into_iter().map(|kind| kind.to_string()).collect(), ..Self::default() }
@@ -201,13 +206,8 @@ impl OverlaysConfig {
         peers: u32,
         seed: u64,
     ) -> Result<OverlayPlan, ScenarioError> {
-        self.check_bounds()?;
         let modes = self.modes(needed)?;
         let servers = self.servers.draw(peers, seed, "servers")?;
-        if !(1..=index::SERVERS_MAX).contains(&servers.len()) {
-            let expected = format!("1 to {} nodes", index::SERVERS_MAX);
-            return Err(ScenarioError::field("servers", expected, servers.len()));
-        }
         let mut wiring = Wiring::default();
         for mode in &modes {
             match *mode {
@@ -221,44 +221,54 @@ impl OverlaysConfig {
                 Overlay::Superpeer => wiring.superpeer = true,
             }
         }
-        for (field, is_set) in [("detection", self.detection), ("regions", self.regions)] {
-            if is_set && !wiring.kademlia {
-                return Err(ScenarioError::field(
-                    field,
-                    "false, unless `kinds` has kademlia",
-                    true,
-                ));
-            }
-        }
-        wiring.defences.detection = self.detection;
-        wiring.defences.regions = self.regions;
-        wiring.round = self.round.duration();
-        wiring.timeout = self.timeout.duration();
-        wiring.hop = self.hop.duration();
-        wiring.replicas = self.replicas;
-        wiring.leaves = self.leaves;
-        wiring.redundancy = self.redundancy;
-        wiring.superpeer_degree = self.superpeer_degree;
-        wiring.flood_degree = (self.flood_degree > 0).then_some(self.flood_degree);
-        wiring.ttl = self.ttl;
-        let Self { successors, shortcut, fingers_per_round, k, alpha, .. } = *self;
+        let wiring = self.apply_to(wiring, servers.len())?;
         Ok(OverlayPlan {
             modes,
+            strategy: wiring.strategy(),
             wiring,
-            tables: Tables { successors, shortcut, fingers_per_round, k, alpha },
-            strategy: match self.flood_strategy {
-                FloodStrategy::Flood => Strategy::flood(self.ttl),
-                FloodStrategy::Ring => Strategy::ring(1, 2, self.ttl),
-                FloodStrategy::Walks => Strategy::walks(),
-            },
             servers,
             doubling: self.doubling.duration(),
             searches: None,
         })
     }
 
+    /// Gives these parameters to the overlays of `wiring`, and checks those that they read.
+    #[doc(hidden)]
+    pub fn apply_to(
+        &self,
+        mut wiring: Wiring,
+        server_count: usize,
+    ) -> Result<Wiring, ScenarioError> {
+        wiring.defences.detection = self.detection;
+        wiring.defences.regions = self.regions;
+        wiring.round = self.round.duration();
+        wiring.timeout = self.timeout.duration();
+        wiring.hop = self.hop.duration();
+        // Every node needs a valid number, also without a DHT.
+        if wiring.chord || wiring.kademlia {
+            wiring.replicas = self.replicas;
+        }
+        wiring.successors = self.successors;
+        wiring.shortcut = self.shortcut;
+        wiring.fingers_per_round = self.fingers_per_round;
+        wiring.k = self.k;
+        wiring.alpha = self.alpha;
+        wiring.leaves = self.leaves;
+        wiring.redundancy = self.redundancy;
+        wiring.superpeer_degree = self.superpeer_degree;
+        wiring.flood_degree = (self.flood_degree > 0).then_some(self.flood_degree);
+        wiring.spread = match self.flood_strategy {
+            FloodStrategy::Flood => Spread::Flood,
+            FloodStrategy::Ring => Spread::Ring,
+            FloodStrategy::Walks => Spread::Walks,
+        };
+        wiring.ttl = self.ttl;
+        self.check(&wiring, server_count)?;
+        Ok(wiring)
+    }
+
     fn modes(&self, needed: Option<Overlay>) -> Result<Vec<Overlay>, ScenarioError> {
-        let names = || Vec::from_iter(Overlay::all().map(Overlay::name)).join(", ");
+        let names = || Vec::from_iter(Overlay::all().map(Overlay::label)).join(", ");
         let wrong =
             |got: String| ScenarioError::field("kinds", format!("some of {}", names()), got);
         let parse = |name: &String| name.parse().map_err(|_| wrong(format!("`{name}`")));
@@ -267,36 +277,31 @@ impl OverlaysConfig {
         if modes.is_empty() { Err(wrong("none".to_owned())) } else { Ok(Vec::from_iter(modes)) }
     }
 
-    fn check_bounds(&self) -> Result<(), ScenarioError> {
+    fn check(&self, wiring: &Wiring, server_count: usize) -> Result<(), ScenarioError> {
         for (field, span, least) in [
             ("round", self.round, SPAN_MIN),
             ("timeout", self.timeout, SPAN_MIN),
             ("hop", self.hop, SPAN_MIN),
             ("doubling", self.doubling, Span::ZERO),
         ] {
-            if !(least..=SPAN_MAX).contains(&span) {
+            if wiring.missing_reader(field).is_none() && !(least..=SPAN_MAX).contains(&span) {
                 return Err(ScenarioError::field(field, format!("{least} to {SPAN_MAX}"), span));
             }
         }
-        let replicas = usize::from(self.replicas);
-        let replicas_max = usize::from(Quorum::REPLICAS_MAX);
-        for (field, value, least, most) in [
-            ("replicas", replicas, 1, replicas_max),
-            ("successors", self.successors, replicas.max(2) - 1, SUCCESSORS_MAX),
-            ("fingers-per-round", self.fingers_per_round.into(), 1, 256),
-            ("k", self.k.into(), replicas, replicas_max),
-            ("alpha", self.alpha.into(), 1, replicas_max),
-            ("leaves", self.leaves.into(), 1, u16::MAX.into()),
-            ("redundancy", self.redundancy, 1, superpeer::REDUNDANCY_MAX),
-            ("superpeer-degree", self.superpeer_degree, 1, superpeer::DEGREE_MAX),
-            ("flood-degree", self.flood_degree, 0, DESCRIPTORS_MAX),
-            ("ttl", self.ttl.into(), 1, TTL_MAX.into()),
-        ] {
-            if !(least..=most).contains(&value) {
-                return Err(ScenarioError::field(field, format!("{least} to {most}"), value));
+        if wiring.index.is_some() && !(1..=index::SERVERS_MAX).contains(&server_count) {
+            let expected = format!("1 to {} nodes", index::SERVERS_MAX);
+            return Err(ScenarioError::field("servers", expected, server_count));
+        }
+        // Whoever asks for a defence must not believe that it was there.
+        for (field, is_set) in [("detection", self.detection), ("regions", self.regions)] {
+            if is_set && !wiring.kademlia {
+                let expected = "false, unless `kinds` has kademlia-lab";
+                return Err(ScenarioError::field(field, expected, true));
             }
         }
-        Ok(())
+        wiring
+            .check()
+            .map_err(|OutOfRange { name, expected, got }| ScenarioError::field(name, expected, got))
     }
 }
 

@@ -521,6 +521,24 @@ fn dishonest_validators_are_selected_like_other_groups() {
 }
 
 #[test]
+fn only_the_parameters_of_overlays_that_run_are_checked() {
+    for (fields, reader, other) in [
+        ("replicas = 20", "chord", "kademlia-lab"),
+        ("replicas = 0", "kademlia", "flood"),
+        ("k = 2", "kademlia-lab", "chord"),
+        ("leaves = 0", "superpeer", "flood"),
+        ("flood-degree = 65", "flood", "superpeer"),
+        ("ttl = 0", "superpeer", "index"),
+        ("hop = '0 s'", "flood", "chord"),
+        ("servers = []", "index", "chord"),
+    ] {
+        let with = |kind| parse(&format!("{MINIMAL}overlays = {{ kinds = ['{kind}'], {fields} }}"));
+        assert!(with(reader).is_err(), "{reader}: {fields}");
+        assert_eq!(with(other).err(), None, "{other}: {fields}");
+    }
+}
+
+#[test]
 fn errors_of_overlays_and_searches_name_their_field() {
     let chord = "overlays.kinds = ['chord']\n";
     for (fields, field) in [

@@ -37,7 +37,7 @@ impl Overlay {
         Self::ALL.into_iter().chain(added::all().map(|overlay| Self::Other(overlay.about().name)))
     }
 
-    /// The name on the command line.
+    /// The name in JSON and in files.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Chord => "chord",
@@ -47,6 +47,16 @@ impl Overlay {
             Self::Other(name) => name,
             Self::Superpeer => "superpeer",
         }
+    }
+
+    /// The name in text for people. Unlike `kademlia`, it means the same on real nodes.
+    pub const fn label(self) -> &'static str {
+        if matches!(self, Self::Kademlia) { "kademlia-lab" } else { self.name() }
+    }
+
+    /// The label of the overlay with this name. Any other text stays as it is.
+    pub fn label_of(name: &str) -> &str {
+        if name == Self::Kademlia.name() { Self::Kademlia.label() } else { name }
     }
 
     /// The distributed hash table, if this is one.
@@ -68,10 +78,10 @@ impl FromStr for Overlay {
     type Err = ModelError;
 
     fn from_str(name: &str) -> Result<Self, ModelError> {
-        let found = Self::all().find(|overlay| overlay.name() == name);
+        let found = Self::all().find(|overlay| overlay.label() == Self::label_of(name));
         let expected = match added::all().next() {
-            Some(_) => "chord, flood, index, kademlia, superpeer or an added overlay",
-            None => "chord, flood, index, kademlia or superpeer",
+            Some(_) => "chord, flood, index, kademlia-lab, superpeer or an added overlay",
+            None => "chord, flood, index, kademlia-lab or superpeer",
         };
         found.ok_or_else(|| ModelError::Form { expected, got: name.to_owned() })
     }
@@ -91,11 +101,13 @@ mod tests {
     fn every_overlay_has_a_name() {
         for overlay in Overlay::ALL {
             assert_eq!(overlay.name().parse(), Ok(overlay));
+            assert_eq!(overlay.label().parse(), Ok(overlay));
         }
         let error = "gnutella".parse::<Overlay>().map_err(|error| error.to_string());
         assert_eq!(
             error,
-            Err("expected chord, flood, index, kademlia or superpeer, got `gnutella`".to_owned())
+            Err("expected chord, flood, index, kademlia-lab or superpeer, got `gnutella`"
+                .to_owned())
         );
     }
 }

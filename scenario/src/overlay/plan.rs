@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use synod_dht::content_routing::{Member, Setup, Wiring};
 use synod_dht::search::flood::Strategy;
-use synod_dht::{Contact, Id, Identity, Node, chord, kademlia};
+use synod_dht::{Contact, Identity, Node};
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
 use super::{Catalogue, Overlay};
@@ -14,23 +14,12 @@ use super::{Catalogue, Overlay};
 pub struct OverlayPlan {
     pub(crate) modes: Vec<Overlay>,
     pub(crate) wiring: Wiring,
-    pub(crate) tables: Tables,
     pub(crate) strategy: Strategy,
     /// The servers of the index. They send no searches in any mode, so that all get the same ones.
     pub(crate) servers: Vec<PeerId>,
     /// The time in which the number of peers doubles while they start.
     pub(crate) doubling: Duration,
     pub(crate) searches: Option<SearchPlan>,
-}
-
-/// The parameters of Chord and Kademlia that real nodes do not vary.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Tables {
-    pub(crate) successors: usize,
-    pub(crate) shortcut: bool,
-    pub(crate) fingers_per_round: u16,
-    pub(crate) k: u8,
-    pub(crate) alpha: u8,
 }
 
 /// The searches of a run.
@@ -49,6 +38,11 @@ impl OverlayPlan {
     /// The overlays that each peer runs.
     pub fn modes(&self) -> &[Overlay] {
         &self.modes
+    }
+
+    /// The servers of the index. They send no searches, also if no index runs.
+    pub fn servers(&self) -> &[PeerId] {
+        &self.servers
     }
 
     pub(crate) fn catalogue(&self) -> Option<&Catalogue> {
@@ -74,32 +68,7 @@ impl OverlayPlan {
         member.is_first = is_first;
         let mut setup = self.wiring.setup(&member);
         setup.strategy = self.strategy.clone();
-        if let Some(chord) = &mut setup.parts.chord {
-            chord.successors = self.tables.successors;
-            chord.shortcut = self.tables.shortcut;
-            chord.fingers_per_round = self.tables.fingers_per_round;
-        }
-        if let Some(kademlia) = &mut setup.parts.kademlia {
-            kademlia.k = self.tables.k;
-            kademlia.alpha = self.tables.alpha;
-        }
         setup
-    }
-}
-
-impl Default for Tables {
-    /// Those of real nodes.
-    fn default() -> Self {
-        let own = Node { id: Id::ZERO, peer: PeerId(0) };
-        let contact = Contact { identity: identity(0, own.peer, 0), addresses: Vec::new() };
-        let mut wiring = Wiring::default();
-        wiring.chord = true;
-        wiring.kademlia = true;
-        let parts = wiring.setup(&Member::new(own, contact, (0, 0))).parts;
-        let chord::Params { successors, shortcut, fingers_per_round, .. } =
-            parts.chord.expect("Chord is wired");
-        let kademlia::Params { k, alpha, .. } = parts.kademlia.expect("Kademlia is wired");
-        Self { successors, shortcut, fingers_per_round, k, alpha }
     }
 }
 

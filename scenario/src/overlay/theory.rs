@@ -70,7 +70,7 @@ impl SearchTheory {
             Overlay::Chord => {
                 // Half of log2 N hops lead to the key's predecessor (Stoica et al. 2003, section
                 // V-C). A successor list of length r saves half of log2 r.
-                let saved = if plan.tables.shortcut { plan.tables.successors as f64 } else { 1.0 };
+                let saved = if wiring.shortcut { wiring.successors as f64 } else { 1.0 };
                 let steps = libm::log2(peers / saved).max(0.0) / 2.0;
                 if holders == 0.0 {
                     return spread_evenly(2.0 * steps, steps, peers);
@@ -92,14 +92,14 @@ impl SearchTheory {
             Overlay::Index => Some(Self { messages: 2.0 + asking, hops: 1.0, busiest: 1.0 }),
             Overlay::Kademlia => {
                 // Each hop gains log2 k bits and one more (Cai and Devroye 2013), with α requests.
-                let k = f64::from(plan.tables.k);
+                let k = f64::from(wiring.k);
                 let hops = (libm::log2(peers) / (libm::log2(k) + 1.0)).max(1.0);
-                let parallel = f64::from(plan.tables.alpha) * hops;
+                let parallel = f64::from(wiring.alpha) * hops;
                 // A lookup then asks all of the k closest. A read ends at the first records, and
                 // stores each at a node on its path, if it had more than one hop (Maymounkov and
                 // Mazières 2002, section 2.3).
                 let requests = if holders == 0.0 {
-                    (parallel + k - f64::from(plan.tables.alpha)).min(peers - 1.0)
+                    (parallel + k - f64::from(wiring.alpha)).min(peers - 1.0)
                 } else {
                     parallel + (hops - 1.0).min(1.0) * holders.min(ENTRIES_MAX as f64)
                 };

@@ -143,6 +143,30 @@ def capacities(summary: Json) -> list[str]:
     return [table(header, map(row, summary["cells"]))]
 
 
+def gossip_costs(summary: Json) -> list[str]:
+    """What each protocol costs without faults, and how it does among silent nodes."""
+    cells = {}
+    for cell in summary["cells"]:
+        setting = labels(summary, cell["values"])
+        cells[setting["gossip"], setting["faults"]] = cell
+
+    def row(gossip: str) -> list[str]:
+        healthy = cells[gossip, "none"]
+        silent = cells[gossip, "silent-30"]
+        return [
+            f"`{gossip}`",
+            number(mean(healthy, "payment_messages")),
+            number(mean(healthy, "bytes_per_peer_second"), "B/s"),
+            seconds(mean(healthy, "block_delay_p99")),
+            seconds(mean(silent, "block_delay_p99")),
+            number(100 * silent["figures"]["gossip_reach"]["mean"], "%"),
+        ]
+
+    header = ["Gossip", "Messages a transaction", "Traffic of a node", "Block delay"]
+    header += ["Delay, 30 % silent", "Reach, 30 % silent"]
+    return [table(header, [row(gossip) for gossip, faults in cells if faults == "none"])]
+
+
 def published_points(summary: Json) -> list[str]:
     """Each published latency and saturation beside ours."""
     groups = summary["answer"]["published"]
@@ -192,6 +216,15 @@ CONSENSUS = Comparison(
     method="All engines get the same transactions, and gossip them over the same links.",
     tables=costs,
 )
+GOSSIP = Comparison(
+    name="gossip",
+    options="--only nodes=64 --only faults=none,silent-30",
+    method="""64 nodes with 15 links each spread a transaction every second, and a block every 10 s.
+        Links have a median delay of 50 ms. The block delay is the time until 99 % of the nodes have
+        a block. Silent nodes pass nothing on. The reach is the share of the honest nodes that get a
+        block by gossip; the others download it. Each figure is the mean of {runs}.""",
+    tables=gossip_costs,
+)
 BULLSHARK = Comparison(
     name="bullshark-aws",
     method="""The validators are in five regions. A latency is the mean time until the first of them
@@ -221,5 +254,5 @@ DISSEMINATION = Comparison(
     tables=capacities,
 )
 
-PARTS = [comparison.part() for comparison in (THROUGHPUT, CONSENSUS, BULLSHARK)]
+PARTS = [comparison.part() for comparison in (THROUGHPUT, CONSENSUS, GOSSIP, BULLSHARK)]
 MORE_PARTS = [comparison.part() for comparison in (DISSEMINATION, JOLTEON, MYSTICETI)]

@@ -22,6 +22,23 @@ fn a_file_and_the_index_outlive_the_only_node_that_had_them() {
 }
 
 #[test]
+fn adding_and_removing_a_node_says_how_many_records_have_moved() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --hash-rate 0 --dht chord --replicas 1 --overlay round=200ms");
+    put(&net, "map", "peer1");
+    let records =
+        |node: &str| list(&get(&api(&net, node), "/v1/overlays/records")[0]["records"]).to_vec();
+    let added = &change(&net, "node add")["moved_records"][0];
+    assert_eq!(added["overlay"], "chord");
+    assert_eq!(added["moved"], records("peer3").len(), "{added}");
+    let kept = records("peer1").len();
+    let removed = &change(&net, "node remove peer2 peer3")["moved_records"][0];
+    assert_eq!(removed["records"], added["records"]);
+    let gained = (records("peer1").len() - kept) as u64;
+    assert!(removed["moved"].as_u64().is_some_and(|moved| moved <= gained), "{removed}");
+}
+
+#[test]
 fn a_node_stays_until_another_can_take_the_name_and_the_keywords_of_its_file() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand --search flood");

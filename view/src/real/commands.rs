@@ -150,7 +150,7 @@ impl RealNetwork {
             let path = Path::new(node, mode, &question);
             let key = path.key;
             *lock(&self.path) = Some((self.now_ms(), path));
-            self.note(&Note::Searching { node, words: words.to_owned(), mode: mode.name() });
+            self.note(&Note::Searching { node, words: words.to_owned(), mode: mode.label() });
             let mut arguments = arguments.to_vec();
             arguments.insert(1, format!("--mode={}", mode.name()).into());
             let answer = self.run(&arguments).await;
@@ -176,7 +176,7 @@ impl RealNetwork {
             self.note(&Note::Search(Search {
                 node,
                 words: words.to_owned(),
-                mode: mode.name(),
+                mode: mode.label(),
                 key,
                 holders: hits.filter_map(|hit| self.number_of(hit["holder"].as_str()?)).collect(),
                 failure: failure.or_else(|| answer.as_ref().err().cloned()),

@@ -2,6 +2,7 @@
 
 use maud::{Markup, Render, html};
 use synod_experiment::answer::{ColumnKind, Table};
+use synod_experiment::words::label_title;
 
 use super::grid::{CellKey, ReportGrid};
 use crate::outputs::table_file;
@@ -71,7 +72,9 @@ pub(super) fn cell_row(grid: &ReportGrid<'_>, cell: &CellKey, columns: Markup) -
         tr data-place=(indices.join(" ")) {
             @for (axis, index) in grid.axes.iter().zip(cell) {
                 @if let Some(index) = *index {
-                    th scope="row" data-value=(axis.sort_key(index)) { (axis.labels[index]) }
+                    th scope="row" data-value=(axis.sort_key(index)) {
+                        (label_title(axis.name, axis.labels[index]))
+                    }
                 } @else {
                     (dashes(1))
                 }

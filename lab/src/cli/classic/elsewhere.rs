@@ -26,9 +26,10 @@ const SYNONYMS: [(&str, &str); 16] = [
 /// What a protocol is and the commands that run it, if this program has it.
 pub(super) fn hint(name: &str) -> Option<String> {
     let name = SYNONYMS.iter().find(|(other, _)| *other == name).map_or(name, |(_, ours)| ours);
+    let name = synod_scenario::overlay::Overlay::label_of(name);
     let search = format!("compare search --only mode={name}");
     let (kind, real, simulated) = match name {
-        "chord" | "kademlia" => ("an overlay", format!("--dht {name}"), search),
+        "chord" | "kademlia-lab" => ("an overlay", format!("--dht {name}"), search),
         "gossip" => (
             "how blocks and transactions travel",
             "--gossip gossipsub".to_owned(),

@@ -6,11 +6,12 @@ use clap::Args;
 use serde::Serialize;
 use synod_localnet::membership::add::{CatchUp, NewNodes};
 use synod_localnet::nodes::network::Network;
+use synod_localnet::search::census::MovedRecords;
 use synod_localnet::setup::settings::NODES_MAX;
 use synod_node::config::parse_hash_rate;
 use synod_text::list;
 
-use super::report::{NodeReport, names};
+use super::report::{NodeReport, moved_line, names};
 use super::set::mining;
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
@@ -69,6 +70,7 @@ struct AddReport {
     side: Option<Vec<String>>,
     /// Whether the nodes were started.
     running: bool,
+    moved_records: Vec<MovedRecords>,
 }
 
 pub(super) async fn run(context: &Context, args: AddArgs) -> Result<(), CommandError> {
@@ -95,6 +97,7 @@ async fn add(
 ) -> Result<AddReport, CommandError> {
     let step = if network.is_changing() { "waiting for another command" } else { "starting" };
     let spinner = context.shell.spinner(step);
+    let before = network.record_census().await;
     let addition = network.add_nodes(request, limit).await?;
     spinner.finish_and_clear();
     warn_once(addition.stale.iter().map(ToString::to_string));
@@ -120,7 +123,8 @@ async fn add(
         node.height = Some(height.0);
     }
     let side = addition.side.as_ref().map(|side| names(network, side));
-    Ok(AddReport { added, side, running: addition.is_running() })
+    let moved_records = network.record_census().await.moved_since(&before);
+    Ok(AddReport { added, side, running: addition.is_running(), moved_records })
 }
 
 /// After an error, names the nodes that the network has gained all the same.
@@ -144,6 +148,7 @@ fn text(network: &Network, report: &AddReport) -> String {
     if let Some(side) = &report.side {
         lines.push(format!("joined the side of {}", list(side, "and")));
     }
+    lines.extend(report.moved_records.iter().map(moved_line));
     if !report.running {
         lines.push("no node is running; `synod up` starts them all".to_owned());
     }

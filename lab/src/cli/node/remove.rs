@@ -7,6 +7,7 @@ use synod_localnet::membership::remove::{IdleStake, Removal, RemoveRequest};
 use synod_localnet::nodes::network::Network;
 use synod_text::{counted, escape, percent};
 
+use super::report::moved_line;
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
 use crate::cli::signals::unless_interrupted;
@@ -45,11 +46,12 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
     let step = if network.is_changing() { "waiting for another command" } else { "checking" };
     let spinner = context.shell.spinner(step);
     let show = |step| spinner.set_message(step);
+    let before = unless_interrupted(async { Ok(network.record_census().await) }).await?;
     let handover = network.hand_over(&request, &show);
     let handover = unless_interrupted(async { Ok(handover.await?) }).await?;
     // A signal does not interrupt this short step, which would leave the nodes stopped.
     spinner.set_message("stopping");
-    let removal = handover.complete().await?;
+    let mut removal = handover.complete().await?;
     if removal.running {
         spinner.set_message("the overlays are forming");
         // The nodes are removed, so a signal only ends the wait.
@@ -57,7 +59,9 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
             if removal.switch.is_some() {
                 up::wait_for_leader(&network, limit).await;
             }
-            Ok(network.settle_overlays(limit).await)
+            let lacking = network.settle_overlays(limit).await;
+            removal.moved_records = network.record_census().await.moved_since(&before);
+            Ok(lacking)
         });
         let lacking = settling.await.unwrap_or_default();
         spinner.suspend(|| warn_unformed(&lacking));
@@ -83,6 +87,7 @@ fn text(network: &Network, removal: &Removal) -> String {
             lines.push(format!("  {} now shares {}", file.to, escape::line(&file.item.name)));
         }
     }
+    lines.extend(removal.moved_records.iter().map(moved_line));
     if let Some(server) = &removal.index_server {
         lines.push(format!("{server} is now the index server"));
     }

@@ -3,6 +3,7 @@
 use serde::Serialize;
 use synod_consensus::engine::Makers;
 use synod_localnet::nodes::network::Network;
+use synod_localnet::search::census::MovedRecords;
 use synod_node::config::format_hash_rate;
 
 /// A node that was added or changed.
@@ -64,4 +65,10 @@ impl NodeReport {
 /// The names of these nodes.
 pub(super) fn names(network: &Network, indices: &[usize]) -> Vec<String> {
     indices.iter().map(|index| network.nodes()[*index].name.clone()).collect()
+}
+
+/// Says how many records of a DHT a change of the nodes has moved.
+pub(super) fn moved_line(count: &MovedRecords) -> String {
+    let records = synod_text::counted(count.records, "provider record");
+    format!("{}: {} of {records} moved", count.overlay.label(), count.moved)
 }

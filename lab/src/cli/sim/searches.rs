@@ -1,7 +1,8 @@
-//! Formats the results of the searches of simulated runs.
+//! Formats the results of the searches of scenarios.
 
-use synod_scenario::overlay::SearchResults;
+use synod_localnet::measure::MeasuredSearches;
 use synod_scenario::overlay::censorship::CensorshipResults;
+use synod_scenario::overlay::{Overlay, SearchResults};
 
 use crate::shell::{Shell, render};
 
@@ -24,9 +25,10 @@ pub(super) fn table<'a>(
     ];
     for (seed, results) in all {
         let theory = results.theory;
+        let overlay = Overlay::label_of(results.overlay);
         let row = [
             seed.to_string(),
-            results.overlay.to_owned(),
+            overlay.to_owned(),
             format!("{} of {}", results.found, results.asked),
             beside(results.hops, theory.map(|it| it.hops), 1),
             beside(results.latency.map(|it| it.p50_ms), None, 0),
@@ -44,10 +46,42 @@ pub(super) fn table<'a>(
         }));
         if let Some(censorship) = results.censorship {
             let run = if has_seeds { format!(", seed {seed}") } else { String::new() };
-            notes.push(format!("In {}{run}: {}", results.overlay, describe(censorship)));
+            notes.push(format!("In {overlay}{run}: {}", describe(censorship)));
         }
     }
     Some(format!("{}\n{}", render(&table), notes.join("\n")))
+}
+
+/// Two rows for each overlay: its simulated and its real searches.
+pub(super) fn of_backends(
+    shell: Shell,
+    simulated: &[MeasuredSearches],
+    real: &[MeasuredSearches],
+) -> String {
+    let header = ["SEARCH", "BACKEND", "#FOUND", "#HOPS", "#P50 (ms)", "#MESSAGES", "#BYTES"];
+    let mut table = shell.table(&header);
+    let mut notes =
+        "Figures are per search. Real messages also carry addresses and signatures.".to_owned();
+    for (simulated, real) in simulated.iter().zip(real) {
+        for (backend, results) in [("simulated", simulated), ("real", real)] {
+            table.add_row([
+                results.overlay.parse().map_or(results.overlay, Overlay::label).to_owned(),
+                backend.to_owned(),
+                format!("{} of {}", results.found, results.asked),
+                beside(results.hops, None, 2),
+                beside(results.latency.map(|it| it.p50_ms), None, 0),
+                beside(Some(results.messages), None, 1),
+                beside(Some(results.bytes), None, 0),
+            ]);
+        }
+        if let (Some(simulated), Some(real)) = (simulated.superpeers, real.superpeers) {
+            notes += &format!(
+                "\nSuperpeers at the end: {} simulated, {} real.",
+                simulated.count, real.count
+            );
+        }
+    }
+    format!("{}\n{notes}", render(&table))
 }
 
 fn describe(results: CensorshipResults) -> String {

@@ -11,23 +11,23 @@ use synod_localnet::description::Nodes;
 use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
 
+use super::overlay_param::{self, OverlayParam};
 use crate::cli::choices;
 use crate::cli::engine_args::{EngineArgs, fields, read_stakes_in};
 use crate::cli::machines::PlacementArgs;
 use crate::error::CommandError;
 use crate::units;
 
-/// `synod up`.
-#[derive(Debug, Args)]
-#[command(after_help = "\
+const EXAMPLES: &str = "\
 Example:
   synod up                                   # five nodes and a live table; Ctrl-C stops them
   synod up --nodes 25 --block-time 5s --detach
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
   synod up --consensus jolteon --param timeout_ms=500
-  synod up --nodes 20 --dht chord,kademlia --search all
-  synod up --nodes 6 --dht kademlia --light-clients 1
+  synod up --nodes 20 --dht chord,kademlia-lab --search all
+  synod up --nodes 16 --dht chord --overlay successors=2 --replicas 2
+  synod up --nodes 6 --dht kademlia-libp2p --light-clients 1
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
   synod up --nodes 10 --consensus pbft --regions us-east-1,eu-west-1,ap-northeast-1
   synod up --scenario mine.toml              # that network, with its faults on schedule
@@ -38,7 +38,11 @@ Example:
 
 The first `up` creates the network's directory; later ones continue the same chain, until
 `synod reset` begins a new one. `synod switch` changes its engine. The wallets alice, bob, carol,
-dave and erin are for tests: everyone who can read the directory can spend their coins.")]
+dave and erin are for tests: everyone who can read the directory can spend their coins.";
+
+/// `synod up`.
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES, after_long_help = [EXAMPLES, overlay_param::HELP].join("\n\n"))]
 pub(in crate::cli) struct UpArgs {
     /// The number of nodes of a new network [default: 5]
     #[arg(long, value_name = "N")]
@@ -88,8 +92,8 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_parser = choices::gossip())]
     #[arg(help_heading = "Networking and overlays")]
     gossip: Option<Gossip>,
-    /// The distributed hash tables (DHTs): a list of chord, kademlia (libp2p's) and kademlia-lab
-    /// (synod's), or all, or none [default: none]
+    /// The distributed hash tables (DHTs): a list of chord, kademlia-lab (synod's own) and
+    /// kademlia-libp2p, or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
     #[arg(help_heading = "Networking and overlays")]
     dht: Option<KindList<DhtKind>>,
@@ -109,6 +113,11 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "LIST", value_parser = search)]
     #[arg(help_heading = "Networking and overlays")]
     search: Option<KindList<SearchKind>>,
+    /// Set a parameter of the overlays by its name in a scenario, such as successors=2; can be
+    /// repeated, and --help lists them
+    #[arg(long, value_name = "NAME=VALUE", value_parser = OverlayParam::parse)]
+    #[arg(help_heading = "Networking and overlays")]
+    overlay: Vec<OverlayParam>,
     /// Emulate the latencies between these AWS regions, which the nodes take in turn; or none
     /// [default: none]
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
@@ -120,7 +129,7 @@ pub(in crate::cli) struct UpArgs {
         "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
         "copy_of", "transport", "gossip", "payments", "dht", "replicas", "defences", "search",
-        "regions", "config",
+        "overlay", "regions", "config",
     ])]
     pub(super) scenario: Option<PathBuf>,
     /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
@@ -161,6 +170,9 @@ impl UpArgs {
                      removed"
                 ));
             }
+        }
+        if self.replicas.is_some() && self.overlay.iter().any(|it| it.name == "replicas") {
+            warnings.push("`--overlay replicas=…` overrides `--replicas`".to_owned());
         }
         if let Some(rate) = self.engine.hash_rate {
             let others = nodes
@@ -218,12 +230,16 @@ impl UpArgs {
         settings.regions.retain(|region| region != "none");
         settings.gossip = self.gossip.unwrap_or(settings.gossip);
         settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
-        // A network that gives up its DHTs has no use for its old number.
-        let kept_replicas =
-            settings.replicas.filter(|_| self.dht.is_none() || settings.overlays().has_own_dht());
-        settings.replicas = self.replicas.or(kept_replicas);
-        settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
+        // A network that gives up an overlay has no use for its old parameters.
+        if self.dht.is_some() || self.search.is_some() || self.gossip.is_some() {
+            settings.drop_idle_overlay_params();
+        }
+        settings.replicas = self.replicas.or(settings.replicas);
+        settings.defences = self.defences.clone().map_or(settings.defences, |kinds| kinds.0);
+        for OverlayParam { name, value } in &self.overlay {
+            settings.set_overlay_param(name, value.as_ref());
+        }
         settings.adversaries.extend(self.engine.adversaries.iter().cloned());
         settings.adversaries.retain(|_, behaviour| behaviour != Behaviour::Honest.name());
         settings
@@ -235,7 +251,10 @@ impl UpArgs {
 struct KindList<T>(Vec<T>);
 
 fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
-    parse_kinds(text, &DhtKind::ALL, &DhtKind::ALL, DhtKind::name)
+    let label =
+        |word| DhtKind::ALL.iter().find(|it| it.name() == word).map_or(word, |it| it.label());
+    let labels = Vec::from_iter(text.split(',').map(label)).join(",");
+    parse_kinds(&labels, &DhtKind::ALL, &DhtKind::ALL, DhtKind::label)
 }
 
 fn defences(text: &str) -> Result<KindList<Defence>, String> {

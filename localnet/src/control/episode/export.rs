@@ -215,6 +215,12 @@ impl Network {
         let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
             return;
         };
+        // Several servers stay as they were set, unless all of them have left.
+        if overlays.servers.listed().count() > 1
+            && self.description().overlays.index_server.is_none()
+        {
+            return;
+        }
         let first = rosters[0].index_server;
         let last = rosters[rosters.len() - 1].index_server;
         overlays.servers = selection(&[last]);

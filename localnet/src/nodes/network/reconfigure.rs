@@ -272,6 +272,7 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     set(&mut config.overlays.defences, &old.overlays.defences, new.overlays.defences);
     set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
     set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);
+    set(&mut config.overlays.params, &old.overlays.params, new.overlays.params);
     set(&mut config.overlays.replicas, &old.overlays.replicas, new.overlays.replicas);
     set(&mut config.overlays.round_ms, &old.overlays.round_ms, new.overlays.round_ms);
     set(&mut config.overlays.search, &old.overlays.search, new.overlays.search);

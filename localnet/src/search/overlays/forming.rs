@@ -33,7 +33,7 @@ impl Network {
             let lacking = wait_tables(side, age, limit).await;
             wait_found(side, Scope::Start, lacking, deadline).await
         });
-        join_all(waits).await.into_iter().flatten().map(FindMode::name).collect()
+        join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
     }
 }
 

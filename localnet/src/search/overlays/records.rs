@@ -13,7 +13,7 @@ use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, Over
 
 use super::{POLL, is_saboteur, members};
 use crate::nodes::reach::ReachablePeer;
-use crate::search::content::{Holdings, search_modes};
+use crate::search::content::{GATEWAY_TIMEOUT, Holdings, search_modes};
 
 /// What is searched for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -240,5 +240,3 @@ impl Probe<'_> {
         }
     }
 }
-
-const GATEWAY_TIMEOUT: u16 = 504;

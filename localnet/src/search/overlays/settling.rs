@@ -23,7 +23,7 @@ impl Network {
         }
         let sides = self.overlay_sides(&self.indices()).await;
         let waits = sides.iter().map(|side| settle_side(side, limit.min(LIMIT_MAX)));
-        join_all(waits).await.into_iter().flatten().map(FindMode::name).collect()
+        join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
     }
 }
 

@@ -95,6 +95,7 @@ impl Description {
         set_if_same(&mut actual.replicas, all().map(|it| it.overlays.replicas));
         set_if_same(&mut actual.defences, all().map(|it| it.overlays.defences.clone()));
         set_if_same(&mut actual.search, all().map(|it| it.overlays.search.clone()));
+        set_if_same(&mut actual.overlay, all().map(|it| self.overlay_params_with(&it.overlays)));
         if let Some(play) = &mut actual.play {
             set_if_same(&mut play.mine, all().map(|it| it.mine));
         }
@@ -283,14 +284,16 @@ mod tests {
     #[tokio::test]
     async fn the_nodes_count_where_another_setting_was_edited() {
         let base = tempfile::tempdir().expect("a directory");
-        let settings = Settings { nodes: 2, ..Settings::default() };
+        let settings =
+            Settings { nodes: 2, search: vec![SearchKind::Superpeer], ..Settings::default() };
         let network = create(base.path(), &settings);
-        let edits: [(&str, Edit); 9] = [
+        let edits: [(&str, Edit); 10] = [
             ("adversaries", |it| it.adversaries.extend([("peer1".into(), "selfish-miner".into())])),
             ("dht", |it| it.dht.push(DhtKind::Chord)),
             ("gossip", |it| it.gossip = Gossip::Mesh),
             ("hash_rate", |it| it.hash_rate = 7),
             ("light", |it| it.light = 1),
+            ("overlay", |it| it.overlay.extend([("ttl".into(), 3.into())])),
             ("payments", |it| it.payments = Some(PaymentRoute::Batches)),
             ("prune", |it| it.prune = true),
             ("search", |it| it.search.push(SearchKind::Flood)),

@@ -33,8 +33,10 @@ impl Settings {
             let [expected, got] = [self, new].map(|it| it.consensus.about().name.to_owned());
             return contradiction("consensus", expected, got);
         }
-        // Adversaries may be nodes that were added, of which settings know nothing.
-        let as_new = |it: &Self| Self { adversaries: BTreeMap::new(), ..it.clone() }.describe();
+        // Adversaries and servers may be nodes that were added, of which settings know nothing.
+        let as_new = |it: &Self| {
+            Self { adversaries: BTreeMap::new(), overlay: BTreeMap::new(), ..it.clone() }.describe()
+        };
         check_counts(new.nodes, new.light)?;
         // So may validators, and then only the description can be checked.
         if as_new(self).is_ok() {
@@ -77,6 +79,7 @@ impl Settings {
             gossip: self.gossip,
             hash_rate: self.hash_rate,
             light: self.light,
+            overlay: self.overlay.clone(),
             params: self.params.clone(),
             payments: self.payments,
             play: match (&self.play, &new.play) {

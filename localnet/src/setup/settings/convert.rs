@@ -51,6 +51,7 @@ impl Settings {
             replicas: self.replicas,
             defences: self.defences.clone(),
             search: self.search.clone(),
+            params: self.overlay.clone(),
             ..Overlays::default()
         }
     }
@@ -122,6 +123,7 @@ impl Description {
             replicas: overlays.replicas,
             defences: overlays.defences,
             search: overlays.search,
+            overlay: overlays.params,
             transport: deployment.transport,
             gossip: deployment.gossip,
             regions: deployment.regions,
@@ -162,8 +164,9 @@ impl Description {
             protocol: changed.chain.protocol,
             ..new.chain()
         };
+        let has_same_servers = new.overlay.get("servers") == old.overlay.get("servers");
         changed.overlays = Overlays {
-            index_server: changed.overlays.index_server,
+            index_server: changed.overlays.index_server.filter(|_| has_same_servers),
             round_ms: changed.overlays.round_ms,
             ..new.overlays()
         };

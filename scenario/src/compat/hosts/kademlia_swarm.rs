@@ -97,7 +97,7 @@ pub fn generate(seed: u64) -> RandomNetwork {
     deeds.extend((0..secs).step_by((secs / u64::from(searches.count)) as usize).map(request));
     deeds.shared_sort_by_key(|(at, _)| *at);
     let Scenario { peers, links, codec, .. } = scenario;
-    let bounds = (overlays.tables.k, overlays.tables.alpha, 1);
+    let bounds = (overlays.wiring.k, overlays.wiring.alpha, 1);
     RandomNetwork { seed, peers, bounds, links, omitted, codec, deeds, secs }
 }
 

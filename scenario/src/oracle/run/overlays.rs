@@ -183,7 +183,7 @@ fn check_ring(host: &OverlayHost, net: &NetOf<Trial>) -> CheckResult {
         let Some(chord) = routing(net, node.peer).and_then(|it| it.chord()) else { continue };
         let others = || ring[index + 1..].iter().chain(&ring[..index]).copied();
         let expected =
-            (others().next_back(), Vec::from_iter(others().take(host.plan.tables.successors)));
+            (others().next_back(), Vec::from_iter(others().take(host.plan.wiring.successors)));
         let got = (chord.predecessor(), chord.successors().to_vec());
         if got != expected {
             return Err(Verdict::Diverged(format!(

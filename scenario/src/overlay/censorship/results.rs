@@ -6,7 +6,7 @@ use synod_machine::PeerId;
 use synod_sim::NetOf;
 
 use crate::Trial;
-use crate::overlay::{Overlay, OverlayHost, Search, routing};
+use crate::overlay::{Overlay, OverlayHost, OverlayPlan, Search, routing};
 
 /// The figures of a censorship in one overlay. Those of alarms are 0 without Kademlia's detection.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -31,19 +31,35 @@ pub struct CensorshipResults {
     pub network_size: Option<f64>,
 }
 
+impl CensorshipResults {
+    /// What these searches tell, if the plan has a censorship.
+    pub(in crate::overlay) fn of(plan: &OverlayPlan, searches: &[&Search]) -> Option<Self> {
+        let alarms = || searches.iter().filter_map(|search| search.end.as_ref()?.is_alarm);
+        Some(Self {
+            sybils: plan.censorship()?.sybils.len() as u32,
+            closest: 0,
+            tries: 0,
+            inspected: alarms().count() as u64,
+            detected: alarms().filter(|is_alarm| *is_alarm).count() as u64,
+            clean: 0,
+            false_alarms: 0,
+            network_size: None,
+        })
+    }
+}
+
 impl OverlayHost {
-    /// The results of these searches in these overlays, if the plan has a censorship.
+    /// Adds what only the simulator sees of a censorship in these overlays.
     pub(in crate::overlay) fn censorship_results(
         &self,
         net: &NetOf<Trial>,
         modes: &[Overlay],
-        searches: &[&Search],
+        logged: CensorshipResults,
     ) -> Option<CensorshipResults> {
         let sybils = &self.plan.censorship()?.sybils;
         let key = self.plan.censored_key()?;
         let has_table = modes.iter().any(|mode| mode.table().is_some());
         let ground = || self.sybils.ground.values().filter(|_| has_table);
-        let alarms = || searches.iter().filter_map(|search| search.end.as_ref()?.is_alarm);
         let honest = (0..sybils.start).filter(|_| modes.contains(&Overlay::Kademlia));
         let nodes = Vec::from_iter(honest.filter_map(|it| routing(net, PeerId(it))?.kademlia()));
         let clean: Vec<bool> = (nodes.iter().flat_map(|node| node.inspections()))
@@ -53,14 +69,12 @@ impl OverlayHost {
         let sizes = Vec::from_iter(nodes.iter().copied().filter_map(Kademlia::network_size));
         let sum: f64 = sizes.iter().map(|size| *size as f64).sum();
         Some(CensorshipResults {
-            sybils: sybils.len() as u32,
             closest: ground().filter(|ground| ground.is_hit).count() as u32,
             tries: ground().map(|ground| ground.tries).sum(),
-            inspected: alarms().count() as u64,
-            detected: alarms().filter(|is_alarm| *is_alarm).count() as u64,
             clean: clean.len() as u64,
             false_alarms: clean.iter().filter(|is_alarm| **is_alarm).count() as u64,
             network_size: (!sizes.is_empty()).then(|| sum / sizes.len() as f64),
+            ..logged
         })
     }
 
@@ -69,6 +83,6 @@ impl OverlayHost {
         let sybil = self.plan.sybils().map(|peer| self.node(peer).id.xor(key)).min();
         let Some(sybil) = sybil else { return true };
         let mut closer = self.nodes.iter().filter(|node| node.id.xor(key) < sybil);
-        closer.nth(usize::from(self.plan.tables.k) - 1).is_some()
+        closer.nth(usize::from(self.plan.wiring.k) - 1).is_some()
     }
 }

@@ -148,7 +148,7 @@ fn table(shell: Shell, rows: &[Row]) -> String {
     let unless = |is_missing, text: String| if is_missing { "-".to_owned() } else { text };
     for row in rows {
         table.add_row([
-            row.overlay.to_owned(),
+            Overlay::label_of(row.overlay).to_owned(),
             unless(row.defences.is_empty(), row.defence_names()),
             row.searches.to_string(),
             row.found.to_string(),
@@ -163,7 +163,7 @@ fn table(shell: Shell, rows: &[Row]) -> String {
 fn conclusion(report: &Report, args: &CensorArgs) -> String {
     let rows = &report.overlays;
     let hidden = rows.iter().filter(|row| row.defences.is_empty() && row.found == 0);
-    let hidden = Vec::from_iter(hidden.map(|row| row.overlay));
+    let hidden = Vec::from_iter(hidden.map(|row| Overlay::label_of(row.overlay)));
     let attackers = format!(
         "With {} of a record, {} among {} nodes",
         counted(report.replicas, "replica"),
@@ -196,7 +196,7 @@ fn conclusion(report: &Report, args: &CensorArgs) -> String {
     }
     // Kademlia's figure, which the paper has too. Chord's differs only by chance.
     if let Some(row) = rows.iter().find(|row| row.overlay == Overlay::Kademlia.name()) {
-        lines.push(format!("The ids for kademlia cost {} tries.", row.tries));
+        lines.push(format!("The ids for kademlia-lab cost {} tries.", row.tries));
         lines.push(with_proof_of_work(row.tries, args.id_work));
     }
     lines.join("\n")
