@@ -65,8 +65,8 @@ pub struct Answer {
     /// axis share a letter unless their difference is significant.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub letters: Vec<BTreeMap<String, String>>,
-    /// Further tables: where thresholds are crossed, and growth and energy in the reference
-    /// setting.
+    /// Further tables: real beside simulated searches, where thresholds are crossed, and growth and
+    /// energy in the reference setting.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<Table>,
     /// The published points of the chosen cells, beside our results.
@@ -204,6 +204,7 @@ pub(crate) fn answered(
     notes.extend(unmeasured::notes(&summary, asked_for.into_iter()));
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
     let real = if summary.place == Platform::Real { " --real" } else { "" };
+    let tables = Table::of_backends(&summary).into_iter().chain(crossings);
     let answer = Answer {
         opening: Opening { cautions, ..opening },
         compared: compared.map(|axis| summary.axes[axis].name.clone()),
@@ -214,7 +215,7 @@ pub(crate) fn answered(
         notes,
         differences: contest.map(Contest::into_differences).unwrap_or_default(),
         letters,
-        tables: crossings.into_iter().chain(lineup.growth(&measured)).chain(energy).collect(),
+        tables: tables.chain(lineup.growth(&measured)).chain(energy).collect(),
         published,
         assumptions: assumed(&summary, results, cells),
         left_out: manifest.origin.left_out.clone(),

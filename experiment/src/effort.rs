@@ -101,7 +101,9 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
             let of_chain = if scenario.chain.enabled { messages_per_second(scenario) } else { 0.0 };
             (of_chain + overlay_messages_per_second(scenario)) * loaded / MESSAGES_PER_SECOND
         }
-        (Workload::Search(search), Platform::Real) => 20.0 + f64::from(search.queries) / 20.0,
+        (Workload::Search(search), Platform::Real) => {
+            (25.0 + f64::from(search.queries) / 50.0) * (f64::from(search.peers) / 20.0).max(1.0)
+        }
         (Workload::Search(search), Platform::Simulated) => {
             // An hour of maintenance, or a message on several links of each node for each search.
             let per_peer = match search.overlay() {

@@ -103,18 +103,27 @@ pub fn chain_metrics(experiment: &Experiment) -> impl Iterator<Item = ChainMetri
     ChainMetric::ALL.iter().copied().filter(move |it| has_knee || *it != ChainMetric::Knee)
 }
 
-/// The simulated metrics of a scenario: those of its chain, and then those of its searches.
-fn scenario_metrics(experiment: &Experiment) -> Vec<Metric> {
-    let chains = chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of);
+/// The metrics of a scenario on a backend that has these of chains, and these without one.
+pub fn with_searches(
+    experiment: &Experiment,
+    of_chain: Vec<Metric>,
+    without_chain: Vec<Metric>,
+) -> Vec<Metric> {
     let searches = SearchMetric::ALL.iter().copied().filter(|it| it.is_of_scenarios());
     let searches = searches.map(Metric::of);
     if !experiment.has_searches() {
-        chains.collect()
+        of_chain
     } else if experiment.has_chain() {
-        chains.chain(searches).collect()
+        of_chain.into_iter().chain(searches).collect()
     } else {
-        searches.chain([Metric::of(ChainMetric::BytesPerPeerSecond)]).collect()
+        searches.chain(without_chain).collect()
     }
+}
+
+/// The simulated metrics of a scenario.
+fn scenario_metrics(experiment: &Experiment) -> Vec<Metric> {
+    let chains = chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of);
+    with_searches(experiment, chains.collect(), vec![Metric::of(ChainMetric::BytesPerPeerSecond)])
 }
 
 /// Runs a cell in the simulator. If the experiment has a `knee`, first searches for it with the

@@ -3,13 +3,14 @@
 //! Messages are counted by the same [`Host`](synod_machine::Host) counters as in the simulator, and
 //! transactions are committed by the same rule. The start of the network is not measured.
 
+mod comparison;
 mod costs;
 mod experiment;
 mod figures;
 mod meter;
 mod metrics;
 mod metrics_page;
-mod search;
+mod searches;
 mod virtual_time;
 mod whole_run;
 mod window;
@@ -20,8 +21,10 @@ use std::time::Duration;
 
 pub use self::costs::{MeasuredSpan, MessageCosts, SentMessages};
 pub use self::experiment::RealPeers;
-pub(crate) use self::meter::{Meter, Traffic};
+pub(crate) use self::meter::Meter;
 pub(crate) use self::metrics_page::sent;
+pub use self::searches::MeasuredSearches;
+pub(crate) use self::searches::SearchMeter;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
 use crate::error::LocalnetError;

@@ -2,14 +2,15 @@
 //! the simulator would give it.
 //!
 //! A [`RealScenario`] becomes a network's files. Each node finds its routes there
-//! ([`emulation()`]). A `RunningScenario` then submits the transactions and executes the actions,
-//! on the scenario's clock.
+//! ([`emulation()`]). A `RunningScenario` then submits the transactions, sends the searches and
+//! executes the actions, on the scenario's clock.
 
 mod emulation;
 mod real_scenario;
 mod running_scenario;
 mod schedule;
 mod schedule_runner;
+mod searcher;
 mod switch;
 
 use std::path::Path;
@@ -23,6 +24,7 @@ pub(crate) use self::running_scenario::RunningScenario;
 pub use self::running_scenario::{first_peers, play};
 pub(crate) use self::schedule::Schedule;
 pub(crate) use self::schedule_runner::ScheduleRunner;
+pub(crate) use self::searcher::{Searcher, find_mode};
 use crate::error::LocalnetError;
 use crate::setup::files;
 

@@ -25,12 +25,13 @@ pub const BUNDLED: [(&str, &str); 18] = [
 ];
 
 /// The scenarios that [`BUNDLED`] lacks. Its length is part of its type, so it cannot grow.
-const OTHERS: [(&str, &str); 6] = [
+const OTHERS: [(&str, &str); 7] = [
     ("chord-100k", include_str!("../scenarios/chord-100k.toml")),
     ("flood-10k", include_str!("../scenarios/flood-10k.toml")),
     ("kademlia-10k", include_str!("../scenarios/kademlia-10k.toml")),
     ("large-messages", include_str!("../scenarios/large-messages.toml")),
     ("overlays", include_str!("../scenarios/overlays.toml")),
+    ("searches", include_str!("../scenarios/searches.toml")),
     ("switch", include_str!("../scenarios/switch.toml")),
 ];
 

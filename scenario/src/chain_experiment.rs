@@ -241,8 +241,7 @@ impl Trial {
         overlay: Overlay,
         question: Question,
     ) -> Option<QueryId> {
-        let host = self.overlays.as_mut().filter(|host| host.plan.modes.contains(&overlay))?;
-        net.is_up(peer).then(|| QueryId(host.search(net, peer, overlay, question, 1) as u64))
+        self.search_until(net, peer, overlay, question, 1)
     }
 
     /// The chain, in the current era.
@@ -382,7 +381,7 @@ impl Trial {
     }
 
     fn schedule_search(&self, net: &mut NetOf<Self>) {
-        if let Some(at) = self.overlays.as_ref().and_then(OverlayHost::next_search) {
+        if let Some(at) = self.overlays.as_ref().and_then(|host| host.searches.next_time()) {
             net.alarm(at, SEARCH);
         }
     }

@@ -99,7 +99,7 @@ fn scenarios_pass_and_give_equal_results_in_two_processes() {
             outcome
         });
         assert_eq!(outcomes[0], outcomes[1], "{}", path.display());
-        assert_eq!(outcomes[0]["chain"]["is_agreed"], true, "{}", path.display());
+        assert_eq!(outcomes[0]["chain"]["is_agreed"], scenario.chain.enabled, "{}", path.display());
         assert!(
             outcomes[0]["chain"]["height"].as_u64() >= scenario.stop.blocks,
             "{}",

@@ -7,7 +7,7 @@ use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{BlockRoute, Faults, Makers};
 use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, Certificates, GossipConfig, PeerSelection, Relay};
-use synod_scenario::metrics::ChainMetric;
+use synod_scenario::metrics::{ChainMetric, SearchMetric};
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 use synod_text::{capitalised, number, percent};
 
@@ -60,7 +60,7 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
         let topics = match &cell.workload {
             Workload::Attack(attack) => of_attack(attack),
             Workload::Chain(scenario) => of_chain(scenario, cell.window, summary.place, experiment),
-            Workload::Search(search) => of_search(search, summary.place),
+            Workload::Search(search) => of_search(search, summary),
         };
         for (topic, text) in topics {
             match by_topic.iter_mut().find(|(known, _)| *known == topic) {
@@ -476,7 +476,7 @@ fn selection(peers: &PeerSelection, noun: &str) -> String {
     }
 }
 
-fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
+fn of_search(search: &SearchConfig, summary: &Summary) -> Topics {
     let content = format!(
         "{} searches for items by name, whose popularity follows Zipf's law with exponent {}; {} \
          of the nodes share nothing",
@@ -484,13 +484,21 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
         number(search.popularity),
         percent(search.free_riders)
     );
-    if platform == Platform::Real {
+    let is_real = summary.place == Platform::Real;
+    // Earlier releases gave real nodes none of the settings.
+    if is_real && !summary.has(SearchMetric::SuccessSimulated) {
         return vec![
             (Topic::Searches, content),
             (Topic::Overlays, "the settings of real nodes, on loopback".to_owned()),
         ];
     }
     let settings = search.settings();
+    let pace = if is_real {
+        " or more; a round of maintenance takes 1 s with up to 20 nodes, and 50 ms longer for each \
+         further node, which lowers the maintenance traffic of larger networks"
+    } else {
+        ""
+    };
     let timeout = amount(settings.timeout.as_secs_f64(), "s");
     let replicas = format!(
         "{} replicas or index servers know of each item, and {} of the superpeers",
@@ -520,7 +528,7 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     });
     vec![
         (Topic::Searches, format!("{content}; requests and answers both count as messages")),
-        (Topic::Overlays, format!("{replicas}; requests time out after {timeout}")),
+        (Topic::Overlays, format!("{replicas}; requests time out after {timeout}{pace}")),
         (Topic::Floods, floods),
         (Topic::Links, "a delay of 10 to 90 ms one way; unlimited bandwidth".to_owned()),
         (Topic::Churn, churn),

@@ -10,6 +10,8 @@ use synod_scenario::ScenarioPlan;
 use synod_scenario::measure::{ProcessUsage, Stall};
 use synod_scenario::metrics::Figures;
 
+use super::MeasuredSearches;
+
 /// What nodes have done.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Counters {
@@ -111,6 +113,9 @@ pub struct MeasuredSpan {
     /// The figures that experiments have.
     #[serde(flatten)]
     pub figures: Figures,
+    /// The searches in each overlay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub searches: Vec<MeasuredSearches>,
     /// Why a check of the scenario has failed, if one has.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
@@ -180,6 +185,7 @@ impl MeasuredSpan {
             messages,
             wire_bytes: None,
             figures: Figures::default(),
+            searches: Vec::new(),
             failed: None,
             stall: None,
         }

@@ -16,7 +16,7 @@ use synod_machine::Time;
 use synod_scenario::config::Bundle;
 
 use super::figures::Measured;
-use super::{MACHINES, Options, metrics, search, window};
+use super::{MACHINES, Options, comparison, metrics, window};
 use crate::error::LocalnetError;
 use crate::machines::Placement;
 use crate::scenario::RealScenario;
@@ -42,7 +42,7 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            return metrics::of_chains(experiment);
+            return metrics::of_scenarios(experiment);
         }
         metrics::of_searches().map(Metric::of).collect()
     }
@@ -141,7 +141,7 @@ impl RealPeers {
                         )
                         .await
                     }
-                    Workload::Search(config) => search::measure(config, seed, &options).await,
+                    Workload::Search(config) => comparison::measure(config, seed, &options).await,
                 }
             };
             tokio::select! {

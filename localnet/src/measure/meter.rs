@@ -5,24 +5,18 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use synod_consensus::Chain;
-use synod_machine::{MessageCount, Time};
+use synod_machine::Time;
 use synod_scenario::measure::EraMeter;
 
 use super::costs::Counters;
-use super::metrics_page;
+use super::{SearchMeter, metrics_page};
 use crate::nodes::network::{Network, PeerState};
-
-/// The messages that count.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Traffic {
-    All,
-    Overlays,
-}
 
 /// The last counters of each process that was read.
 #[derive(Debug)]
 pub(crate) struct Meter {
-    traffic: Traffic,
+    /// The counters of the overlays, if the run has searches.
+    pub(crate) searches: Option<SearchMeter>,
     /// By the node's index and the process id, which other machines may use as well.
     by_process: BTreeMap<(usize, u32), Counters>,
     /// The highest memory peak of each node, in bytes.
@@ -40,9 +34,9 @@ struct Pause {
 }
 
 impl Meter {
-    pub(crate) const fn new(traffic: Traffic) -> Self {
+    pub(crate) const fn new() -> Self {
         Self {
-            traffic,
+            searches: None,
             by_process: BTreeMap::new(),
             memory_peaks: BTreeMap::new(),
             eras: EraMeter::new(),
@@ -52,26 +46,23 @@ impl Meter {
 
     /// Reads those of these nodes that answer.
     pub(crate) async fn read(&mut self, network: &Network, indices: &[usize]) {
-        let traffic = self.traffic;
+        let has_searches = self.searches.is_some();
         let readings = indices.iter().map(async |&index| {
             let PeerState::Ready(run) = network.state(index) else { return None };
-            let mut counters = Counters::default();
             let client = network.client(index);
-            match traffic {
-                Traffic::All => metrics_page::add(&client.metrics().await.ok()?, &mut counters),
-                Traffic::Overlays => {
-                    let sent = client.overlays().await.ok()?.traffic.into_iter();
-                    counters.sent.extend(sent.map(|(kind, sent)| {
-                        (kind, MessageCount { messages: sent.messages, bytes: sent.bytes })
-                    }));
-                }
-            }
-            Some((index, run.pid, counters))
+            let page = client.metrics().await.ok()?;
+            let overlays = if has_searches { client.overlays().await.ok() } else { None };
+            Some((index, run.pid, page, overlays))
         });
         let readings = join_all(readings).await;
         let usages = network.usage_of(indices);
-        for (index, pid, mut counters) in readings.into_iter().flatten() {
+        for (index, pid, page, overlays) in readings.into_iter().flatten() {
             let Some(usage) = usages.get(&index) else { continue };
+            if let (Some(meter), Some(overlays)) = (&mut self.searches, overlays) {
+                meter.on_read(index, pid, overlays, &page);
+            }
+            let mut counters = Counters::default();
+            metrics_page::add(&page, &mut counters);
             counters.cpu_seconds = usage.cpu_seconds;
             counters.core_wait_seconds = usage.core_wait_seconds;
             // Where the system keeps no peak, the highest reading stands for it.
@@ -106,6 +97,11 @@ impl Meter {
     /// Reads all nodes, and returns the sum of what they have done since the network started.
     pub(super) async fn total(&mut self, network: &Network) -> Counters {
         self.read(network, &network.indices()).await;
+        self.sum()
+    }
+
+    /// That sum at the last reading.
+    pub(super) fn sum(&self) -> Counters {
         let mut total = Counters { memory_peak_bytes: self.memory_peak(), ..Counters::default() };
         self.by_process.values().for_each(|counters| total.add(counters));
         total

@@ -2,12 +2,18 @@
 
 use synod_collections::SharedSort;
 use synod_experiment::Experiment;
-use synod_experiment::record::chain_metrics;
+use synod_experiment::record::{chain_metrics, with_searches};
 use synod_experiment::summary::Metric;
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 
+/// The metrics of a scenario: those of its chain or else of its processes, and of its searches.
+pub(super) fn of_scenarios(experiment: &Experiment) -> Vec<Metric> {
+    let without_chain = [ChainMetric::BytesPerPeerSecond].into_iter().chain(OF_PROCESSES);
+    with_searches(experiment, of_chains(experiment), without_chain.map(Metric::of).collect())
+}
+
 /// The metrics of chains: the [`LEADING`] ones, and then the others.
-pub(super) fn of_chains(experiment: &Experiment) -> Vec<Metric> {
+fn of_chains(experiment: &Experiment) -> Vec<Metric> {
     let mut metrics: Vec<_> = chain_metrics(experiment).filter(|it| it.is_real()).collect();
     metrics.shared_sort_by_key(|metric| {
         LEADING.iter().position(|it| it == metric).unwrap_or(usize::MAX)
@@ -15,16 +21,20 @@ pub(super) fn of_chains(experiment: &Experiment) -> Vec<Metric> {
     metrics.into_iter().map(Metric::of).collect()
 }
 
-/// The metrics of searches, and those of the processes.
+/// The metrics of the section `[search]`, in the order that programs may rely on.
 pub(super) fn of_searches() -> impl Iterator<Item = MetricId> {
     use SearchMetric::{LoadMaxOverMean, LoadMean, LoadTopShare, PublishMessagesPerCopy};
-    let unreported = [LoadMaxOverMean, LoadMean, LoadTopShare, PublishMessagesPerCopy];
-    let searches = SearchMetric::ALL.iter().copied().filter(move |it| !unreported.contains(it));
-    let processes =
-        [ChainMetric::CpuCoresPerPeer, ChainMetric::MemoryPeak, ChainMetric::CoreWaitShare];
-    let searches = searches.filter(|it| it.is_of_comparisons());
-    searches.map(MetricId::Search).chain(processes.map(MetricId::Chain))
+    let last = [LoadMean, LoadMaxOverMean, LoadTopShare, PublishMessagesPerCopy];
+    let all = || SearchMetric::ALL.iter().copied();
+    let first = all().filter(move |it| it.is_of_comparisons() && !last.contains(it));
+    let last = last.into_iter().chain(all().filter(|it| it.simulation_of().is_some()));
+    let processes = OF_PROCESSES.map(MetricId::Chain);
+    first.map(MetricId::Search).chain(processes).chain(last.map(MetricId::Search))
 }
+
+/// The metrics that real nodes have even without a chain.
+pub(super) const OF_PROCESSES: [ChainMetric; 3] =
+    [ChainMetric::CpuCoresPerPeer, ChainMetric::MemoryPeak, ChainMetric::CoreWaitShare];
 
 /// The order of the columns that programs may rely on. A new metric needs no entry here.
 const LEADING: [ChainMetric; 42] = [

@@ -52,6 +52,13 @@ pub(crate) fn sent(page: &str) -> MessageCount {
     })
 }
 
+/// The number of messages that a node has received, by kind.
+pub(super) fn received(page: &str) -> BTreeMap<String, u64> {
+    let counters = page.lines().filter_map(parse_counter);
+    let received = counters.filter(|counter| counter.name == "synod_messages_received_total");
+    received.filter_map(|it| Some(((*it.labels.get("kind")?).to_owned(), it.value))).collect_map()
+}
+
 fn sent_of_kind<'a>(sample: &'a mut Counters, kind: &str) -> &'a mut MessageCount {
     sample.sent.entry(kind.to_owned()).or_default()
 }

@@ -33,6 +33,7 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
     MeasuredSpan {
         stall: measured.stall(trial.scenario_plan()),
         figures: measured.figures,
+        searches: trial.search_results(run.world.net()).into_iter().map(Into::into).collect(),
         failed: run.broken.map(|it| it.reason),
         ..span
     }

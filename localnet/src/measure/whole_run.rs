@@ -10,6 +10,7 @@ use synod_scenario::measure::Stall;
 
 use super::costs::{Extent, MeasuredSpan};
 use super::figures::{Scope, WindowCounters};
+use super::searches::RealSearches;
 use super::{Options, figures, on_network};
 use crate::error::LocalnetError;
 use crate::inspect::conflicts;
@@ -45,8 +46,10 @@ pub async fn run(
             run.check_running()?;
             let height = run.seen().height().saturating_sub(first_height);
             let seconds = run.now().0 / 1_000_000_000;
+            let blocks =
+                if plan.has_chain() { format!(", {height} blocks") } else { String::new() };
             on_stage(format!(
-                "{seconds} of at most {} s, {height} blocks",
+                "{seconds} of at most {} s{blocks}",
                 plan.stop.time.0 / 1_000_000_000
             ));
             let shortfall = shortfall(&run, height).await;
@@ -77,6 +80,7 @@ pub async fn run(
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.total.wire_bytes),
             figures: measured.figures,
+            searches: RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default(),
             stall: measured.log.stall(measured.log.window.end, patience),
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
             ..MeasuredSpan::new(plan, gossip, extent, sent)

@@ -1,4 +1,4 @@
-//! Measures a chain of real nodes within a window of a scenario's time.
+//! Measures a chain of real nodes within a window of a scenario's time, and all its searches.
 
 use std::time::Duration;
 
@@ -8,6 +8,8 @@ use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
 use super::figures::{self, Measured, Scope, WindowCounters};
+use super::metrics::OF_PROCESSES;
+use super::searches::{RealSearches, mark_unobserved};
 use super::{Options, on_network};
 use crate::error::LocalnetError;
 use crate::scenario::{RealScenario, RunningScenario};
@@ -41,6 +43,11 @@ pub(super) async fn measure(
         run.advance(window.end).await?;
         let ends = [before, run.runner.meter.total(run.network).await];
         run.check_running()?;
+        if run.runner.searcher.is_some() {
+            run.advance(plan.stop.time).await?;
+            run.runner.meter.read(run.network, &run.network.indices()).await;
+        }
+        let searches = RealSearches::of(&run);
         loop {
             run.advance(run.now() + LOOK_INTERVAL).await?;
             let is_over = run.runner.is_finished() && run.seen().are_committed(window.end);
@@ -50,7 +57,17 @@ pub(super) async fn measure(
         }
         let seen = run.seen();
         let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
-        Ok(figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy))
+        let mut measured = figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy);
+        if let Some(searches) = searches {
+            let figures = &mut measured.figures;
+            let of_processes = OF_PROCESSES.map(|metric| (metric, figures.get(metric)));
+            figures.add_searches(&searches.together, plan.has_chain());
+            mark_unobserved(figures);
+            for (metric, figure) in of_processes {
+                figures.set(metric, figure);
+            }
+        }
+        Ok(measured)
     })
     .await
 }

@@ -78,6 +78,8 @@ impl RealScenario {
         let gossipsub = "gossipsub: none of its messages is lost, and cuts stall its connections";
         let mut approximations = real::approximations(&self.scenario);
         approximations.extend((self.gossip == Gossip::Gossipsub).then_some(gossipsub));
+        let slow = "slow searches: one that takes more than 25 s has failed";
+        approximations.extend(self.scenario.searches.is_some().then_some(slow));
         approximations
     }
 

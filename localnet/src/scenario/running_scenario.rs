@@ -18,10 +18,10 @@ use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
 use super::real_scenario::wallet_name;
-use super::{SCENARIO, Schedule, ScheduleRunner};
+use super::{SCENARIO, Schedule, ScheduleRunner, Searcher};
 use crate::control::episode::now_unix_ms;
 use crate::error::LocalnetError;
-use crate::measure::{Meter, Traffic};
+use crate::measure::{Meter, SearchMeter};
 use crate::nodes::network::Network;
 use crate::nodes::process::{self, PeerProcess};
 use crate::pay::wallets::Wallets;
@@ -34,7 +34,7 @@ const PLAYER_LOG: &str = "scenario.log";
 /// The interval at which it looks whether the network is still there.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The actions and the transactions of a plan, under way.
+/// The actions, transactions and searches of a plan, under way.
 pub(crate) struct RunningScenario<'a> {
     pub(crate) network: &'a mut Network,
     pub(crate) plan: &'a ScenarioPlan,
@@ -82,9 +82,13 @@ impl<'a> RunningScenario<'a> {
         let users = users(network, plan, Arc::clone(&seen), clock)?;
         let load = tasks.spawn(users.pay());
         let schedule = Schedule::new(plan.actions.clone(), &plan.churn);
-        let mut runner =
-            ScheduleRunner::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
+        let mut runner = ScheduleRunner::new(schedule, clock, Meter::new(), &first_peers(plan));
         runner.seen = seen;
+        runner.searcher = Searcher::new(network, plan, clock, &runner.started);
+        if let Some(searcher) = &mut runner.searcher {
+            runner.meter.searches = Some(SearchMeter::new(searcher));
+            searcher.search(clock, None);
+        }
         Ok(Self { network, plan, runner, tasks, load })
     }
 
@@ -98,7 +102,16 @@ impl<'a> RunningScenario<'a> {
 
     /// Goes on until a time.
     pub(crate) async fn advance(&mut self, until: Time) -> Result<(), LocalnetError> {
-        self.runner.advance(self.network, Some(self.plan), until).await
+        let runner = &mut self.runner;
+        let start = runner.meter.searches.as_ref().and_then(SearchMeter::start_time);
+        if let Some(start) = start.filter(|start| *start <= until) {
+            runner.advance(self.network, self.plan, start).await?;
+            runner.meter.read(self.network, &self.network.indices()).await;
+            if let (Some(meter), Some(searcher)) = (&mut runner.meter.searches, &runner.searcher) {
+                meter.start(searcher);
+            }
+        }
+        runner.advance(self.network, self.plan, until).await
     }
 
     pub(crate) fn end_load(&self) {
@@ -107,7 +120,8 @@ impl<'a> RunningScenario<'a> {
 
     /// Fails if a full node has ended without an action.
     pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
-        let is_silent = |index: &usize| self.seen().tips.get(*index) == Some(&None);
+        let is_silent =
+            |index: &usize| !self.plan.has_chain() || self.seen().tips.get(*index) == Some(&None);
         let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
             Some(index) => Err(self.network.stopped_error(index)),

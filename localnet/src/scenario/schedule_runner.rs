@@ -12,6 +12,7 @@ use synod_scenario::config::{Action, PeerSelection, Switch};
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
+use super::Searcher;
 use super::schedule::{Due, Schedule};
 use crate::control::faults::indices_in;
 use crate::description::Nodes;
@@ -28,6 +29,8 @@ pub(crate) struct ScheduleRunner {
     pub(crate) turned: BTreeSet<usize>,
     /// The nodes that were started, and that no action has stopped.
     pub(crate) started: BTreeSet<usize>,
+    /// It must know which nodes can search.
+    pub(crate) searcher: Option<Searcher>,
     schedule: Schedule,
     roles: Roles,
     /// What the users know. They submit nothing during a switch.
@@ -47,6 +50,7 @@ impl ScheduleRunner {
             meter,
             turned: BTreeSet::new(),
             started,
+            searcher: None,
             schedule,
             roles: Roles::default(),
             seen: Arc::default(),
@@ -59,26 +63,26 @@ impl ScheduleRunner {
         self.schedule.is_finished()
     }
 
-    /// Executes all that is due up to a time, and returns then. `plan` is that of the actions, if
-    /// there are any besides churn.
+    /// Executes all that is due up to a time, and returns then.
     pub(crate) async fn advance(
         &mut self,
         network: &mut Network,
-        plan: Option<&ScenarioPlan>,
+        plan: &ScenarioPlan,
         until: Time,
     ) -> Result<(), LocalnetError> {
         while let Some(due) = self.schedule.take(until) {
-            let plan = plan.filter(|_| matches!(due, Due::Action(_)));
+            let is_churn = matches!(due, Due::Churn(_));
             let (Due::Action(mut action) | Due::Churn(mut action)) = due;
             self.clock.sleep_until(Time(action.at().nanos())).await;
-            if let (Action::Switch(switch), Some(plan)) = (&action, plan) {
+            if let Action::Switch(switch) = &action {
                 self.switch(network, plan, switch).await?;
+                self.tell_searcher(&action);
                 continue;
             }
             // An action must not start or stop a node that is being added or removed.
             let _changes = Network::hold_off_changes(network.dir()).await;
             network.refresh();
-            if let Some(plan) = plan {
+            if !is_churn {
                 let plan = self.era_plan.as_ref().unwrap_or(plan);
                 let has_roles = Roles::are_in(&action);
                 let online = if has_roles { standings(network, plan).await } else { Vec::new() };
@@ -100,10 +104,18 @@ impl ScheduleRunner {
                 Action::Turn { .. } => self.turned.extend(indices),
                 _ => {}
             }
+            self.tell_searcher(&action);
             network.execute(&action).await?;
         }
         self.clock.sleep_until(until).await;
-        Ok(())
+        self.searcher.as_ref().map_or(Ok(()), Searcher::check)
+    }
+
+    fn tell_searcher(&mut self, action: &Action) {
+        if let Some(searcher) = &mut self.searcher {
+            searcher.set_running(&self.started);
+            searcher.on_action(action);
+        }
     }
 
     async fn switch(

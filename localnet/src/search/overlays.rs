@@ -11,11 +11,9 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use serde::Serialize;
 use synod_collections::SharedSort;
-use synod_node::api::client::Client;
 use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 use synod_node::config::SABOTEUR;
 
-use crate::error::LocalnetError;
 use crate::nodes::connectivity::POLL_PER_PEER;
 use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
@@ -80,40 +78,6 @@ pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
     [own, &["content_ask", "content_have"]].concat()
 }
 
-/// Waits until all nodes have joined their overlays and all records are published.
-pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
-    let successor_count = SUCCESSORS.min(clients.len().saturating_sub(1));
-    let is_ready = |overlays: &OverlaysInfo| {
-        let chord = overlays.chord.as_ref();
-        let is_on_the_ring = chord.is_none_or(|chord| {
-            chord.predecessor.is_some() && chord.successors.len() == successor_count
-        });
-        is_on_the_ring
-            && overlays.kademlia_lab.as_ref().is_none_or(|kademlia| kademlia.member)
-            && overlays.unpublished == 0
-    };
-    let started_at = Instant::now();
-    loop {
-        let answers = join_all(clients.iter().map(Client::overlays)).await;
-        if answers.iter().all(|answer| answer.as_ref().is_ok_and(is_ready)) {
-            return Ok(());
-        }
-        if started_at.elapsed() > READY_TIMEOUT {
-            return Err(LocalnetError::TimedOut {
-                what: "joining the overlays and publishing all records".to_owned(),
-                limit: READY_TIMEOUT,
-                log: Vec::new(),
-            });
-        }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * clients.len() as u32)).await;
-    }
-}
-
-/// The length of a node's successor list in Chord if there are enough nodes: `successors` in
-/// `synod_dht::chord::Params::new`.
-const SUCCESSORS: usize = 8;
-/// The time limit for the overlays to be ready.
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between requests to the nodes.
 const POLL: Duration = Duration::from_millis(100);
 

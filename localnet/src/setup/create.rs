@@ -15,6 +15,7 @@
 mod draft;
 mod genesis;
 mod keys;
+mod sybils;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -80,6 +81,7 @@ pub(crate) fn create_from_scenario(
 ) -> Result<NetworkLock, LocalnetError> {
     create_with(dir, |draft| {
         real.save(draft)?;
+        sybils::store_keys(draft, real.plan())?;
         write_network(draft, real.description(), &real.scenario().chain)
     })
 }

@@ -1,10 +1,10 @@
-//! The figures of simulated searches.
+//! The figures of searches, on both backends.
 
 use crate::metrics::{ChainMetric, Figure, Figures, SearchMetric};
 use crate::overlay::compare::Comparison;
 
 impl Figures {
-    /// The figures of simulated searches.
+    /// The figures of a comparison of searches.
     pub fn of_searches(comparison: &Comparison) -> Self {
         let metrics = SearchMetric::ALL.iter().filter(|it| it.is_of_comparisons());
         metrics.map(|&metric| (metric, figure(metric, comparison))).collect()
@@ -12,7 +12,8 @@ impl Figures {
 
     /// Adds the searches of a scenario to the figures of its chain. Of these, a network without a
     /// chain keeps only its traffic.
-    pub(super) fn add_searches(&mut self, comparison: &Comparison, has_chain: bool) {
+    #[doc(hidden)]
+    pub fn add_searches(&mut self, comparison: &Comparison, has_chain: bool) {
         if !has_chain {
             let traffic = ChainMetric::BytesPerPeerSecond;
             *self = Self::from_iter([(traffic, self.get(traffic))]);
@@ -74,6 +75,13 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
         M::FalseAlarms => alarms(censorship?.false_alarms, censorship?.clean),
         M::SybilTries => Ok(censorship?.tries as f64),
         M::SizeEstimate => censorship?.network_size.ok_or("the nodes have no defences"),
+        M::MessagesPerQuestionSimulated
+        | M::HopsSimulated
+        | M::SuccessSimulated
+        | M::LatencyP50Simulated
+        | M::UpkeepMessagesPerPeerSecondSimulated => {
+            Err("only real searches have a simulation beside them")
+        }
     }
 }
 

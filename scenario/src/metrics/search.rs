@@ -1,4 +1,4 @@
-//! The metrics of searches. The simulator's formulas are in `measure/search.rs`.
+//! The metrics of searches. Their formulas are in `measure/search.rs`.
 
 use strum::VariantArray;
 
@@ -38,30 +38,49 @@ pub enum SearchMetric {
     FalseAlarms,
     SybilTries,
     SizeEstimate,
+    MessagesPerQuestionSimulated,
+    HopsSimulated,
+    SuccessSimulated,
+    LatencyP50Simulated,
+    UpkeepMessagesPerPeerSecondSimulated,
 }
 
 impl SearchMetric {
     /// All of them, in the order of their columns.
     pub const ALL: &[Self] = Self::VARIANTS;
 
+    /// The metric that this one repeats from the simulator, beside a `[search]` on real nodes.
+    pub const fn simulation_of(self) -> Option<Self> {
+        match self {
+            Self::MessagesPerQuestionSimulated => Some(Self::MessagesPerQuestion),
+            Self::HopsSimulated => Some(Self::Hops),
+            Self::SuccessSimulated => Some(Self::Success),
+            Self::LatencyP50Simulated => Some(Self::LatencyP50),
+            Self::UpkeepMessagesPerPeerSecondSimulated => Some(Self::UpkeepMessagesPerPeerSecond),
+            _ => None,
+        }
+    }
+
     /// Whether the section `[search]` of an experiment has this metric.
     pub const fn is_of_comparisons(self) -> bool {
-        !matches!(
-            self,
-            Self::SearchLatencyP50
-                | Self::SearchLatencyP95
-                | Self::SearchLatencyP99
-                | Self::Detection
-                | Self::FalseAlarms
-                | Self::SybilTries
-                | Self::SizeEstimate
-        )
+        self.simulation_of().is_none()
+            && !matches!(
+                self,
+                Self::SearchLatencyP50
+                    | Self::SearchLatencyP95
+                    | Self::SearchLatencyP99
+                    | Self::Detection
+                    | Self::FalseAlarms
+                    | Self::SybilTries
+                    | Self::SizeEstimate
+            )
     }
 
     /// Whether the searches of a scenario have this metric. Their latencies have names of their
     /// own, because the scenario may have transactions too.
     pub const fn is_of_scenarios(self) -> bool {
-        !matches!(self, Self::LatencyP50 | Self::LatencyP95 | Self::LatencyP99)
+        self.simulation_of().is_none()
+            && !matches!(self, Self::LatencyP50 | Self::LatencyP95 | Self::LatencyP99)
     }
 
     /// The metric's entry in the table.
@@ -275,6 +294,41 @@ impl SearchMetric {
                 better: Better::Neither,
                 about: "the mean of the honest nodes' estimates of the network's size, in a \
                         scenario with a censorship",
+            },
+            Self::MessagesPerQuestionSimulated => MetricSpec {
+                name: "messages_per_question_simulated",
+                title: "simulated messages",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "beside real searches: the messages of their simulation",
+            },
+            Self::HopsSimulated => MetricSpec {
+                name: "hops_simulated",
+                title: "simulated hops",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "beside real searches: the hops of their simulation",
+            },
+            Self::SuccessSimulated => MetricSpec {
+                name: "success_simulated",
+                title: "simulated success rate",
+                unit: Unit::Share,
+                better: Better::Neither,
+                about: "beside real searches: the success rate of their simulation",
+            },
+            Self::LatencyP50Simulated => MetricSpec {
+                name: "latency_p50_simulated",
+                title: "simulated median latency",
+                unit: Unit::Seconds,
+                better: Better::Neither,
+                about: "beside real searches: the median latency of their simulation",
+            },
+            Self::UpkeepMessagesPerPeerSecondSimulated => MetricSpec {
+                name: "upkeep_messages_per_peer_second_simulated",
+                title: "simulated maintenance messages",
+                unit: Unit::PerSecond,
+                better: Better::Neither,
+                about: "beside real searches: the maintenance messages of their simulation",
             },
         }
     }

@@ -1,13 +1,9 @@
-//! Tells the messages of searches from those of maintenance, and counts them for each overlay.
-//!
-//! In floods, at superpeers and at an index, the kind of a message says what it is for. A table
-//! sends the same kinds for everything, and all overlays ask holders in the same way. There, a
-//! request belongs to its sender's open search for the same key, and an answer to its request.
+//! Counts the messages of simulated searches for each overlay, by their [`Role`].
 
-use synod_dht::content_routing::{Message, search_key};
-use synod_dht::search::{flood, index, superpeer};
-use synod_dht::{Id, chord, content, kademlia};
-use synod_machine::{Bytes, MessageCount, PeerId, Wire};
+use synod_dht::Id;
+use synod_dht::content_routing::Message;
+use synod_dht::content_routing::attribution::{Role, explores};
+use synod_machine::{MessageCount, PeerId, Wire};
 
 use super::{Overlay, OverlayPlan};
 
@@ -31,7 +27,7 @@ pub(crate) struct Tally {
 }
 
 pub(crate) struct Attribution {
-    tallies: Vec<(Overlay, Tally)>,
+    pub(super) tallies: Vec<(Overlay, Tally)>,
     /// By peer. Empty until the first request.
     open: Vec<Vec<Request>>,
     peers: usize,
@@ -49,25 +45,11 @@ struct Request {
     unanswered: Vec<(Option<Overlay>, u32)>,
 }
 
-/// What a message says about its purpose.
-enum Role {
-    /// It answers the receiver's request with this number.
-    Answer(u32),
-    /// It is a request for this key, with a number.
-    Request(Id, u32),
-    Search,
-    Upkeep,
-}
-
 impl Attribution {
     pub(super) fn new(plan: &OverlayPlan, peers: u32) -> Self {
         let has_regions = plan.wiring.defences.regions;
         let tallies = plan.modes.iter().map(|mode| (*mode, Tally::default())).collect();
         Self { tallies, open: Vec::new(), peers: peers as usize, has_regions, records: 0 }
-    }
-
-    pub(super) fn tally(&self, mode: Overlay) -> Option<&Tally> {
-        self.tallies.iter().find(|(of, _)| *of == mode).map(|(_, tally)| tally)
     }
 
     pub(super) fn open(&mut self, peer: PeerId, key: Id, purpose: Purpose) {
@@ -99,8 +81,8 @@ impl Attribution {
         if self.open.is_empty() {
             return;
         }
-        let (part, role) = role_of(message);
-        let purpose = match role {
+        let part = overlay_of(message);
+        let purpose = match Role::of(message) {
             Role::Answer(number) => to.first().and_then(|to| self.on_answer(*to, part, number)),
             Role::Request(key, number) => self.on_request(from, part, key, number, to.len()),
             Role::Search => part.map(Purpose::Search),
@@ -141,7 +123,7 @@ impl Attribution {
             (Purpose::Search(mode), None) => mode != Overlay::Flood,
         };
         let has_regions = self.has_regions && part == Some(Overlay::Kademlia);
-        let is_for = |own: Id| own == key || (has_regions && second_half(own) == second_half(key));
+        let is_for = |own: Id| own == key || (has_regions && explores(key, own));
         let mut requests = self.open[from.0 as usize].iter_mut().rev();
         let request = requests.find(|it| it.is_open && is_for(it.key) && fits(it.purpose))?;
         request.unanswered.extend(std::iter::repeat_n((part, number), copies));
@@ -160,89 +142,22 @@ impl Attribution {
     }
 }
 
-/// The overlay of a message, or `None` for the exchange of content, and its role.
-fn role_of(message: &Message) -> (Option<Overlay>, Role) {
-    let by_kind = |is_search| if is_search { Role::Search } else { Role::Upkeep };
+/// The overlay of a message, or `None` for the exchange of content.
+fn overlay_of(message: &Message) -> Option<Overlay> {
     match message {
-        Message::Chord(message) => (Some(Overlay::Chord), role_in_chord(message)),
-        Message::Content(content::Message::Ask { request, question }) => {
-            (None, Role::Request(search_key(question), *request))
-        }
-        Message::Content(content::Message::Have { request, .. }) => (None, Role::Answer(*request)),
-        Message::Content(_) => (None, Role::Upkeep),
-        Message::Flood(message) => {
-            use flood::Message::{Shuffle, Shuffled};
-            (Some(Overlay::Flood), by_kind(!matches!(message, Shuffle(_) | Shuffled(_))))
-        }
-        Message::Index(message) => {
-            use index::Message::{Answer, Ask};
-            (Some(Overlay::Index), by_kind(matches!(message, Answer { .. } | Ask { .. })))
-        }
-        Message::Kademlia(message) => (Some(Overlay::Kademlia), role_in_kademlia(message)),
-        Message::Other(message) => {
-            let Some(about) = message.overlay().map(|it| it.about()) else {
-                return (None, Role::Upkeep);
-            };
-            let is_search = about.search_messages.contains(&message.kind());
-            (Some(Overlay::Other(about.name)), by_kind(is_search))
-        }
-        Message::Superpeer(message) => {
-            use superpeer::Message::{Hit, Query};
-            (Some(Overlay::Superpeer), by_kind(matches!(message, Hit { .. } | Query { .. })))
-        }
+        Message::Chord(_) => Some(Overlay::Chord),
+        Message::Content(_) => None,
+        Message::Flood(_) => Some(Overlay::Flood),
+        Message::Index(_) => Some(Overlay::Index),
+        Message::Kademlia(_) => Some(Overlay::Kademlia),
+        Message::Other(message) => Some(Overlay::Other(message.overlay()?.about().name)),
+        Message::Superpeer(_) => Some(Overlay::Superpeer),
     }
-}
-
-fn second_half(id: Id) -> Option<[u8; 16]> {
-    Bytes::from(id).0.last_chunk().copied()
 }
 
 fn drop_finished(requests: &mut Vec<Request>) {
     requests.retain(|request| request.is_open || !request.unanswered.is_empty());
     if requests.is_empty() {
         *requests = Vec::new();
-    }
-}
-
-const fn role_in_chord(message: &chord::Message) -> Role {
-    use chord::Message as M;
-    match message {
-        M::Fetch { number, key }
-        | M::FetchAfter { number, key, .. }
-        | M::Step { number, key, .. }
-        | M::Store { number, key, .. } => Role::Request(*key, *number),
-        M::Fetched { number, .. }
-        | M::Helpless { number }
-        | M::Next { number, .. }
-        | M::Owner { number, .. }
-        | M::Stored { number, .. } => Role::Answer(*number),
-        M::Between { .. }
-        | M::Hello { .. }
-        | M::Leave
-        | M::Offer { .. }
-        | M::Ping { .. }
-        | M::Pong { .. }
-        | M::Route { .. }
-        | M::Routed { .. }
-        | M::Same { .. }
-        | M::Stabilise { .. }
-        | M::Stable { .. }
-        | M::Table { .. }
-        | M::Tabled { .. }
-        | M::Wanted { .. } => Role::Upkeep,
-    }
-}
-
-const fn role_in_kademlia(message: &kademlia::Message) -> Role {
-    use kademlia::Message as M;
-    match message {
-        M::FindNode { request, target: key, .. }
-        | M::FindValue { request, key, .. }
-        | M::FindValueAfter { request, key, .. }
-        | M::Store { request, key, .. } => Role::Request(*key, *request),
-        M::Nodes { request, .. } | M::Stored { request, .. } | M::Values { request, .. } => {
-            Role::Answer(*request)
-        }
-        M::Ping { .. } | M::Pong { .. } => Role::Upkeep,
     }
 }

@@ -151,8 +151,18 @@ const EFFORT_MAX: u64 = 100_000;
 
 impl OverlayPlan {
     /// The nodes that sabotage searches from their start.
-    pub(crate) fn sybils(&self) -> impl Iterator<Item = PeerId> + use<> {
+    #[doc(hidden)]
+    pub fn sybils(&self) -> impl Iterator<Item = PeerId> + use<> {
         self.censorship().map_or(0..0, |censorship| censorship.sybils.clone()).map(PeerId)
+    }
+
+    /// The ids that Sybils need among honest nodes with these. `None` without a censorship, and
+    /// without a DHT, where no id is better than another.
+    #[doc(hidden)]
+    pub fn sybil_target(&self, honest: &[Id]) -> Option<Target> {
+        let tables: Vec<Dht> = self.modes.iter().filter_map(|mode| mode.table()).collect();
+        let key = self.censored_key().filter(|_| !tables.is_empty())?;
+        Some(Target::new(key, &tables, honest.iter().copied()))
     }
 
     pub(super) fn censorship(&self) -> Option<&Censorship> {
@@ -167,13 +177,11 @@ impl OverlayPlan {
 }
 
 impl Sybils {
-    /// Grinds the ids of a plan's Sybils. Without a DHT, no id is better than another.
+    /// Grinds the ids of a plan's Sybils.
     pub(super) fn grind(plan: &OverlayPlan, seed: u64) -> Self {
-        let tables: Vec<Dht> = plan.modes.iter().filter_map(|mode| mode.table()).collect();
-        let attack = plan.censorship().zip(plan.censored_key()).filter(|_| !tables.is_empty());
-        let Some((censorship, key)) = attack else { return Self::default() };
-        let honest = censorship.sybils.start;
-        let target = Target::new(key, &tables, (0..honest).map(|it| node_of(seed, PeerId(it)).id));
+        let honest = plan.censorship().map_or(0, |censorship| censorship.sybils.start);
+        let ids = Vec::from_iter((0..honest).map(|it| node_of(seed, PeerId(it)).id));
+        let Some(target) = plan.sybil_target(&ids) else { return Self::default() };
         let grind = |peer| {
             let make = |nonce| (nonce, identity(seed, peer, nonce).id());
             (peer, target.grind(EFFORT_MAX * u64::from(honest), make))

@@ -10,6 +10,7 @@
 mod meter;
 mod scenario;
 mod settings;
+mod short;
 
 use std::time::Duration;
 
@@ -21,6 +22,8 @@ use synod_sim::{RunStatus, World};
 pub(crate) use self::meter::SearchMeter;
 pub(crate) use self::scenario::{plan, scenario};
 pub use self::settings::ComparisonSettings;
+#[doc(hidden)]
+pub use self::short::ShortComparison;
 pub use super::Overlay as Mode;
 use super::SearchResults;
 pub use crate::compat::overlay_compare::*;
@@ -211,7 +214,7 @@ pub fn run(
     finish(&mut prepare(plan, is_stopped)?, is_stopped)
 }
 
-/// The items of all peers and the queries, to repeat a comparison on real nodes.
+/// The items of all peers and the queries, to repeat a comparison elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
     /// By peer: the ranks of its items.

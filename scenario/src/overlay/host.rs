@@ -12,8 +12,7 @@ use synod_sim::NetOf;
 use super::attribution::{Attribution, Purpose};
 use super::censorship::Sybils;
 use super::plan::peer_of;
-use super::searches::Searches;
-use super::{OverlayPlan, node_of};
+use super::{OverlayPlan, Ring, SearchLog, node_of};
 use crate::Trial;
 
 /// The number of random peers that one meets at its start, besides its neighbours. A real node
@@ -33,12 +32,15 @@ pub(crate) struct OverlayHost {
     /// By peer: the number of its starts.
     pub(super) lives: Vec<u32>,
     rng: Rng,
-    pub(crate) searches: Searches,
+    /// Made for the first lookup that ends.
+    pub(super) ring: Option<Ring>,
+    pub(crate) searches: SearchLog,
     pub(crate) attribution: Attribution,
 }
 
 impl OverlayHost {
     pub(crate) fn new(plan: OverlayPlan, peers: u32, seed: u64) -> Self {
+        let plan = Arc::new(plan);
         let sybils = Sybils::grind(&plan, seed);
         let node = |peer| match sybils.ground.get(&peer) {
             Some(ground) => Node { id: ground.id, peer },
@@ -51,9 +53,10 @@ impl OverlayHost {
             started: Vec::new(),
             lives: vec![0; peers as usize],
             rng: Rng::new(seed, 0, "strangers"),
-            searches: Searches::new(seed),
+            ring: None,
+            searches: SearchLog::new(Arc::clone(&plan), peers, seed),
             attribution: Attribution::new(&plan, peers),
-            plan: Arc::new(plan),
+            plan,
         }
     }
 
@@ -74,8 +77,8 @@ impl OverlayHost {
         self.started.extend((*life == 0).then_some(peer));
         *life += 1;
         let Some(searches) = &self.plan.searches else { return };
-        let at = net.now().max(searches.sharing_time(peer, net.len()));
-        for item in searches.catalogue.iter().flat_map(|it| it.content.items_of(peer.0)) {
+        let at = net.now().max(self.searches.sharing_time(peer));
+        for item in self.searches.items_of(peer) {
             if at < searches.from && self.plan.modes.iter().any(|mode| mode.table().is_some()) {
                 provider_keys(item)
                     .for_each(|key| self.attribution.open(peer, key, Purpose::Record));

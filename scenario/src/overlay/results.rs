@@ -2,13 +2,15 @@
 
 use serde::Serialize;
 use synod_dht::kademlia::Defences;
+use synod_machine::MessageCount;
 use synod_sim::NetOf;
 
+use super::attribution::Tally;
 use super::censorship::CensorshipResults;
 use super::compare::Latency;
 use super::host::online_count;
 use super::theory::{SearchTheory, superpeers_needed};
-use super::{Overlay, OverlayHost, Search, routing};
+use super::{Overlay, OverlayHost, OverlayPlan, Search, SearchLog, routing};
 use crate::Trial;
 
 /// What the searches in one overlay found and cost. Each figure means the same for all overlays.
@@ -59,6 +61,85 @@ pub struct Superpeers {
     pub leaves_max: u32,
 }
 
+/// What a backend has observed beside its [`SearchLog`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct OverlayCounts {
+    /// The number of nodes that are online at the end.
+    pub online: u32,
+    /// The number of leaves of each superpeer at the end.
+    pub leaves: Vec<u32>,
+    /// The mean degree of the topology.
+    pub degree: f64,
+    tallies: Vec<(Overlay, Tally)>,
+    /// The number of records that were to be published before the first search.
+    records: u64,
+}
+
+impl OverlayCounts {
+    /// Adds the messages of an overlay's searches, whose receivers are unknown.
+    pub fn add_searches(&mut self, overlay: Overlay, searches: MessageCount) {
+        self.tallies.push((overlay, Tally { searches, ..Tally::default() }));
+    }
+}
+
+impl SearchLog {
+    /// The results of the plan's searches in these overlays together.
+    pub fn results(&self, modes: &[Overlay], counts: &OverlayCounts) -> SearchResults {
+        let only = modes.first().copied().filter(|_| modes.len() == 1);
+        let of_mode = || self.all.iter().filter(|search| modes.contains(&search.mode));
+        let planned: Vec<&Search> = of_mode().filter(|it| it.setting.is_some()).collect();
+        let ends = || planned.iter().filter_map(|it| it.end.as_ref()).filter(|end| end.is_found);
+        let mut millis: Vec<f64> = ends().map(|end| end.took.as_secs_f64() * 1_000.0).collect();
+        millis.sort_unstable_by(f64::total_cmp);
+        let found = millis.len();
+        let hops: f64 = ends().map(|end| f64::from(end.cost.hops)).sum();
+        let tallies =
+            || counts.tallies.iter().filter(|(of, _)| modes.contains(of)).map(|(_, it)| it);
+        let peers = tallies().map(|it| it.load.len()).max().unwrap_or(0);
+        let load_of = |peer: usize| -> u64 {
+            tallies().filter_map(|it| it.load.get(peer)).map(|count| u64::from(*count)).sum()
+        };
+        let publishing: u64 = tallies().map(|it| it.publishing).sum();
+        // The tally also has the searches of oracles and pages.
+        let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
+        let records = counts.records;
+        let is_defended =
+            only == Some(Overlay::Kademlia) && self.plan.wiring.defences != Defences::default();
+        let has_formula = !is_defended && self.plan.censorship().is_none();
+        SearchResults {
+            overlay: only.map_or("all", Overlay::name),
+            asked: planned.len() as u64,
+            found: found as u64,
+            hops: (found > 0).then(|| hops / found as f64),
+            latency: Latency::of(&millis),
+            messages: per_search(tallies().map(|it| it.searches.messages).sum()),
+            bytes: per_search(tallies().map(|it| it.searches.bytes).sum()),
+            busiest: per_search((0..peers).map(load_of).max().unwrap_or(0)),
+            publishing: (records > 0 && modes.iter().any(|mode| mode.table().is_some()))
+                .then(|| publishing as f64 / records as f64),
+            superpeers: modes
+                .contains(&Overlay::Superpeer)
+                .then(|| Superpeers::of(&self.plan, &counts.leaves, counts.online)),
+            theory: only
+                .filter(|_| has_formula)
+                .and_then(|mode| SearchTheory::of(&self.plan, mode, &planned, counts.degree)),
+            censorship: CensorshipResults::of(&self.plan, &planned),
+        }
+    }
+}
+
+impl Superpeers {
+    fn of(plan: &OverlayPlan, leaves: &[u32], online: u32) -> Self {
+        Self {
+            count: leaves.len() as u32,
+            needed: superpeers_needed(&plan.wiring, online.into()),
+            leaves_mean: f64::from(leaves.iter().sum::<u32>()) / leaves.len().max(1) as f64,
+            leaves_max: leaves.iter().copied().max().unwrap_or(0),
+        }
+    }
+}
+
 impl OverlayHost {
     /// The results of the plan's searches so far, for each overlay.
     pub(crate) fn results(&self, net: &NetOf<Trial>) -> Vec<SearchResults> {
@@ -72,58 +153,26 @@ impl OverlayHost {
     }
 
     pub(crate) fn superpeers(&self, net: &NetOf<Trial>) -> Superpeers {
-        let all = net.peers().filter_map(|peer| routing(net, peer)?.superpeer());
-        let serving = all.filter(|it| it.is_superpeer());
-        let leaves: Vec<u32> = serving.map(|it| it.leaves().len() as u32).collect();
-        Superpeers {
-            count: leaves.len() as u32,
-            needed: superpeers_needed(&self.plan.wiring, online_count(net).into()),
-            leaves_mean: f64::from(leaves.iter().sum::<u32>()) / leaves.len().max(1) as f64,
-            leaves_max: leaves.iter().copied().max().unwrap_or(0),
-        }
+        Superpeers::of(&self.plan, &leaves(net), online_count(net))
     }
 
     fn results_of(&self, net: &NetOf<Trial>, modes: &[Overlay]) -> SearchResults {
-        let only = modes.first().copied().filter(|_| modes.len() == 1);
-        let of_mode = || self.searches.all.iter().filter(|search| modes.contains(&search.mode));
-        let planned: Vec<&Search> = of_mode().filter(|it| it.setting.is_some()).collect();
-        let ends = || planned.iter().filter_map(|it| it.end.as_ref()).filter(|end| end.is_found);
-        let mut millis: Vec<f64> = ends().map(|end| end.took.as_secs_f64() * 1_000.0).collect();
-        millis.sort_unstable_by(f64::total_cmp);
-        let found = millis.len();
-        let hops: f64 = ends().map(|end| f64::from(end.hops)).sum();
-        let tallies = || modes.iter().filter_map(|mode| self.attribution.tally(*mode));
-        let load_of = |peer: usize| -> u64 {
-            tallies().filter_map(|it| it.load.get(peer)).map(|count| u64::from(*count)).sum()
+        let ends: usize = net.peers().map(|peer| net.neighbours(peer).count()).sum();
+        let counts = OverlayCounts {
+            online: online_count(net),
+            leaves: leaves(net),
+            degree: ends as f64 / net.len() as f64,
+            tallies: self.attribution.tallies.clone(),
+            records: self.attribution.records,
         };
-        let publishing: u64 = tallies().map(|it| it.publishing).sum();
-        // The tally also has the searches of oracles and pages.
-        let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
-        let records = self.attribution.records;
-        let is_defended =
-            only == Some(Overlay::Kademlia) && self.plan.wiring.defences != Defences::default();
-        let has_formula = !is_defended && self.plan.censorship().is_none();
-        SearchResults {
-            overlay: only.map_or("all", Overlay::name),
-            asked: planned.len() as u64,
-            found: found as u64,
-            hops: (found > 0).then(|| hops / found as f64),
-            latency: Latency::of(&millis),
-            messages: per_search(tallies().map(|it| it.searches.messages).sum()),
-            bytes: per_search(tallies().map(|it| it.searches.bytes).sum()),
-            busiest: per_search((0..net.len()).map(load_of).max().unwrap_or(0)),
-            publishing: (records > 0 && modes.iter().any(|mode| mode.table().is_some()))
-                .then(|| publishing as f64 / records as f64),
-            superpeers: modes.contains(&Overlay::Superpeer).then(|| self.superpeers(net)),
-            theory: only
-                .filter(|_| has_formula)
-                .and_then(|mode| SearchTheory::of(&self.plan, mode, &planned, mean_degree(net))),
-            censorship: self.censorship_results(net, modes, &planned),
-        }
+        let results = self.searches.results(modes, &counts);
+        let censorship = results.censorship.and_then(|it| self.censorship_results(net, modes, it));
+        SearchResults { censorship, ..results }
     }
 }
 
-fn mean_degree(net: &NetOf<Trial>) -> f64 {
-    let ends: usize = net.peers().map(|peer| net.neighbours(peer).count()).sum();
-    ends as f64 / net.len() as f64
+/// The number of leaves of each superpeer.
+fn leaves(net: &NetOf<Trial>) -> Vec<u32> {
+    let all = net.peers().filter_map(|peer| routing(net, peer)?.superpeer());
+    all.filter(|it| it.is_superpeer()).map(|it| it.leaves().len() as u32).collect()
 }

@@ -5,17 +5,19 @@ use synod_dht::{Id, Node};
 use synod_machine::{Bytes, PeerId};
 
 /// The nodes of all peers, online or not, in the order of their ids.
-pub(super) struct Ring(Vec<Node>);
+#[derive(Debug)]
+pub struct Ring(Vec<Node>);
 
 impl Ring {
-    pub(super) fn new(nodes: &[Node]) -> Self {
+    /// Sorts the nodes.
+    pub fn new(nodes: &[Node]) -> Self {
         let mut nodes = nodes.to_vec();
         nodes.sort_unstable();
         Self(nodes)
     }
 
     /// Chord's owner of a key, or the node that is closest to it in Kademlia.
-    pub(super) fn responsible(
+    pub fn responsible(
         &self,
         table: Dht,
         key: Id,

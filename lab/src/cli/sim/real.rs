@@ -13,6 +13,7 @@ use synod_scenario::metrics::ChainMetric;
 use synod_text::escape;
 
 use super::file::ScenarioFile;
+use super::searches;
 use crate::cli::context::program;
 use crate::cli::era_figures;
 use crate::cli::signals::{is_interrupted, stop_flag, unless_interrupted, workers};
@@ -68,6 +69,8 @@ struct RunComparison {
     approximations: Vec<&'static str>,
     /// Whether the real nodes waited for cores so long that their times are not to be trusted.
     lacked_cores: bool,
+    #[serde(skip)]
+    has_chain: bool,
 }
 
 /// Runs a seed in the simulator and with real nodes, and prints the measurements side by side.
@@ -117,6 +120,7 @@ pub(super) async fn run(
         locations: real_scenario.locations(),
         approximations: real_scenario.approximations(),
         lacked_cores: excessive_core_wait(&real).is_some(),
+        has_chain: real_scenario.plan().has_chain(),
         simulated,
         real,
     };
@@ -127,6 +131,40 @@ pub(super) async fn run(
 
 fn text(shell: Shell, comparison: &RunComparison) -> String {
     let RunComparison { file, seed, simulated, real, .. } = comparison;
+    let mut text = format!("{file}, seed {seed}, {} nodes", real.peers);
+    if comparison.has_chain {
+        text += &format!(", gossip by {}\n{}", real.gossip, chain_text(shell, simulated, real));
+    } else {
+        for (backend, span) in [("simulated", simulated), ("real", real)] {
+            text.extend(span.failed.iter().map(|reason| format!("\n{backend} FAILED: {reason}")));
+        }
+    }
+    if !real.searches.is_empty() {
+        text +=
+            &format!("\n\n{}", searches::of_backends(shell, &simulated.searches, &real.searches));
+    }
+    if !comparison.locations.is_empty() {
+        text +=
+            &format!("\n\nThe nodes are in {}.", escape::line(&comparison.locations.join(", ")));
+    }
+    if let Some(share) = excessive_core_wait(real) {
+        text += &format!(
+            "\n\nDo not trust the real times: the machine lacked processor time, and nodes waited \
+             for a core for {:.0} % of the run. Use fewer nodes or an idle machine.",
+            100.0 * share
+        );
+    }
+    if !comparison.approximations.is_empty() {
+        text += &format!(
+            "\n\nReal nodes only approximate\n  {}",
+            comparison.approximations.join("\n  ")
+        );
+    }
+    text
+}
+
+/// The figures of both chains.
+fn chain_text(shell: Shell, simulated: &MeasuredSpan, real: &MeasuredSpan) -> String {
     let mut table = shell.table(&["", "#SIMULATED", "#REAL", "#REAL/SIMULATED"]);
     let mut row = |name: &str, figure: &dyn Fn(&MeasuredSpan) -> Option<f64>| {
         let (simulated, real) = (figure(simulated), figure(real));
@@ -157,9 +195,7 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         )
     };
     let mut text = format!(
-        "{file}, seed {seed}, {} nodes, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",
-        real.peers,
-        real.gossip,
+        "simulated  {}\nreal       {}\n\n{}",
         totals(simulated),
         totals(real),
         render(&table)
@@ -172,23 +208,6 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
     let unmeasured = unmeasured(simulated, real);
     if !unmeasured.is_empty() {
         text += &format!("\n\nNot measured\n  {}", unmeasured.join("\n  "));
-    }
-    if !comparison.locations.is_empty() {
-        text +=
-            &format!("\n\nThe nodes are in {}.", escape::line(&comparison.locations.join(", ")));
-    }
-    if let Some(share) = excessive_core_wait(real) {
-        text += &format!(
-            "\n\nDo not trust the real times: the machine lacked processor time, and nodes waited \
-             for a core for {:.0} % of the run. Use fewer nodes or an idle machine.",
-            100.0 * share
-        );
-    }
-    if !comparison.approximations.is_empty() {
-        text += &format!(
-            "\n\nReal nodes only approximate\n  {}",
-            comparison.approximations.join("\n  ")
-        );
     }
     text
 }

@@ -77,7 +77,7 @@ pub(crate) fn mark_key_unused(data: &Path) -> Result<(), LocalnetError> {
     stored.map(drop).map_err(|error| identity_error(data, error))
 }
 
-fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
+pub(super) fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     match error {
         IdentityError::File { path, source } => LocalnetError::Io { path, source },
         other => {

@@ -4,6 +4,7 @@ use synod_machine::{MessageCount, Time};
 use synod_sim::{NetOf, World};
 
 use super::{Comparison, ComparisonFigures, MessageLoad};
+use crate::overlay::SearchResults;
 use crate::overlay::host::online_count;
 use crate::{ScenarioPlan, Trial};
 
@@ -58,13 +59,31 @@ impl SearchMeter {
         let before = self.before?;
         let after = Totals::of(world.net());
         let searches = world.experiment().overlays.as_ref()?.pooled_results(world.net());
-        let asked = searches.asked as f64;
-        let upkeep = |all: u64, per_search: f64| {
-            (all as f64 - (per_search * asked).round()).max(0.0) / self.online_secs.max(1.0)
-        };
         let messages = after.sent.messages - before.sent.messages;
         let bytes = after.sent.bytes - before.sent.bytes;
         let received = after.received.iter().zip(&before.received);
+        let received = received.map(|(after, before)| after - before).collect();
+        let sent = MessageCount { messages, bytes };
+        let mut comparison = Comparison::new(searches, sent, received, self.online_secs);
+        comparison.figures.digest = world.net().digest();
+        Some(comparison)
+    }
+}
+
+impl Comparison {
+    /// The results of either backend. From the first search on, all nodes together have `sent`
+    /// these messages, each has `received` so many, and together they were online for this time.
+    #[doc(hidden)]
+    pub fn new(
+        searches: SearchResults,
+        sent: MessageCount,
+        received: Vec<u64>,
+        online_secs: f64,
+    ) -> Self {
+        let asked = searches.asked as f64;
+        let upkeep = |all: u64, per_search: f64| {
+            (all as f64 - (per_search * asked).round()).max(0.0) / online_secs.max(1.0)
+        };
         let figures = ComparisonFigures {
             asked: searches.asked,
             found: searches.found,
@@ -73,13 +92,13 @@ impl SearchMeter {
             latency: searches.latency,
             messages_per_question: searches.messages,
             bytes_per_question: searches.bytes,
-            load: MessageLoad::of(received.map(|(after, before)| after - before).collect()),
-            upkeep_messages_per_peer_s: upkeep(messages, searches.messages),
-            upkeep_bytes_per_peer_s: upkeep(bytes, searches.bytes),
+            load: MessageLoad::of(received),
+            upkeep_messages_per_peer_s: upkeep(sent.messages, searches.messages),
+            upkeep_bytes_per_peer_s: upkeep(sent.bytes, searches.bytes),
             publish_messages_per_copy: searches.publishing,
-            digest: world.net().digest(),
+            digest: 0,
         };
-        Some(Comparison { figures, searches })
+        Self { figures, searches }
     }
 }
 

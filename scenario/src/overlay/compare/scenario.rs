@@ -93,6 +93,16 @@ pub(crate) fn plan(
     churn: Option<&Churn>,
     stable_servers: bool,
 ) -> ScenarioPlan {
+    plan_with_departure(scenario, churn, stable_servers, DEPARTURE_TIME)
+}
+
+/// The same, with another [`DEPARTURE_TIME`].
+pub(super) fn plan_with_departure(
+    scenario: &Scenario,
+    churn: Option<&Churn>,
+    stable_servers: bool,
+    departure: Duration,
+) -> ScenarioPlan {
     let seed = scenario.seed;
     let no_files = |_: &str| Err(std::io::Error::other("a comparison has no files"));
     let mut plan = scenario.draw(seed, no_files).expect("the parameters were checked");
@@ -103,7 +113,7 @@ pub(crate) fn plan(
     let searches = overlays.searches.as_ref().expect("the scenario has searches");
     let schedule = |peer: PeerId| {
         let rng = |role| Rng::new(seed, u64::from(peer.0), role);
-        let from = Time(searches.from.0 - rng("parting").below(DEPARTURE_TIME.as_nanos() as u64));
+        let from = Time(searches.from.0 - rng("parting").below(departure.as_nanos() as u64));
         (peer, ChurnSchedule::new(model.process(from, rng("churn")), from, FOREVER))
     };
     let is_stable = |peer: &PeerId| stable_servers && overlays.servers.contains(peer);
@@ -112,6 +122,6 @@ pub(crate) fn plan(
     plan
 }
 
-const fn span(time: Duration) -> Span {
+pub(super) const fn span(time: Duration) -> Span {
     Span::from_nanos(time.as_nanos() as u64)
 }

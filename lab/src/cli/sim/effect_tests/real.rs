@@ -7,7 +7,9 @@ use std::fmt::Write as _;
 use synod_localnet::LocalnetError;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::scenario::{RealScenario, emulation, first_peers};
+use synod_machine::PeerId;
 use synod_scenario::config::Founders;
+use synod_scenario::overlay::SearchLog;
 use synod_scenario::{ArrivalSchedule, Scenario, real};
 
 use super::cases::{Cases, parse};
@@ -67,6 +69,14 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
         write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
     }
     let plan = real_scenario.plan();
+    if let Some(mut log) = SearchLog::of(plan) {
+        for peer in (0..scenario.peers).map(PeerId) {
+            text += &format!("{:?}", (log.sharing_time(peer), Vec::from_iter(log.items_of(peer))));
+        }
+        while let Some(at) = log.next_time() {
+            text += &format!("{:?}", (at, log.draw(at, scenario.peers, &|_| true, &|_| true)));
+        }
+    }
     let played = (first_peers(plan), &plan.load, &plan.churn, plan.stop, plan.blocks_above());
     Some(format!("{text}{played:?}{:?}{:?}", ArrivalSchedule::of(plan), scenario.checks))
 }

@@ -1,0 +1,58 @@
+//! Runs an experiment's section `[search]` as a scenario, on real nodes and in the simulator.
+
+use std::sync::atomic::Ordering;
+
+use synod_experiment::search::SearchConfig;
+use synod_machine::Time;
+use synod_scenario::metrics::{ChainMetric, Figures, SearchMetric};
+use synod_scenario::overlay::compare::ShortComparison;
+use synod_scenario::real::PEERS_MAX;
+
+use super::figures::{Measured, log_of};
+use super::searches::{RealSearches, mark_unobserved};
+use super::{Options, on_network};
+use crate::error::LocalnetError;
+use crate::scenario::{RealScenario, RunningScenario};
+
+/// Runs the searches of a cell. Its processes end when this function returns or the calling thread
+/// ends.
+pub(super) async fn measure(
+    search: &SearchConfig,
+    seed: u64,
+    options: &Options<'_>,
+) -> Result<Measured, LocalnetError> {
+    let (config, settings) = search
+        .comparison(seed)
+        .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
+    if config.peers as usize > PEERS_MAX {
+        return Err(LocalnetError::unreal("search.peers", "a network has at most 500 nodes"));
+    }
+    let short = ShortComparison::new(&config, settings);
+    let real = RealScenario::new(&short.scenario, seed, |_| unreachable!("it names no files"))?;
+    let simulated = short.simulate(&|| options.stop.load(Ordering::Relaxed));
+    let simulated = Figures::of_searches(&simulated.ok_or(LocalnetError::Interrupted)?);
+    let from = Time(short.scenario.searches.as_ref().map_or(0, |it| it.from.nanos()));
+    on_network(&real, options, drop, async |network| {
+        let mut run = RunningScenario::begin(network, &short.plan)?;
+        run.advance(from).await?;
+        let before = run.runner.meter.sum();
+        let online = run.runner.started.len() as f64;
+        run.advance(short.plan.stop.time).await?;
+        let counters = run.runner.meter.total(run.network).await.since(&before);
+        run.check_running()?;
+        let searches = RealSearches::of(&run).expect("a comparison has searches");
+        let mut figures = Figures::of_searches(&searches.together);
+        mark_unobserved(&mut figures);
+        for &metric in SearchMetric::ALL {
+            if let Some(original) = metric.simulation_of() {
+                figures.set(metric, simulated.get(original));
+            }
+        }
+        let usage = counters.usage(online * run.now().since(from).as_secs_f64());
+        figures.set(ChainMetric::CpuCoresPerPeer, usage.cores_per_peer());
+        figures.set(ChainMetric::CoreWaitShare, usage.core_wait_share());
+        figures.set(ChainMetric::MemoryPeak, usage.memory_peak());
+        Ok(Measured { figures, log: log_of(&counters) })
+    })
+    .await
+}
