@@ -157,7 +157,7 @@ export function whyLost({ node, engine, common_height, blocks, main_blocks, lead
     lead && html("b", {}, "Why its branch lost. "),
     "The chain forked after block ",
     heightLink(common_height),
-    `. Since then, this branch has ${count(blocks, "block")}, and the main chain of ${node} has ${number(main_blocks)}. `,
+    `. As ${node} sees it now, this branch has ${count(blocks, "block")} since then, and the main chain has ${number(main_blocks)}. `,
     lead && reasons[lead],
   );
 }

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
@@ -18,38 +18,38 @@ const { values: options, positionals } = parseArgs({
   options: {
     baseline: { type: "string" },
     rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "8" },
+    seconds: { type: "string", default: "6" },
     transactions: { type: "string", default: "500000" },
   },
 });
 const PROGRAM = process.env.SYNOD ?? "synod";
 const SMALL_WALLET = Wallet.seeded(1, "small").address;
 const bench = new Bench();
-const DIR = join(bench.folder, "net");
 
-/** A balance of one UTXO, on a short chain and on a long one. */
+/** A balance of one UTXO, on a short chain and on a long one. They take turns, since a machine's speed drifts. */
 async function balance() {
-  await withNetwork(PROGRAM, "--nodes 1 --block-time 250ms", async (synod, [node]) => {
-    await synod(`tx send --from alice --to ${SMALL_WALLET} --amount 1 --wait 1`);
-    const ask = () => node.send("GET", `/v1/addresses/${SMALL_WALLET}`);
-    // Node.js compiles its HTTP client meanwhile, which would count against the short chain.
-    for (let count = 0; count < 3000; count++) await ask();
-    let { confirmed } = await synod("load --rate 2500 --duration 2s");
-    const measure = async () => {
-      const first = await milliseconds(ask);
-      const times = [];
-      while (times.length < 501) times.push(await milliseconds(ask));
-      console.log(`balance after ${confirmed} tx: ${median(times).toFixed(2)} ms, the first ${first.toFixed(1)} ms`);
-      return median(times);
-    };
-    const short = await measure();
-    while (confirmed < Number(options.transactions)) {
-      const report = await synod("load --rate max --duration 4s");
-      assert.ok(report.confirmed > 0, "the load has confirmed no transaction");
-      confirmed += report.confirmed;
-    }
-    judge("the long chain against the short one", (await measure()) / short, { max: 2 });
-  });
+  const withChain = (count, load, work) =>
+    withNetwork(PROGRAM, "--nodes 1 --block-time 250ms", async (synod, [node]) => {
+      await synod(`tx send --from alice --to ${SMALL_WALLET} --amount 1 --wait 1`);
+      let confirmed = 0;
+      while (confirmed < count) {
+        const report = await synod(`load ${load}`);
+        assert.ok(report.confirmed > 0, "the load has confirmed no transaction");
+        confirmed += report.confirmed;
+      }
+      await work({ confirmed, times: [], ask: () => node.send("GET", `/v1/addresses/${SMALL_WALLET}`) });
+    });
+  await withChain(Number(options.transactions), "--rate max --duration 4s", (long) =>
+    withChain(1, "--rate 2500 --duration 2s", async (short) => {
+      for (let round = 0; round < 3001; round++) {
+        for (const { ask, times } of [short, long]) times.push(await milliseconds(ask));
+      }
+      for (const { confirmed, times } of [short, long]) {
+        console.log(`balance after ${confirmed} tx: ${median(times).toFixed(2)} ms, first ${times[0].toFixed(1)} ms`);
+      }
+      judge("the long chain against the short one", median(long.times) / median(short.times), { max: 2 });
+    }),
+  );
 }
 
 /** The throughput of new networks, in turns: of the baseline, with nobody asking, and with the indexes in use. */
@@ -89,11 +89,11 @@ async function keepAsking(node, signal) {
 
 /** The time until the page shows a block of 100 transactions, and one of 5,000. */
 async function block() {
-  await withNetwork(PROGRAM, "--nodes 1 --seed 1 --mine on-demand", async (synod, [node]) => {
+  await withNetwork(PROGRAM, "--nodes 1 --seed 1 --mine on-demand", async (synod, [node], dir) => {
     const alice = Wallet.seeded(1, "alice");
     while ((await node.coins(alice.address)).length < 5000) await mineSplits(node, alice, 5000);
     const blocks = [await mineSplits(node, alice, 100), await mineSplits(node, alice, 5000)];
-    const server = await bench.serve("view", "--dir", DIR);
+    const server = await bench.serve("view", "--dir", dir);
     const page = await bench.open(server.url);
     const compare = async (age) => {
       const times = [[], []];
@@ -145,17 +145,18 @@ function openBlock({ id, height }) {
 
 /** Runs `work` beside a new network, which is deleted afterwards. */
 async function withNetwork(program, settings, work) {
+  const dir = join(mkdtempSync(join(bench.folder, "run")), "net");
   const synod = async (command) => {
-    const { stdout } = await promisify(execFile)(program, [...command.split(" "), "--json", "--dir", DIR]);
+    const { stdout } = await promisify(execFile)(program, [...command.split(" "), "--json", "--dir", dir]);
     return JSON.parse(stdout);
   };
   const { peers } = await synod(`up --detach ${settings}`);
   const nodes = peers.map((peer) => new Node(peer.api));
   try {
-    await work(synod, nodes);
+    await work(synod, nodes, dir);
   } finally {
     await synod("down");
-    rmSync(DIR, { recursive: true });
+    rmSync(dir, { recursive: true });
   }
 }
 
