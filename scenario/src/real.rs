@@ -229,7 +229,8 @@ fn overlay_approximations(scenario: &Scenario) -> Vec<(bool, &'static str)> {
         ),
         (
             scenario.searches.is_some(),
-            "search latency: it includes a request to the node's API, and opening connections",
+            "search latency: it includes a request to the node's API, and opening connections; a \
+             search that takes over 25 s has failed",
         ),
         (
             scenario.searches.as_ref().is_some_and(|it| it.censorship.is_some())

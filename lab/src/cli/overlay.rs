@@ -58,14 +58,14 @@ pub(super) struct OverlayArgs {
     /// Print the graph in the DOT language of Graphviz
     #[arg(long)]
     dot: bool,
-    /// Show only this overlay: chord, kademlia-lab, flood, superpeer or a plugin [default: all]
+    /// Show only this overlay: chord, kademlia-lab, flood, superpeer, index or a plugin
     #[arg(long, value_parser = parse_mode)]
     mode: Option<FindMode>,
 }
 
 fn parse_mode(text: &str) -> Result<FindMode, String> {
     let mut modes = FindMode::all();
-    modes.retain(|mode| !matches!(mode, FindMode::Index | FindMode::Kademlia));
+    modes.retain(|mode| *mode != FindMode::Kademlia);
     let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
     let mode = modes.into_iter().find(|mode| mode.name() == text);
     mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
