@@ -229,8 +229,7 @@ fn overlay_approximations(scenario: &Scenario) -> Vec<(bool, &'static str)> {
         ),
         (
             scenario.searches.is_some(),
-            "search latency: it includes a request to the node's API, and opening connections; a \
-             search that takes over 25 s has failed",
+            "search latency: it includes a request to the node's API, and opening connections",
         ),
         (
             scenario.searches.as_ref().is_some_and(|it| it.censorship.is_some())
