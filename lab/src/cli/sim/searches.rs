@@ -60,8 +60,7 @@ pub(super) fn of_backends(
 ) -> String {
     let header = ["SEARCH", "BACKEND", "#FOUND", "#HOPS", "#P50 (ms)", "#MESSAGES", "#BYTES"];
     let mut table = shell.table(&header);
-    let mut notes =
-        "Figures are per search. Real messages also carry addresses and signatures.".to_owned();
+    let mut notes = "Figures are per search.".to_owned();
     for (simulated, real) in simulated.iter().zip(real) {
         for (backend, results) in [("simulated", simulated), ("real", real)] {
             table.add_row([
