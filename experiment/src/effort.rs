@@ -102,7 +102,12 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
             (of_chain + overlay_messages_per_second(scenario)) * loaded / MESSAGES_PER_SECOND
         }
         (Workload::Search(search), Platform::Real) => {
-            (25.0 + f64::from(search.queries) / 50.0) * (f64::from(search.peers) / 20.0).max(1.0)
+            let pace = (f64::from(search.peers) / 20.0).max(1.0);
+            // Nodes leave before the first search, and the last one may meet several timeouts.
+            let (departure, timeouts) =
+                if search.churn.is_some() { (15.0, 10.0) } else { (0.0, 4.0) };
+            let waiting = departure + timeouts * search.settings().timeout.as_secs_f64();
+            (20.0 + f64::from(search.queries) / 50.0) * pace + waiting
         }
         (Workload::Search(search), Platform::Simulated) => {
             // An hour of maintenance, or a message on several links of each node for each search.

@@ -495,7 +495,7 @@ fn of_search(search: &SearchConfig, summary: &Summary) -> Topics {
     let settings = search.settings();
     let pace = if is_real {
         " or more; a round of maintenance takes 1 s with up to 20 nodes, and 50 ms longer for each \
-         further node, which lowers the maintenance traffic of larger networks"
+         further node, so larger networks have less maintenance traffic, and suffer more from churn"
     } else {
         ""
     };

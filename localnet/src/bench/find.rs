@@ -102,7 +102,7 @@ async fn measure(
     searcher.finish().await?;
     let elapsed = clock.now().max(plan.stop.time).since(Time::ZERO);
     let results = searcher.log().results(&Overlay::ALL, &OverlayCounts::default());
-    let latency = results.latency.ok_or_else(not_found)?;
+    let latency = searcher.log().latency_of_all().ok_or_else(not_found)?;
     let missed = results.asked - results.found;
     let rate = Figure {
         value: results.found as f64 / elapsed.as_secs_f64(),

@@ -36,7 +36,7 @@ pub(super) async fn measure(
         let mut run = RunningScenario::begin(network, &short.plan)?;
         run.advance(from).await?;
         let before = run.runner.meter.sum();
-        let online = run.runner.started.len() as f64;
+        let online_before = online_secs(&run);
         run.advance(short.plan.stop.time).await?;
         let counters = run.runner.meter.total(run.network).await.since(&before);
         run.check_running()?;
@@ -48,11 +48,16 @@ pub(super) async fn measure(
                 figures.set(metric, simulated.get(original));
             }
         }
-        let usage = counters.usage(online * run.now().since(from).as_secs_f64());
+        let usage = counters.usage(online_secs(&run) - online_before);
         figures.set(ChainMetric::CpuCoresPerPeer, usage.cores_per_peer());
         figures.set(ChainMetric::CoreWaitShare, usage.core_wait_share());
         figures.set(ChainMetric::MemoryPeak, usage.memory_peak());
         Ok(Measured { figures, log: log_of(&counters) })
     })
     .await
+}
+
+/// The time that all nodes together have been online.
+fn online_secs(run: &RunningScenario<'_>) -> f64 {
+    run.runner.searcher.as_ref().map_or(0.0, |searcher| searcher.online_time().as_secs_f64())
 }

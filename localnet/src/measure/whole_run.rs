@@ -59,6 +59,7 @@ pub async fn run(
         };
         let window = from..run.now();
         let ends = [before, run.runner.meter.total(run.network).await];
+        let searches = RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default();
         let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
         let status = run.network.status().await;
         let violation = violation(&run, &status);
@@ -80,7 +81,7 @@ pub async fn run(
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.total.wire_bytes),
             figures: measured.figures,
-            searches: RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default(),
+            searches,
             stall: measured.log.stall(measured.log.window.end, patience),
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
             ..MeasuredSpan::new(plan, gossip, extent, sent)

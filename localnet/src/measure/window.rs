@@ -46,6 +46,7 @@ pub(super) async fn measure(
         if run.runner.searcher.is_some() {
             run.advance(plan.stop.time).await?;
             run.runner.meter.read(run.network, &run.network.indices()).await;
+            run.check_running()?;
         }
         let searches = RealSearches::of(&run);
         loop {

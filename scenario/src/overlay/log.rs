@@ -9,6 +9,7 @@ use synod_dht::overlay::Cost;
 use synod_dht::search::{Item, Name, Question};
 use synod_machine::{PeerId, Rng, Time};
 
+use super::compare::Latency;
 use super::content::draw_peer;
 use super::{Overlay, OverlayPlan};
 use crate::ScenarioPlan;
@@ -117,6 +118,14 @@ impl SearchLog {
         let cost = Cost { hops: hops.unwrap_or(0), ..Cost::default() };
         let is_found = hops.is_some();
         search.end = Some(End { took, cost, is_found, is_alarm, peers: Vec::new() });
+    }
+
+    /// The latency of all searches that have ended, also without success.
+    pub fn latency_of_all(&self) -> Option<Latency> {
+        let ends = self.all.iter().filter_map(|search| search.end.as_ref());
+        let mut millis = Vec::from_iter(ends.map(|end| end.took.as_secs_f64() * 1_000.0));
+        millis.sort_unstable_by(f64::total_cmp);
+        Latency::of(&millis)
     }
 
     /// Adds a search, and returns its number.
