@@ -355,7 +355,17 @@ impl Task {
     /// Keeps the connection to a peer, because one side wants it for more than a lookup.
     pub(super) fn make_persistent(&mut self, peer: &PeerId) {
         let Some(known) = self.peers.peers.get_mut(peer) else { return };
-        known.is_persistent = true;
+        let was_persistent = std::mem::replace(&mut known.is_persistent, true);
+        // Without discovery, the addresses of a peer that was identified first were held back.
+        let is_unreported = !was_persistent && !self.config.discover && known.kind == Kind::Peer;
+        if is_unreported && !known.listen_addresses.is_empty() {
+            let addresses = known.listen_addresses.clone();
+            self.event_queue.push(NetEvent::Discovered {
+                peer: *peer,
+                addresses,
+                is_hearsay: false,
+            });
+        }
         if !matches!(known.kind, Kind::Refused(_)) {
             for connection in
                 self.peers.connections.values_mut().filter(|connection| connection.peer == *peer)
