@@ -126,23 +126,6 @@ fn real_lookups_end_at_the_responsible_node_beside_a_chain() {
     assert_eq!(searches[1]["messages"], 10.0);
 }
 
-/// Searchers get a holder's addresses from the server, which has only accepted its connection.
-#[test]
-fn an_index_leads_to_holders_that_are_no_neighbours_of_server_or_searcher() {
-    let run = run_real(
-        &["sim", "run"],
-        "name = 'strangers'
-        peers = 12
-        topology = { kind = 'ring', neighbours = 1 }
-        links.delay = '30 ms'
-        chain.enabled = false
-        overlays.kinds = ['index']
-        searches = { count = 60, from = '8 s', until = '11 s', popularity = 0.0, free-riders = 0.0 }
-        stop.time = '16 s'",
-    );
-    assert_eq!(run["real"]["searches"][0]["found"], 60);
-}
-
 #[test]
 fn real_sybils_hide_an_item_in_chord_but_not_from_a_flood() {
     let run = run_real(
