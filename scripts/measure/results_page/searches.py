@@ -8,7 +8,7 @@ from .program import Program
 from .seeded import Comparison, labels, mean
 from .timed import Timing
 
-REAL = "compare search --real --only nodes=10,20,40 --repetitions 1"
+REAL = "compare search --real --only nodes=10,20 --repetitions 1"
 OVERLAYS = {
     "chord": "Chord",
     "kademlia": "our Kademlia",
@@ -54,8 +54,8 @@ def measure_real(program: Program) -> Json:
 
 
 def real_blocks(summary: Json) -> list[str]:
-    method = """The same searches run once on real nodes. A round of their maintenance takes 1 s,
-        and 2 s with 40 nodes, which halves that traffic. The figures in brackets are from the
+    method = """The same searches run once on real nodes. A round of maintenance takes 1 s there, so
+        its traffic does not compare with the table above. The figures in brackets are from the
         simulation of the same run."""
     return [commands(f"synod {REAL}"), paragraph(method), *against_nodes(summary, with_simulated)]
 
