@@ -167,7 +167,7 @@ const EDGES: [(&str, &[&str]); 43] = [
             "text",
         ],
     ),
-    ("attack-search", &["consensus", "machine", "parallel", "scenario", "sim", "text"]),
+    ("attack-search", &["consensus", "machine", "parallel", "peer", "scenario", "sim", "text"]),
     ("sim", &["formats", "machine", "tables"]),
     ("support/text", &[]),
     ("support/files", &[]),

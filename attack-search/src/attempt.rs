@@ -54,7 +54,15 @@ impl Attempt {
         nodes..nodes + if self.has_twins { self.faulty.len() as u32 } else { 0 }
     }
 
-    /// The last round of its moves, if none of them repeats.
+    /// The faulty validators, and those that stay down.
+    pub(crate) fn culprits(&self, validators: u32) -> Vec<u32> {
+        let crashes = || self.moves.iter().filter(|it| it.kind == MoveKind::Crash && it.repeats());
+        let is_culprit =
+            |node: &u32| self.faulty.contains(node) || crashes().any(|it| it.peers.contains(node));
+        (0..validators).filter(is_culprit).collect()
+    }
+
+    /// The last round of its moves. Of one that repeats, the first time counts.
     pub(crate) fn last_round(&self) -> u64 {
         self.moves.iter().map(|it| it.round + it.rounds - 1).max().unwrap_or(ROUNDS_WITHOUT_MOVES)
     }
@@ -129,7 +137,12 @@ fn plainer_moves(step: &Move) -> Vec<Move> {
         });
     }
     add(&|it| it.others.clear());
-    add(&|it| it.messages.clear());
+    if step.kind == MoveKind::Lie {
+        // A lie keeps its kind of message, which says where the flaw is.
+        add(&|it| it.by = None);
+    } else {
+        add(&|it| it.messages.clear());
+    }
     if step.kind == MoveKind::Split {
         add(&|it| it.kind = MoveKind::Mute);
         add(&|it| it.kind = MoveKind::Deafen);

@@ -104,7 +104,7 @@ impl Contest {
             (Draw::new(target, habits, number).for_damage(), target.seed_of("try", number))
         });
         runner.each(&mut attempts, Length::Whole, &mut |attempt, run, best| {
-            findings.tries += 1;
+            findings.count_try(&run);
             self.enter(judge, Found { attempt, run, number: findings.tries }, best)
         })?;
 
@@ -313,7 +313,7 @@ impl Judge<'_> {
                 run.share_without(faulty, fair_blocks, usual)
             }
             Goal::Latency => run.latency,
-            Goal::Safety => unreachable!("a fork is no matter of degree"),
+            Goal::Liveness | Goal::Safety => unreachable!("a property is no matter of degree"),
             Goal::Throughput => run.throughput,
         }
     }
@@ -381,6 +381,7 @@ impl Judge<'_> {
             value: self.value(attempt, run),
             confirmed: None,
             is_shrunk: entry.is_shrunk,
+            diagnosis: None,
         }
     }
 }

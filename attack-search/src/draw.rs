@@ -4,6 +4,9 @@
 //! attempt first draws a [`Style`] that leaves most kinds of moves out, as in swarm testing (Groce
 //! et al., ISSTA 2012).
 
+mod lies;
+mod secrets;
+
 use std::time::Duration;
 
 use synod_collections::SharedSort;
@@ -12,6 +15,7 @@ use synod_scenario::config::MoveKind::{Crash, Deafen, Delay, Misbehave, Mute, Re
 use synod_scenario::config::{Move, MoveKind};
 use synod_sim::model::Span;
 
+use crate::Goal;
 use crate::attempt::Attempt;
 use crate::target::{Habits, Target};
 
@@ -19,6 +23,31 @@ use crate::target::{Habits, Target};
 const ROW_MAX: u64 = 7;
 /// The moves' lengths suit an engine that commits within this many rounds. They grow with more.
 const USUAL_LAG: u64 = 4;
+
+/// What an attempt against safety or liveness consists of.
+#[derive(Clone, Copy)]
+enum Family {
+    /// One long split into halves, which shows quorums that need not overlap.
+    Halves,
+    /// Changed messages, which some nodes need for a quorum.
+    Lies,
+    /// Any moves in a row.
+    Row,
+    /// Certificates that only one node sees.
+    Secrets,
+}
+
+impl Family {
+    /// The family of a try, and the number of its draws. Rows are numbered by themselves, so that
+    /// what they find does not depend on the other families.
+    const fn of_try(number: u64) -> (Self, u64) {
+        match number % 8 {
+            1 | 3 | 5 => (Self::Secrets, u64::MAX - number),
+            7 => (Self::Halves, u64::MAX - number),
+            _ => (Self::Row, number / 2),
+        }
+    }
+}
 
 /// The draws of one attempt.
 pub(crate) struct Draw<'a> {
@@ -58,13 +87,65 @@ impl<'a> Draw<'a> {
         Self { target, habits, rng, attempt: Attempt { faulty, ..Attempt::default() } }
     }
 
-    /// A row of moves that may hit anybody, as a network without timing guarantees may.
-    pub(crate) fn against_safety(mut self) -> Attempt {
-        let has_faulty = !self.attempt.faulty.is_empty();
-        self.attempt.has_twins = has_faulty && self.chance(40);
+    /// The attempt and the seed of a try against safety or liveness. Its moves may hit anybody, as
+    /// a network without timing guarantees may.
+    pub(crate) fn against_property(
+        target: &'a Target,
+        habits: &'a Habits,
+        number: u64,
+    ) -> (Attempt, u64) {
+        let is_for_lies = lies::has_turn(number);
+        let (family, number) = Family::of_try(number);
+        let mut draw = Self::new(target, habits, number);
+        let is_liveness = target.goal == Goal::Liveness;
+        let faulty = &mut draw.attempt.faulty;
+        while is_liveness && !faulty.is_empty() && target.lacks_leaders(faulty) {
+            faulty.pop();
+        }
+        let faulty = faulty.clone();
+        if !target.is_byzantine {
+            draw.attempt.faulty.clear();
+        }
+        let family = if is_for_lies && draw.can_lie() { Family::Lies } else { family };
+        let next_round = match family {
+            Family::Halves => draw.halves(),
+            Family::Lies => draw.lies(),
+            Family::Row => draw.row(),
+            Family::Secrets => draw.secrets(),
+        };
+        if is_liveness && !faulty.is_empty() && draw.chance(80) {
+            draw.stay_down(faulty, next_round);
+        }
+        draw.attempt.moves.shared_sort_by_key(|step| step.round);
+        (draw.attempt, target.seed_of("try", number))
+    }
+
+    /// Draws [`Family::Halves`], and returns the round after it.
+    fn halves(&mut self) -> u64 {
+        self.attempt.has_twins = !self.attempt.faulty.is_empty() && self.chance(75);
+        if !self.attempt.has_twins {
+            self.attempt.faulty.clear();
+        }
+        let mut side = Vec::from_iter(0..self.target.validators);
+        side.retain(|node| !self.attempt.faulty.contains(node));
+        self.rng.shuffle(&mut side);
+        side.truncate(side.len() / 2);
+        side.extend(&self.attempt.faulty);
+        side.shared_sort();
+        let mut step = Move::new(Split, side);
+        step.round = self.first_round();
+        // Each side needs its own leaders to have their turns.
+        step.rounds = self.habits.lag + self.pick(&[1, 2]) * self.cycle();
+        self.attempt.moves.push(step);
+        self.attempt.last_round() + 1
+    }
+
+    /// Draws [`Family::Row`], and returns the round after it.
+    fn row(&mut self) -> u64 {
+        self.attempt.has_twins = !self.attempt.faulty.is_empty() && self.chance(40);
         let style = self.style();
         let stretch = self.habits.lag.div_ceil(USUAL_LAG);
-        let first = 2 + self.rng.below(u64::from(self.target.validators).min(8) + 2);
+        let first = self.first_round();
         let mut round = first;
         let count = 1 + self.rng.below(ROW_MAX);
         for index in 0..count {
@@ -82,14 +163,23 @@ impl<'a> Draw<'a> {
             round += if self.chance(style.in_a_row) { rounds } else { self.rng.below(rounds + 2) };
             self.attempt.moves.push(step);
         }
+        self.misbehave(first, if self.attempt.has_twins { 25 } else { 75 });
+        if self.can_lie() && self.chance(30) {
+            self.add_lasting_lie(first);
+        }
+        self.attempt.last_round() + 1
+    }
+
+    /// With this chance, lets the faulty validators be one of the engine's adversaries beside the
+    /// moves, which begin in the round `first`.
+    fn misbehave(&mut self, first: u64, chance: u64) {
         // The other moves do what the adversaries without lies do.
         let mut liars = self.target.adversaries.clone();
         liars.retain(|name| !["silent", "slow"].contains(name));
         if liars.len() > 1 {
             liars.retain(|name| *name != "replayer" || self.rng.below(4) == 0);
         }
-        let chance = if self.attempt.has_twins { 25 } else { 75 };
-        if has_faulty && !liars.is_empty() && self.chance(chance) {
+        if !self.attempt.faulty.is_empty() && !liars.is_empty() && self.chance(chance) {
             let last = self.attempt.last_round();
             let mut step = Move::new(Misbehave, self.attempt.faulty.clone());
             step.behaviour = Some(self.pick(&liars).to_owned());
@@ -97,8 +187,24 @@ impl<'a> Draw<'a> {
             step.rounds = last + 1 - step.round;
             self.attempt.moves.push(step);
         }
-        self.attempt.moves.shared_sort_by_key(|step| step.round);
-        self.attempt
+    }
+
+    /// Crashes validators for good, mostly just before they could repair what the moves have left.
+    fn stay_down(&mut self, mut nodes: Vec<u32>, next_round: u64) {
+        nodes.extend(self.attempt.copies(self.target.network.peers));
+        let mut step = Move::new(Crash, nodes);
+        step.round = if self.chance(75) { next_round } else { 1 + self.rng.below(next_round) };
+        step.every = Some(1);
+        self.attempt.moves.push(step);
+    }
+
+    fn first_round(&mut self) -> u64 {
+        2 + self.rng.below(self.cycle() + 2)
+    }
+
+    /// The number of rounds in which all validators lead, or enough of a large network.
+    fn cycle(&self) -> u64 {
+        u64::from(self.target.validators).min(8)
     }
 
     /// A few moves that repeat, and hit only the faulty validators.

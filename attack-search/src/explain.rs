@@ -41,6 +41,9 @@ pub(crate) fn cast(target: &Target, attempt: &Attempt) -> Vec<String> {
     if attempt.has_twins && attempt.moves.is_empty() {
         all.push("The twins need no move. Who hears which of them first is chance.".to_owned());
     }
+    if target.goal == Goal::Liveness && attempt.moves.iter().any(|step| !step.repeats()) {
+        all.push("The moves that end are accidents, after which commits must go on.".to_owned());
+    }
     if target.goal == Goal::Safety && !attempt.moves.is_empty() {
         all.push(
             match faulty.is_empty() {
@@ -242,7 +245,7 @@ fn meaning_of_rounds(target: &Target, attempt: &Attempt) -> Option<String> {
     })
 }
 
-fn timeout(target: &Target) -> Duration {
+pub(crate) fn timeout(target: &Target) -> Duration {
     target.chain.rule().leader_timeout().unwrap_or(target.chain.block_time())
 }
 

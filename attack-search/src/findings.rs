@@ -3,8 +3,9 @@
 use serde::Serialize;
 use synod_scenario::{Scenario, stats};
 
-use crate::Goal;
+use crate::run::Run;
 use crate::target::Target;
+use crate::{Diagnosis, Goal};
 
 /// What a search has found. That it has found nothing proves nothing.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -22,19 +23,25 @@ pub struct Findings {
     pub tolerated: u32,
     /// Whether they may lie. Otherwise they only crash, and lose or delay messages.
     pub is_byzantine: bool,
-    /// The number of schedules that were tried. A search for safety ends at its first fork.
+    /// Whether the engine declares that it has too few live leaders in a row without them. Against
+    /// liveness, the search then has fewer faulty validators.
+    pub lacks_leaders: bool,
+    /// The number of schedules that were tried. A search for safety or liveness ends at its first
+    /// success.
     pub tries: u64,
+    /// The tries that have ended in a stall, apart from the attack on liveness.
+    pub stalls: Option<Stalls>,
     /// The number of all runs, with those that shrink and confirm.
     pub runs: u64,
     /// Whether the search was stopped.
     pub is_interrupted: bool,
-    /// The attack. `None` if no run has forked, or if fresh seeds show no damage.
+    /// The attack. `None` if no run has broken the property, or if fresh seeds show no damage.
     pub attack: Option<Attack>,
     /// The first run in which a lemma or an assertion has failed. It need not have forked. With
     /// another goal than safety, the first run that has forked takes its place.
     pub violation: Option<Violation>,
     /// The goal's figure without an attack. This and the next two are measured on the attack's
-    /// fresh seeds, and not for safety.
+    /// fresh seeds, and not for safety and liveness.
     pub baseline: Option<Estimate>,
     /// The worst crash of as many validators.
     pub crash: Option<Rival>,
@@ -70,6 +77,8 @@ pub struct Attack {
     pub confirmed: Option<Estimate>,
     /// Whether shrinking has come to its end.
     pub is_shrunk: bool,
+    /// What has led to its fork or deadlock, unless the search was stopped.
+    pub diagnosis: Option<Diagnosis>,
 }
 
 /// A run in which an engine's own check has failed, or a fork that was not the goal.
@@ -95,6 +104,19 @@ pub struct Violation {
     pub cast: Vec<String>,
     /// One sentence for each move.
     pub moves: Vec<String>,
+    /// As in [`Attack::diagnosis`], if the run has conflicting commits.
+    pub diagnosis: Option<Diagnosis>,
+}
+
+/// Tries at whose end a final block had been due for several timeouts. They may have recovered
+/// later.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Stalls {
+    /// Their number.
+    pub tries: u64,
+    /// The length of the longest stall.
+    pub seconds_max: f64,
 }
 
 /// A known fault with which an attack is compared.
@@ -134,7 +156,9 @@ impl Findings {
             faulty: target.faulty_count(),
             tolerated: target.tolerated,
             is_byzantine: target.is_byzantine,
+            lacks_leaders: target.lacks_leaders(&target.faulty_among(0..target.validators)),
             tries: 0,
+            stalls: None,
             runs: 0,
             is_interrupted: false,
             attack: None,
@@ -142,6 +166,15 @@ impl Findings {
             baseline: None,
             crash: None,
             written: None,
+        }
+    }
+
+    pub(crate) fn count_try(&mut self, run: &Run) {
+        self.tries += 1;
+        if let Some(stall) = run.stall.filter(|_| !run.breaks(self.goal)) {
+            let stalls = self.stalls.get_or_insert(Stalls { tries: 0, seconds_max: 0.0 });
+            stalls.tries += 1;
+            stalls.seconds_max = stalls.seconds_max.max(stall.length().as_secs_f64());
         }
     }
 }

@@ -15,6 +15,8 @@ use crate::SearchError;
 pub enum Goal {
     /// Two conflicting blocks that are final at honest nodes.
     Safety,
+    /// No more final blocks, although the network has healed.
+    Liveness,
     /// A high median latency for the clients of honest nodes.
     Latency,
     /// Few committed transactions per second.
@@ -25,22 +27,30 @@ pub enum Goal {
 
 impl Goal {
     /// All goals.
-    pub const ALL: [Self; 4] = [Self::Safety, Self::Latency, Self::Throughput, Self::Fairness];
+    pub const ALL: [Self; 5] =
+        [Self::Safety, Self::Liveness, Self::Latency, Self::Throughput, Self::Fairness];
 
     /// Its name in commands.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Safety => "safety",
+            Self::Liveness => "liveness",
             Self::Latency => "latency",
             Self::Throughput => "throughput",
             Self::Fairness => "fairness",
         }
     }
 
+    /// Whether it is a property that a run has or breaks. The others are matters of degree.
+    pub const fn is_property(self) -> bool {
+        matches!(self, Self::Safety | Self::Liveness)
+    }
+
     /// What its values measure.
     pub const fn figure(self) -> &'static str {
         match self {
             Self::Safety => "share of runs that fork",
+            Self::Liveness => "share of runs that stall",
             Self::Latency => "median latency",
             Self::Throughput => "throughput",
             Self::Fairness => "honest validators' share of the blocks",
@@ -50,7 +60,7 @@ impl Goal {
     /// A value with its unit.
     pub fn show(self, value: f64) -> String {
         match self {
-            Self::Safety | Self::Fairness => format!("{:.0} %", 100.0 * value),
+            Self::Safety | Self::Liveness | Self::Fairness => format!("{:.0} %", 100.0 * value),
             Self::Latency => crate::explain::seconds(value),
             Self::Throughput if value < 100.0 => format!("{value:.1} tx/s"),
             Self::Throughput => format!("{value:.0} tx/s"),
@@ -101,7 +111,7 @@ fn text_of(goal: Goal, about: &About, nodes: u32, slowdown: u64) -> String {
     let engine = about.name;
     let (seconds, rate, further) = match goal {
         // A run ends soon after its last move.
-        Goal::Safety => (60, 5.0, "chain.coins = 8".to_owned()),
+        Goal::Safety | Goal::Liveness => (60, 5.0, "chain.coins = 8".to_owned()),
         Goal::Latency => (40, 10.0, "chain.coins = 50\nchain.payments = 'gossip'".to_owned()),
         // Without a limit, the network would catch up after any pause. The load fills half of the
         // leader's uplink, or of three uplinks if each validator spreads its own transactions.

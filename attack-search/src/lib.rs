@@ -9,10 +9,12 @@
 
 mod attempt;
 mod damage;
+mod diagnosis;
 mod draw;
 mod explain;
 mod findings;
 mod goal;
+mod liveness;
 mod run;
 mod runner;
 mod safety;
@@ -23,7 +25,8 @@ use std::path::PathBuf;
 use synod_parallel::ParallelMap;
 use synod_scenario::{Scenario, ScenarioError, Watch};
 
-pub use self::findings::{Attack, Estimate, Findings, Rival, Violation};
+pub use self::diagnosis::{Diagnosis, Transcript};
+pub use self::findings::{Attack, Estimate, Findings, Rival, Stalls, Violation};
 pub use self::goal::{Goal, network};
 use self::runner::Runner;
 pub use self::runner::{Progress, Stage};
@@ -93,9 +96,15 @@ impl Search {
         let mut findings = Findings::none(&target);
         let mut runner = Runner::new(&target, self.threads, watch);
         if let Some(habits) = Habits::learn(&mut runner)? {
-            let search = if self.goal == Goal::Safety { safety::search } else { damage::search };
+            let search = if self.goal.is_property() { safety::search } else { damage::search };
             // After a stop, the findings are what they were then.
             _ = search(&mut runner, &habits, &mut findings);
+        }
+        if let Some(attack) = findings.attack.as_mut().filter(|_| self.goal.is_property()) {
+            attack.diagnosis = runner.diagnose(&attack.scenario);
+        }
+        if let Some(violation) = findings.violation.as_mut().filter(|it| !it.is_assertion) {
+            violation.diagnosis = runner.diagnose(&violation.scenario);
         }
         findings.runs = runner.runs;
         findings.is_interrupted = runner.is_stopped;

@@ -4,19 +4,58 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use synod_collections::Collect;
 use synod_machine::Time;
-use synod_scenario::history::{Fork, MoveChange, RoundStart};
+use synod_scenario::history::{Fork, MoveChange, RoundStart, Stall};
 use synod_scenario::measure::{LoggedTx, Measurement, Throughput};
 use synod_scenario::{ScenarioPlan, Trial, advance};
 use synod_sim::{RunStatus, World};
 
+use crate::target::Target;
+use crate::{Goal, liveness};
+
 /// When a run ends.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Length {
-    /// At a fork, or this many rounds after the last move. Nothing is measured.
+    /// At a fork or a deadlock, or when a block is final that was made after each validator could
+    /// have had its turn in the healed network. Nothing is measured.
+    UntilCommit,
+    /// At a fork or a deadlock, when a block that was made after the last move is final at all
+    /// honest nodes, or this many rounds after that move. Nothing is measured.
     UntilFork { rounds_after: u64 },
     /// At the scenario's end.
     Whole,
+}
+
+impl Length {
+    /// Whether the outcome of a run is settled. Its moves end with `last_round`.
+    fn is_reached(self, target: &Target, world: &World<Trial>, last_round: u64) -> bool {
+        let trial = world.experiment();
+        let history = trial.history();
+        let end_of =
+            |round: u64| history.rounds.iter().find(|it| it.number > round).map(|it| it.at);
+        let is_after = |made_at: Option<Time>, round: u64| {
+            let healed = end_of(round).zip(trial.calm_since());
+            healed.is_some_and(|(end, calm)| made_at > Some(end.max(calm)))
+        };
+        let has_passed = match self {
+            Self::UntilCommit => {
+                is_after(trial.final_anywhere_until(), last_round + u64::from(target.validators))
+            }
+            Self::UntilFork { rounds_after } => {
+                end_of(last_round + rounds_after).is_some()
+                    || is_after(trial.final_everywhere_until(), last_round)
+            }
+            Self::Whole => return false,
+        };
+        has_passed || history.fork.is_some() || is_deadlocked(target, world)
+    }
+}
+
+fn is_deadlocked(target: &Target, world: &World<Trial>) -> bool {
+    let trial = world.experiment();
+    let stall = trial.standstill(world.net());
+    stall.is_some_and(|it| it.length() > liveness::patience(target, trial.history().moves))
 }
 
 /// What has happened in a run.
@@ -25,11 +64,17 @@ pub(crate) struct Run {
     pub(crate) seed: u64,
     pub(crate) fork: Option<Fork>,
     pub(crate) failure: Option<Failure>,
+    /// The stall at its end, if that is [notable](liveness::notable) and it has not forked.
+    pub(crate) stall: Option<Stall>,
+    /// Whether the stall has outlasted the search's [patience](liveness::patience).
+    pub(crate) is_deadlock: bool,
     pub(crate) rounds: Vec<RoundStart>,
     pub(crate) changes: Vec<MoveChange>,
     pub(crate) counts: BTreeMap<&'static str, u64>,
     /// The kinds of messages that were sent.
     pub(crate) kinds: Vec<&'static str>,
+    /// How many of each.
+    pub(crate) sent: BTreeMap<&'static str, u64>,
     pub(crate) events: u64,
     pub(crate) end: Time,
     /// When the first committed transaction was submitted, and when it was committed.
@@ -57,29 +102,23 @@ const EVENTS_PER_LOOK: u64 = 100;
 impl Run {
     /// Runs a plan whose moves end with `last_round`. `None` if it is stopped.
     pub(crate) fn of(
+        target: &Target,
         plan: ScenarioPlan,
         length: Length,
         last_round: u64,
         events_max: u64,
         is_stopped: &AtomicBool,
     ) -> Option<Self> {
-        let end = plan.stop.time;
+        let end = if matches!(length, Length::Whole) { target.usual_end } else { plan.stop.time };
         let mut world = Trial::world(plan);
         world.parts_mut().0.keep_arrivals();
         let assertion = loop {
             let status = advance(&mut world, end, EVENTS_PER_LOOK);
-            let history = world.experiment().history();
-            let round = history.rounds.last().map_or(0, |it| it.number);
-            let is_over = match length {
-                Length::UntilFork { rounds_after } => {
-                    history.fork.is_some() || round > last_round + rounds_after
-                }
-                Length::Whole => false,
-            };
             match status {
                 Err(broken) => break Some(broken.reason),
                 _ if is_stopped.load(Ordering::Relaxed) => return None,
-                Ok(status) if is_over || status != RunStatus::Paused => break None,
+                Ok(status) if status != RunStatus::Paused => break None,
+                Ok(_) if length.is_reached(target, &world, last_round) => break None,
                 Ok(_) if world.net().stats().events > events_max => {
                     break Some(format!("the run has not ended after {events_max} events"));
                 }
@@ -89,9 +128,23 @@ impl Run {
         let mut run = Self::read(&world, assertion);
         let has_ended = !run.failure.as_ref().is_some_and(|it| it.is_assertion);
         if has_ended && matches!(length, Length::Whole) {
-            run.measure(&world);
+            run.measure(&world, end);
+        }
+        if has_ended && run.fork.is_none() {
+            let stall = world.experiment().standstill(world.net());
+            run.stall = stall.filter(|it| it.length() >= liveness::notable(target));
+            run.is_deadlock = is_deadlocked(target, &world);
         }
         Some(run)
+    }
+
+    /// Whether it breaks the property that a goal names.
+    pub(crate) const fn breaks(&self, goal: Goal) -> bool {
+        match goal {
+            Goal::Fairness | Goal::Latency | Goal::Throughput => false,
+            Goal::Liveness => self.is_deadlock,
+            Goal::Safety => self.fork.is_some(),
+        }
     }
 
     /// Whether it has neither forked nor failed a check.
@@ -143,6 +196,7 @@ impl Run {
             changes: history.moves.to_vec(),
             counts: history.counts.clone(),
             kinds: traffic.iter().map(|it| it.kind).collect(),
+            sent: traffic.iter().map(|it| (it.kind, it.sent.messages)).collect_map(),
             events: world.net().stats().events,
             end: world.net().now(),
             ..Self::default()
@@ -150,9 +204,8 @@ impl Run {
     }
 
     /// Only honest nodes have clients, so all transactions count.
-    fn measure(&mut self, world: &World<Trial>) {
+    fn measure(&mut self, world: &World<Trial>, end: Time) {
         let trial = world.experiment();
-        let end = trial.scenario_plan().stop.time;
         let window = window(end);
         let mut log = Measurement::so_far(world).log;
         let span = |tx: &LoggedTx| Some((tx.submitted?, tx.client_latency));

@@ -1,10 +1,13 @@
 //! Spreads the runs of a search over threads, counts them, and reports the progress.
 
+use std::iter;
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_parallel::ParallelMap;
-use synod_scenario::Watch;
+use synod_scenario::{Scenario, Watch};
 
+use crate::Diagnosis;
 use crate::attempt::Attempt;
 use crate::run::{Length, Run};
 use crate::safety::Found;
@@ -122,7 +125,7 @@ impl<'a> Runner<'a> {
             let draw = |seed| attempt.scenario(&target.network, seed).draw_in(seed, &target.folder);
             // Some seeds may draw no topology. The search's own was checked.
             let plan = draw(seed).or_else(|_| draw(target.seed)).expect("the attempt is valid");
-            let run = Run::of(plan, length, attempt.last_round(), events_max, is_stopped)?;
+            let run = Run::of(target, plan, length, attempt.last_round(), events_max, is_stopped)?;
             Some((attempt, run))
         };
         _ = self.threads.run(attempts, work, |result| {
@@ -136,6 +139,28 @@ impl<'a> Runner<'a> {
             if self.is_stopped { ControlFlow::Break(()) } else { flow }
         });
         if self.is_stopped { Err(Stopped) } else { Ok(()) }
+    }
+
+    /// Runs a scenario that forks or stalls, to see why. `None` if the search is stopped.
+    pub(crate) fn diagnose(&mut self, scenario: &Scenario) -> Option<Diagnosis> {
+        if self.is_stopped {
+            return None;
+        }
+        let plan = scenario.draw_in(scenario.seed, &self.target.folder).ok()?;
+        let work = |plan, is_stopped: &AtomicBool| {
+            let watch =
+                || if is_stopped.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
+            Some(Diagnosis::of_scenario(scenario, plan, &watch))
+        };
+        let mut diagnosis = None;
+        _ = self.threads.run(iter::once(plan), work, |result| {
+            if let Some(found) = result {
+                diagnosis = found;
+            }
+            self.is_stopped = (self.watch)(&self.progress) == Watch::Stop;
+            if self.is_stopped { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        });
+        diagnosis
     }
 
     /// Runs an attempt with each of the seeds.

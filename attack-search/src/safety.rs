@@ -1,4 +1,4 @@
-//! The search for a fork, and the shrinking of runs that fail.
+//! The search for a fork or a deadlock, and the shrinking of runs that fail.
 
 use std::ops::ControlFlow;
 
@@ -12,7 +12,7 @@ use crate::draw::Draw;
 use crate::run::{Failure, Length, Run};
 use crate::runner::{Runner, Stage, Stopped};
 use crate::target::{Habits, Target};
-use crate::{Attack, Estimate, Findings, Goal, Violation, explain};
+use crate::{Attack, Estimate, Findings, Goal, Violation, explain, liveness};
 
 /// An attempt with the run in which it has succeeded.
 #[derive(Clone)]
@@ -44,71 +44,92 @@ pub(crate) fn search(
     findings: &mut Findings,
 ) -> Result<(), Stopped> {
     let target = runner.target;
-    let length = Length::UntilFork { rounds_after: habits.lag + 3 };
+    let goal = target.goal;
+    let length = if goal == Goal::Liveness {
+        Length::UntilCommit
+    } else {
+        Length::UntilFork { rounds_after: habits.lag + 3 }
+    };
+    let mut success: Option<Found> = None;
+    let mut failed: Option<Found> = None;
+    let mut judge = |found: Found| {
+        let is_first_failure = failed.is_none() && found.run.failure.is_some();
+        if is_first_failure || unsought_fork(target, &found.run).is_some() {
+            found.clone().keep_if_worse(&mut failed);
+        }
+        success = Some(found).filter(|it| it.run.breaks(goal));
+        if success.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    };
     let without_faults = Found { attempt: Attempt::default(), run: habits.run.clone(), number: 0 };
-    let mut fork = Some(without_faults.clone()).filter(|it| it.run.fork.is_some());
-    let mut failed = Some(without_faults).filter(|it| it.run.failure.is_some());
     let mut searched = Ok(());
-    if fork.is_none() {
+    if judge(without_faults).is_continue() {
         runner.begin(Stage::Searching, Some(target.tries));
-        let mut attempts = (0..target.tries).map(|number| {
-            (Draw::new(target, habits, number).against_safety(), target.seed_of("try", number))
-        });
+        let mut attempts = (0..target.tries).map(|it| Draw::against_property(target, habits, it));
         searched = runner.each(&mut attempts, length, &mut |attempt, run, _| {
-            findings.tries += 1;
-            let found = Found { attempt, run, number: findings.tries };
-            if failed.is_none() && found.run.failure.is_some() {
-                failed = Some(found.clone());
-            }
-            fork = Some(found).filter(|it| it.run.fork.is_some());
-            if fork.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            findings.count_try(&run);
+            judge(Found { attempt, run, number: findings.tries })
         });
     }
     findings.violation = failed.as_ref().map(|found| violation(target, found));
-    let Some(mut fork) = fork else {
+    let Some(mut found) = success else {
         searched?;
         return failed.map_or(Ok(()), |found| shrink_violation(runner, found, length, findings));
     };
 
-    let moves_drawn = fork.attempt.moves.len();
-    let length = if fork.number == 0 { Length::Whole } else { length };
-    let shrunk = searched.and_then(|()| shrink(runner, &mut fork, length, &|it| it.fork.is_some()));
-    findings.attack = Some(attack(target, habits, &fork, moves_drawn, shrunk.is_ok()));
+    let moves_drawn = found.attempt.moves.len();
+    let length = if found.number == 0 { Length::Whole } else { length };
+    let shrunk = searched.and_then(|()| shrink(runner, &mut found, length, &|it| it.breaks(goal)));
+    findings.attack = Some(attack(target, habits, &found, moves_drawn, shrunk.is_ok()));
     shrunk?;
 
     runner.begin(Stage::Confirming, Some(FRESH_SEEDS));
-    let mut runs = runner.repeat(&fork.attempt, &target.seeds("fresh", FRESH_SEEDS), length)?;
-    runs.retain(|run| run.fork.is_some());
+    let mut runs = runner.repeat(&found.attempt, &target.seeds("fresh", FRESH_SEEDS), length)?;
+    runs.retain(|run| run.breaks(goal));
     let confirmed = Some(Estimate::of_share(runs.len() as u64, FRESH_SEEDS));
-    if !fork.run.has_plain_fork()
+    if !found.run.has_plain_fork()
         && let Some(plain) = runs.into_iter().find(Run::has_plain_fork)
     {
-        fork.run = plain;
+        found.run = plain;
     }
     findings.attack =
-        Some(Attack { confirmed, ..attack(target, habits, &fork, moves_drawn, true) });
+        Some(Attack { confirmed, ..attack(target, habits, &found, moves_drawn, true) });
     Ok(())
 }
 
 fn attack(
     target: &Target,
     habits: &Habits,
-    fork: &Found,
+    found: &Found,
     moves_drawn: usize,
     is_shrunk: bool,
 ) -> Attack {
+    let Found { attempt, run, number } = found;
+    let (scenario, effects) = match run.stall {
+        Some(stall) => {
+            let mut scenario = replay(target, found, false);
+            let patience = liveness::patience(target, &run.changes);
+            scenario.stall_max = Some(Span::from_millis(patience.as_millis() as u64));
+            (scenario, liveness::effects(run, stall))
+        }
+        None => (
+            replay(target, found, !attempt.has_schedule()),
+            explain::fork(target, habits, attempt, run),
+        ),
+    };
+    let faulty = attempt.culprits(target.validators);
     Attack {
-        scenario: replay(target, fork, !fork.attempt.has_schedule()),
-        found_at: fork.number,
-        faulty: fork.attempt.faulty.clone(),
-        is_tolerated: target.tolerates(&fork.attempt.faulty),
-        cast: explain::cast(target, &fork.attempt),
-        moves: explain::moves(&fork.attempt, &fork.run),
+        scenario,
+        found_at: *number,
+        is_tolerated: target.tolerates(&faulty),
+        faulty,
+        cast: explain::cast(target, attempt),
+        moves: explain::moves(attempt, run),
         moves_drawn,
-        effects: explain::fork(target, habits, &fork.attempt, &fork.run),
+        effects,
         value: 1.0,
         confirmed: None,
         is_shrunk,
+        diagnosis: None,
     }
 }
 
@@ -146,6 +167,7 @@ pub(crate) fn violation(target: &Target, found: &Found) -> Violation {
         is_tolerated: target.tolerates(&found.attempt.faulty),
         cast: explain::cast(target, &found.attempt),
         moves: explain::moves(&found.attempt, &found.run),
+        diagnosis: None,
     }
 }
 
@@ -197,8 +219,10 @@ fn replay(target: &Target, found: &Found, needs_oracles: bool) -> Scenario {
     scenario.about = explain::summary(target);
     scenario.checks = [if needs_oracles { Check::Oracles } else { Check::Agreement }].into();
     let mut shorter = scenario.clone();
-    let seconds = found.run.end.0 / 1_000_000_000 + 2;
-    shorter.stop.time = Span::from_millis(1_000 * seconds).min(scenario.stop.time);
+    let millis = found.run.end.0.div_ceil(1_000_000);
+    // A stall is judged at the end, and nothing is known of later times.
+    let millis = if found.run.is_deadlock { millis } else { (millis / 1_000 + 2) * 1_000 };
+    shorter.stop.time = Span::from_millis(millis).min(scenario.stop.time);
     // The genesis may have as many UTXOs as the length of the run needs.
     let genesis = |it: &Scenario| it.draw_in(it.seed, &target.folder).ok().map(|it| it.chain.id());
     if genesis(&shorter) == genesis(&scenario) { shorter } else { scenario }

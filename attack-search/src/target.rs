@@ -6,17 +6,20 @@ use std::sync::Arc;
 use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{EngineType, Faults, ValidatorId};
-use synod_machine::Rng;
+use synod_machine::{Rng, Time};
 use synod_scenario::{Scenario, ScenarioPlan};
+use synod_sim::model::Span;
 
 use crate::attempt::Attempt;
 use crate::run::{Length, Run};
 use crate::runner::{Runner, Stage};
-use crate::{Goal, Search, SearchError};
+use crate::{Goal, Search, SearchError, liveness};
 
 /// A search whose settings are checked.
 pub(crate) struct Target {
     pub(crate) network: Scenario,
+    /// The end of runs that measure. Against liveness, the network lasts longer.
+    pub(crate) usual_end: Time,
     pub(crate) folder: PathBuf,
     pub(crate) goal: Goal,
     pub(crate) tries: u64,
@@ -42,7 +45,11 @@ pub(crate) struct Habits {
 
 impl Target {
     pub(crate) fn new(search: &Search) -> Result<Self, SearchError> {
-        let plan = search.network.draw_in(search.seed, &search.folder)?;
+        let mut network = search.network.clone();
+        if search.goal == Goal::Liveness {
+            network.stop.time = liveness::length_max(network.stop.time);
+        }
+        let plan = network.draw_in(search.seed, &search.folder)?;
         check_network(search, &plan).map_err(SearchError::Unsuitable)?;
         let chain = plan.chain;
         let about = chain.about();
@@ -55,7 +62,8 @@ impl Target {
         };
         adversaries.retain(|name| !["honest", "twins"].contains(name));
         let mut target = Self {
-            network: search.network.clone(),
+            network,
+            usual_end: Time(search.network.stop.time.nanos()),
             folder: search.folder.clone(),
             goal: search.goal,
             tries: search.tries,
@@ -80,6 +88,14 @@ impl Target {
         let stake = self.chain.stakes().sum(faulty.iter().map(|it| ValidatorId(*it as u8)));
         let is_other_kind = self.is_byzantine && self.chain.about().faults == Faults::Crashes;
         faulty.is_empty() || (!is_other_kind && stake <= self.chain.faulty_stake_max())
+    }
+
+    /// Whether the engine tolerates these validators, but has too few leaders in a row for commits
+    /// without them.
+    pub(crate) fn lacks_leaders(&self, faulty: &[u32]) -> bool {
+        let is_live = |validator: ValidatorId| !faulty.contains(&u32::from(validator.0));
+        self.tolerates(faulty)
+            && self.chain.other().is_some_and(|rule| !rule.has_enough_leaders(&is_live))
     }
 
     /// The greatest number of faulty validators.
@@ -127,6 +143,7 @@ impl Target {
         // A fork needs two honest validators.
         let (min, max) = match self.goal {
             Goal::Safety => (0, validators.saturating_sub(2)),
+            Goal::Liveness => (0, validators - 1),
             Goal::Fairness | Goal::Latency | Goal::Throughput => (1, validators - 1),
         };
         match self.given {
@@ -163,8 +180,11 @@ fn check_network(search: &Search, plan: &ScenarioPlan) -> Result<(), String> {
         Err("the search needs an open load, which no attack can slow down; set `load.rate`".into())
     } else if network.stop.blocks.is_some() {
         Err("the search compares runs of equal length; remove `stop.blocks`".to_owned())
-    } else if search.goal == Goal::Safety && !chain.has_finality() {
-        Err(format!("{name} makes no block final, so it has no safety to break; use another goal"))
+    } else if network.stall_max.is_some() {
+        Err("the search allows for timeouts that have grown; remove `stall-max`".to_owned())
+    } else if search.goal.is_property() && !chain.has_finality() {
+        let goal = search.goal.name();
+        Err(format!("{name} makes no block final, so it has no {goal} to break; use another goal"))
     } else if search.tries == 0 {
         Err("the search needs at least one try".to_owned())
     } else {
@@ -187,7 +207,7 @@ impl Habits {
         let Some(first_commit) = run.first_commit else {
             return Err(SearchError::Unsuitable(format!(
                 "no transaction is committed within {} even without an attack; raise `stop.time`",
-                runner.target.network.stop.time
+                Span::from_nanos(runner.target.usual_end.0)
             )));
         };
         runner.limit_events(&run);

@@ -44,6 +44,9 @@ fn two_byzantine_validators_of_four_fork_a_chain_and_the_saved_scenario_does_so_
         assert!(!attack.is_tolerated);
         assert!(attack.is_shrunk && attack.moves.len() <= 3, "{attack:#?}");
         assert!(attack.confirmed.is_some_and(|share| share.low > 0.0), "{attack:#?}");
+        let told = attack.diagnosis.as_ref().expect("a fork has branches").to_string();
+        assert!(told.starts_with("The two branches, from their common block"), "{told}");
+        assert!(told.contains("`vote` from p") || told.contains("`commit` from p"), "{told}");
 
         let scenario = Scenario::parse(&attack.scenario.to_toml()).expect("it is valid");
         let plan = scenario.draw_in(scenario.seed, ".".as_ref()).expect("it is valid");
@@ -55,17 +58,42 @@ fn two_byzantine_validators_of_four_fork_a_chain_and_the_saved_scenario_does_so_
 
 #[test]
 fn a_few_tries_fork_no_engine_within_its_faults() {
-    check_no_fork(20);
+    check_nothing_found(Goal::Safety, 20);
 }
 
 #[test]
 fn ten_thousand_tries_fork_no_engine_within_its_faults() {
-    check_no_fork(10_000);
+    check_nothing_found(Goal::Safety, 10_000);
 }
 
-fn check_no_fork(tries: u64) {
+#[test]
+fn a_few_tries_stall_no_engine_within_its_faults() {
+    check_nothing_found(Goal::Liveness, 8);
+}
+
+#[test]
+fn two_thousand_tries_stall_no_engine_within_its_faults() {
+    check_nothing_found(Goal::Liveness, 2_000);
+}
+
+#[test]
+fn two_validators_of_four_stall_a_chain_and_the_saved_scenario_does_so_again() {
+    let mut search = search(Goal::Liveness, "pbft", 20);
+    search.faulty = Some(2);
+    search.network.load.as_mut().expect("it has a load").rate = Some(1.0);
+    let attack = run(&search).attack.expect("two validators are no quorum");
+    assert!(attack.faulty.len() == 2 && !attack.is_tolerated, "{attack:#?}");
+
+    let scenario = Scenario::parse(&attack.scenario.to_toml()).expect("it is valid");
+    let plan = scenario.draw_in(scenario.seed, ".".as_ref()).expect("it is valid");
+    let broken = examine(plan, &RunOptions::default(), |_| Watch::GoOn).broken;
+    let reason = broken.expect("it stalls").reason;
+    assert!(reason.starts_with("no progress: "), "{reason}");
+}
+
+fn check_nothing_found(goal: Goal, tries: u64) {
     for about in engines().filter(|about| !about.profile().is_probabilistic) {
-        let findings = run(&search(Goal::Safety, about.name, tries));
+        let findings = run(&search(goal, about.name, tries));
         assert!(findings.attack.is_none() && findings.violation.is_none(), "{findings:#?}");
         assert_eq!(findings.tries, tries);
     }

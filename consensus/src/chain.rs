@@ -16,7 +16,7 @@ use synod_machine::Time;
 
 use crate::adversary::Behaviour;
 use crate::engine::{About, EngineError, OtherRule, Stakes};
-use crate::other::Selections;
+use crate::other::{Lie, Selections};
 use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
 
@@ -37,6 +37,7 @@ pub struct Chain {
     trusted_block: Option<BlockId>,
     has_finality: bool,
     is_simulated: bool,
+    lies: Vec<Lie>,
     selections: Arc<Selections>,
 }
 
@@ -192,6 +193,7 @@ impl Chain {
             bundling: Bundling::NONE,
             trusted_block: None,
             is_simulated: true,
+            lies: Vec::new(),
             selections: Arc::default(),
             genesis,
             block,
@@ -232,6 +234,18 @@ impl Chain {
     pub fn with_bundling(self: Arc<Self>, bundling: Bundling) -> Arc<Self> {
         assert!(self.is_simulated, "real nodes have no bundles");
         Arc::new(Self { bundling, ..Arc::unwrap_or_clone(self) })
+    }
+
+    /// The same chain for a simulation in which validators tell these lies.
+    #[doc(hidden)]
+    pub fn with_lies(self: Arc<Self>, lies: Vec<Lie>) -> Arc<Self> {
+        Arc::new(Self { lies, ..Arc::unwrap_or_clone(self) })
+    }
+
+    /// See [`Self::with_lies`].
+    #[doc(hidden)]
+    pub fn lies(&self) -> &[Lie] {
+        &self.lies
     }
 
     /// The same chain for a new peer that follows only branches with this block, however heavy

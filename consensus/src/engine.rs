@@ -47,7 +47,7 @@ pub use crate::other::{
     Stakes, Stamp, SwarmSetting, Verified, added, register, seal_of,
 };
 #[doc(hidden)]
-pub use crate::other::{Variant, register_fallback, register_variant};
+pub use crate::other::{Lie, LieSubject, Variant, register_fallback, register_variant};
 pub use crate::pbft::ValidatorId;
 pub use crate::rule::era_ancestry;
 pub use crate::{HeaderError, Params, PaymentRoute};

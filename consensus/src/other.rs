@@ -10,6 +10,7 @@ mod builder;
 mod config;
 mod given;
 mod host;
+mod lie;
 mod message;
 mod oracle;
 mod registry;
@@ -45,6 +46,7 @@ pub(crate) use self::config::{fields_of, parse_own};
 pub use self::given::SharedParams;
 pub(crate) use self::given::{STAKES, UNWEIGHED};
 use self::host::Host;
+pub use self::lie::{Lie, LieSubject};
 pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{

@@ -475,9 +475,11 @@ fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
         return Exit::Usage;
     }
     let is_engine = |text: &str| text.ends_with(" <ENGINE>") || text == "[ENGINE]";
-    if quoted_arguments(&error).iter().any(|(_, text)| is_engine(text)) {
-        let tip = vec![hints::LOAD_PROTOCOL.into()];
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tip));
+    let quoted = quoted_arguments(&error);
+    let is_python = quoted.iter().any(|(_, text)| text.ends_with(".py"));
+    if is_python || quoted.iter().any(|(_, text)| is_engine(text)) {
+        let tip = if is_python { hints::PYTHON_FILE.to_owned() } else { hints::unknown_engine() };
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     match error.print() {
         _ if error.use_stderr() => Exit::Usage,

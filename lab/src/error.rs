@@ -129,7 +129,12 @@ impl CommandError {
         }
         // Files name their engine to serde, which leaves only the text of the error.
         if self.to_string().contains("unknown engine `") {
-            return Some(hints::LOAD_PROTOCOL.to_owned());
+            return Some(hints::unknown_engine());
+        }
+        if let Self::Scenario { path, .. } = self
+            && path.extension().is_some_and(|extension| extension == "py")
+        {
+            return Some(hints::PYTHON_FILE.to_owned());
         }
         let hint = match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => {

@@ -8,8 +8,19 @@ use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
 
 /// The hint for an engine that the program does not have.
-pub(crate) const LOAD_PROTOCOL: &str =
-    "`--protocol FILE` or SYNOD_PROTOCOL loads a protocol of your own";
+const LOAD_PROTOCOL: &str = "`--protocol FILE` or SYNOD_PROTOCOL loads a protocol of your own";
+
+/// The hint for a Python file where something else is expected.
+pub(crate) const PYTHON_FILE: &str =
+    "`--protocol FILE` loads a protocol in Python, and `--consensus` takes the `name` of its class";
+
+/// The hint for an unknown engine. A loaded protocol need not have the name of its file.
+pub(crate) fn unknown_engine() -> String {
+    let loaded = synod_subprocess::loaded().into_iter();
+    let names = loaded.map(|it| format!("`{}` has the engine `{}`", it.given(), it.name()));
+    let parts = Vec::from_iter(names.chain([LOAD_PROTOCOL.to_owned()]));
+    synod_text::escape::line(&parts.join("; ")).into_owned()
+}
 
 /// The hint for an error, if there is one.
 pub(crate) fn hint(error: &LocalnetError) -> Option<String> {

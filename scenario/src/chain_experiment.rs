@@ -2,9 +2,11 @@
 //! churn of a plan.
 
 mod clients;
+mod conflict;
 mod engine_log;
 mod fault_actions;
 mod limits;
+mod liveness;
 mod parts;
 mod payments;
 mod schedule;
@@ -26,11 +28,12 @@ use synod_dht::gossip::{self, GossipItem};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
 use synod_ledger::{Block, BlockId, CompactTarget, Payload, PublicKey, Tx, TxId, digest};
-use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
+use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time, Wire};
 use synod_peer::{Behaviour, Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
+use self::conflict::ConflictWatch;
 use self::engine_log::EngineLog;
 pub(crate) use self::limits::LimitLog;
 use self::schedule::Schedule;
@@ -38,7 +41,7 @@ use self::starts::Starts;
 use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
-use crate::measure::{LoadSamples, SwitchLog};
+use crate::measure::{LoadSamples, RunLog, SwitchLog};
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::{check_disk_loss, check_mining_tip, check_view_start};
@@ -133,6 +136,7 @@ pub struct Trial {
     pub(crate) load_samples: LoadSamples,
     pub(crate) switch_log: SwitchLog,
     refused_switch: Option<String>,
+    conflict_watch: ConflictWatch,
     churn: Vec<(PeerId, ChurnSchedule)>,
     /// Nodes that a fault action stopped. Churn does not start them.
     kept_down: BTreeSet<PeerId>,
@@ -204,6 +208,7 @@ impl Trial {
             load_samples: LoadSamples::default(),
             switch_log: SwitchLog::default(),
             refused_switch: None,
+            conflict_watch: ConflictWatch::default(),
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             starts: Starts::new(plan.graph.peer_count()),
@@ -466,6 +471,7 @@ impl Trial {
             ReplicaEvent::Tip { tip, height, depth } => {
                 let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
+                self.look_for_conflict(net);
                 self.note_leader(net, peer, height);
                 self.load_samples.on_tip(net, &self.limits, &self.observed);
                 self.on_committed_blocks(net, peer);
@@ -479,8 +485,10 @@ impl Trial {
             }
             ReplicaEvent::Other(event) => {
                 let is_honest = !self.plan.adversaries.contains_key(&peer);
-                if matches!(event, EngineEvent::Round(_)) {
-                    self.on_progress(net, peer);
+                match event {
+                    EngineEvent::Count(RunLog::ROUNDS) => self.on_round_counted(net, peer),
+                    EngineEvent::Round(_) => self.on_progress(net, peer),
+                    _ => {}
                 }
                 if let EngineEvent::Decided(block) = event
                     && let Some(replica) = net.full_peer(peer).map(Peer::replica)
@@ -500,6 +508,7 @@ impl Trial {
                 }
                 self.limits.on_engine_event(&event);
                 self.engine_log.on_event(net.now(), peer, event, is_honest);
+                self.look_for_conflict(net);
             }
             ReplicaEvent::Primary { view, .. } => {
                 self.observed.view = self.observed.view.max(view);
@@ -624,6 +633,11 @@ impl Experiment for Trial {
         } else if let Some(reach) = &mut self.reach {
             reach.on_send(peer, to, message);
         }
+    }
+
+    fn lost_to(&self, net: &NetOf<Self>, peer: PeerId, message: &Message) -> Vec<PeerId> {
+        let round = self.sending_round(net, peer);
+        round.map_or_else(Vec::new, |round| self.deaf_to(net, peer, Wire::kind(message), round))
     }
 
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {

@@ -12,6 +12,7 @@ use synod_machine::Time;
 use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 
 use crate::config::Check;
+use crate::observe::FORK;
 use crate::oracle;
 use crate::run::{EVENTS_PER_REPORT, progress};
 use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
@@ -47,6 +48,20 @@ pub struct CheckedRun {
     pub broken: Option<Broken>,
     /// Whether `watch` stopped the run.
     pub is_interrupted: bool,
+}
+
+impl CheckedRun {
+    /// The conflicting commits for which the run has failed. The oracles report them later, and may
+    /// name a lemma that they violate.
+    #[doc(hidden)]
+    pub fn conflict(&self) -> Option<&Broken> {
+        let trial = self.world.experiment();
+        let conflict = trial.conflict()?;
+        let reason = &self.broken.as_ref()?.reason;
+        let mut wordings =
+            [conflict.reason.as_str(), FORK].into_iter().chain(trial.history().lemma);
+        wordings.any(|it| reason.contains(it)).then_some(conflict)
+    }
 }
 
 /// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps.
@@ -110,6 +125,9 @@ fn run_with_oracles(
     let mut end = End::World(RunStatus::Until);
     let verdict = oracle::run_world_with_oracles(&mut world, |world, until| {
         end = drive(world, until, options.steps_max, &mut pending_trace, started_at, watch)?;
+        if let Some(conflict) = world.experiment().stopping_conflict() {
+            return Err(conflict.clone());
+        }
         Ok(if let End::World(status) = end { Some(status) } else { None })
     });
     let (status, failed) = match end {
@@ -124,6 +142,7 @@ fn run_with_oracles(
     let reason = verdict.to_string();
     let violation =
         (!verdict.is_pass()).then(|| Broken { step: net.stats().steps, at: net.now(), reason });
+    let violation = world.experiment().stopping_conflict().cloned().or(violation);
     let outcome = Outcome::of(&world, status, started_at.elapsed());
     let is_interrupted = matches!(end, End::Interrupted);
     CheckedRun { world, outcome, broken: violation.or(failed), is_interrupted }
@@ -194,7 +213,8 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
         match check {
             Check::Agreement => {
                 if let Some(reason) = trial.conflicting_commits() {
-                    return broken(reason);
+                    let dated = trial.conflict().filter(|it| it.reason == reason);
+                    return dated.cloned().or_else(|| broken(reason));
                 }
                 let expected = trial.scenario_plan().stop.blocks;
                 let height = trial.observed().height();
@@ -213,7 +233,7 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
             Check::Oracles => {}
         }
     }
-    None
+    broken(trial.deadlock(net)?.to_string())
 }
 
 /// A CSV table of all blocks: finder, time, parent, and the times at which given shares of the
@@ -255,14 +275,31 @@ fn seconds(at: Time) -> String {
     format!("{}.{:09}", at.0 / 1_000_000_000, at.0 % 1_000_000_000)
 }
 
-/// Formats a trace event on one line.
+/// Formats a trace event on one line, with the contents of a message.
 pub fn show(event: &TraceEvent) -> String {
     // A trace has no kind for a printed line, because that enum is closed.
     let title = match event.what == TraceEventKind::Command && event.name == "print" {
         true => format!("print: {}", event.text),
         false => event.title(|peer| format!("peer {}", peer.0)),
     };
-    format!("{}  peer {}  {title}", event.at, event.peer.0)
+    let line = format!("{}  peer {}  {title}", event.at, event.peer.0);
+    if matches!(event.what, TraceEventKind::Message { .. } | TraceEventKind::Sent { .. }) {
+        return format!("{line}: {}", message_contents(&event.text));
+    }
+    line
+}
+
+/// The text of a message in traces, without the variants that only route it. It may be cut short.
+#[doc(hidden)]
+pub fn message_contents(mut text: &str) -> &str {
+    for route in
+        ["Discovery(", "Gossip(", "Relay(", "Replica(", "Agreement(", "Other(", "Protocol("]
+    {
+        if let Some(inner) = text.strip_prefix(route) {
+            text = inner.strip_suffix(')').unwrap_or(inner);
+        }
+    }
+    text
 }
 
 #[cfg(test)]
@@ -294,6 +331,12 @@ mod tests {
             "the recording must begin after the peers have started, but began with: {}",
             show(&first)
         );
+    }
+
+    #[test]
+    fn the_contents_of_a_message_lack_its_route_even_if_they_are_cut_short() {
+        assert_eq!(message_contents("Replica(Other(Protocol(Vote(3))))"), "Vote(3)");
+        assert_eq!(message_contents("Replica(Agreement(Commit(Vi…"), "Commit(Vi…");
     }
 
     #[test]

@@ -73,7 +73,7 @@ pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};
 pub(crate) use schedule::SCHEDULED;
-pub use schedule::{Move, MoveKind};
+pub use schedule::{Move, MoveKind, Mutation};
 pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
 pub(crate) use size::PEERS_MAX;
 pub(crate) use stakes::STAKES;
@@ -163,6 +163,10 @@ pub struct Scenario {
     /// attack search` finds such schedules. None by default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub schedule: Vec<Move>,
+    /// The run fails if, at its end, no block has become final for longer than this although one
+    /// was due. The time counts from the end of the last move. No limit by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stall_max: Option<Span>,
     /// Faults and other actions at set times.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub actions: Vec<Action>,
@@ -206,6 +210,7 @@ impl Scenario {
             load: None,
             adversaries: Vec::new(),
             schedule: Vec::new(),
+            stall_max: None,
             actions: Vec::new(),
             stop: StopConfig { blocks: None, time },
             checks: agreement(),
@@ -355,6 +360,7 @@ impl Scenario {
             confirmations: self.confirmations,
             adversaries: drawn.adversaries,
             schedule: self.schedule.clone(),
+            stall_max: self.stall_max.map(Span::duration),
             roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
             overlays: drawn.overlays,
             eras: drawn.eras.with_bundling(self.bundling(workload.bundle)),

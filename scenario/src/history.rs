@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use synod_ledger::{BlockId, Height};
 use synod_machine::Time;
@@ -80,6 +81,33 @@ pub struct Decision {
     pub node: u32,
     /// When it became final there.
     pub at: Time,
+}
+
+/// A time in which no block has become final at any honest node, although one was due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Stall {
+    /// The height of the last final block.
+    pub height: Height,
+    /// Its beginning.
+    pub since: Time,
+    /// When it was observed.
+    pub until: Time,
+}
+
+impl Stall {
+    /// How long it has lasted.
+    pub fn length(&self) -> Duration {
+        self.until.since(self.since)
+    }
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { height, since, until } = self;
+        write!(f, "no progress: no block has become final above height {height} ")?;
+        write!(f, "from {since} to {until}")
+    }
 }
 
 impl fmt::Display for Fork {

@@ -62,6 +62,7 @@ pub struct ScenarioPlan {
     /// The Byzantine validators and their behaviour, in the era of the chain.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
     pub(crate) schedule: Vec<Move>,
+    pub(crate) stall_max: Option<Duration>,
     pub(crate) roster: Roster,
     pub(crate) overlays: Option<OverlayPlan>,
     pub(crate) eras: EraPlan,

@@ -73,6 +73,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "a Sybil cannot also be a Byzantine validator; choose one of the first nodes",
         ),
         (!scenario.schedule.is_empty(), "schedule", "only the simulator sees all rounds at once"),
+        (scenario.stall_max.is_some(), "stall-max", "only the simulator sees all nodes at once"),
     ];
     let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
     let mut refusals: Vec<_> =

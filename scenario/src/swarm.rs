@@ -4,6 +4,7 @@
 //! [oracles](crate::oracle). A [`SwarmTest`] runs the seeds of a consensus engine or of an overlay.
 
 mod faults;
+mod fixed;
 mod other;
 pub(crate) mod overlay;
 mod pbft;
@@ -15,12 +16,14 @@ mod trees;
 pub(crate) mod validators;
 
 use std::fmt;
+use std::ops::RangeInclusive;
 
+use self::fixed::Fixed;
 pub use self::runner::{SeedRun, SwarmTest};
-use crate::ScenarioPlan;
 pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{RunReport, run_with_budget};
+use crate::{ScenarioError, ScenarioPlan};
 
 /// The events after which a quick swarm cuts a run short. Half of all runs have fewer than 20,000.
 /// A few have fifty times as many, because on fast links each transaction gets rounds of its own,
@@ -69,23 +72,26 @@ impl Swarm {
     /// for some seeds with a light client, real signatures or switches of the consensus, and with
     /// this kind of gossip or else a random one.
     pub fn varied_scenario(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
-        switches::add(self.with_one_era(seed, gossip), None)
-    }
-
-    fn with_one_era(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
-        let mut scenario = self.scenario(seed);
-        let is_small = scenario.peers <= REAL_SIGNATURES_PEERS_MAX && !scenario.codec;
-        scenario.real_signatures = is_small && seed.is_multiple_of(SEEDS_PER_REAL_SIGNATURES);
-        trees::vary(scenario, gossip)
+        switches::add(vary(self.scenario(seed), gossip), None, Fixed::NOTHING)
     }
 
     /// Generates a scenario of full nodes with plain gossip.
     pub fn scenario(self, seed: u64) -> Scenario {
+        self.draw(seed, Fixed::NOTHING).expect("only given parameters can be wrong")
+    }
+
+    /// The sizes that [`SwarmTest::with_nodes`] takes, up to the largest that a seed draws.
+    pub fn sizes(self) -> RangeInclusive<u32> {
+        let about = synod_consensus::engine::find(self.name());
+        if about.is_some_and(|about| about.is_final()) { 4..=40 } else { 4..=24 }
+    }
+
+    fn draw(self, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
         match self {
-            Self::Other(name) => other::draw(name, seed),
-            Self::Pbft => pbft::draw(seed),
-            Self::Pos => pos::draw(seed),
-            Self::Pow => pow::draw(seed),
+            Self::Other(name) => other::draw(name, seed, fixed),
+            Self::Pbft => pbft::draw(seed, fixed),
+            Self::Pos => fixed.set_params(pos::draw(seed, fixed.nodes)),
+            Self::Pow => fixed.set_params(pow::draw(seed, fixed.nodes)),
         }
     }
 }
@@ -99,6 +105,13 @@ impl fmt::Display for Swarm {
 /// Runs a scenario and checks it with the oracles. The scenario must not refer to files.
 pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
     run_with_budget(plan_of(scenario, seed), u64::MAX)
+}
+
+/// Gives some scenarios real signatures, a light client or another gossip.
+fn vary(mut scenario: Scenario, gossip: Option<&GossipConfig>) -> Scenario {
+    let is_small = scenario.peers <= REAL_SIGNATURES_PEERS_MAX && !scenario.codec;
+    scenario.real_signatures = is_small && scenario.seed.is_multiple_of(SEEDS_PER_REAL_SIGNATURES);
+    trees::vary(scenario, gossip)
 }
 
 fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {

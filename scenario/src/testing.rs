@@ -74,6 +74,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         confirmations: 6,
         adversaries: BTreeMap::new(),
         schedule: Vec::new(),
+        stall_max: None,
         roster: Roster::ALL_FULL,
         overlays: None,
         eras: Default::default(),

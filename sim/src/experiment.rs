@@ -69,6 +69,18 @@ pub trait Experiment: Sized {
     ) {
     }
 
+    /// The nodes that do not get a message which `peer` sends now. Unlike a cut, this spares what
+    /// is under way. It is asked only [once faults are expected](Net::expect_faults).
+    #[doc(hidden)]
+    fn lost_to(
+        &self,
+        _net: &NetOf<Self>,
+        _peer: PeerId,
+        _message: &<Self::Protocol as Protocol>::Message,
+    ) -> Vec<PeerId> {
+        Vec::new()
+    }
+
     /// Called after each start of a node, before its connections open.
     fn on_start(&mut self, _net: &mut NetOf<Self>, _peer: PeerId) {}
 

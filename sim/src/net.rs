@@ -139,6 +139,8 @@ pub struct Net<P: Protocol, A> {
     pub(crate) seed: u64,
     pub(crate) cuts: Vec<Cut>,
     pub(crate) next_cut: u32,
+    /// The nodes that do not get the message which is being sent.
+    pub(crate) lost_to: Vec<PeerId>,
     shaped: BTreeMap<u32, ShapedPeer>,
     /// Whether any node or link has ever had a fault. As long as none has, the checks for faults
     /// are skipped.
@@ -190,6 +192,7 @@ impl<P: Protocol, A> Net<P, A> {
             processors,
             seed,
             cuts: Vec::new(),
+            lost_to: Vec::new(),
             next_cut: 0,
             shaped: BTreeMap::new(),
             has_faults: false,
@@ -420,7 +423,8 @@ impl<P: Protocol, A> Net<P, A> {
     }
 
     /// Must be called for each fault that can lose or delay a message that is on its way.
-    fn expect_faults(&mut self) {
+    #[doc(hidden)]
+    pub fn expect_faults(&mut self) {
         self.has_faults = true;
         self.deliver_duplicates();
     }

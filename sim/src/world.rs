@@ -498,7 +498,7 @@ impl<E: Experiment> World<E> {
         }
         match effect {
             Effect::Broadcast { to, message } => {
-                self.experiment.on_send(PeerId(peer), &to, &message);
+                self.before_send(PeerId(peer), &to, &message);
                 let flooded_id = self.experiment.flooded_id(&message);
                 self.net.broadcast(peer, to, message, flooded_id);
             }
@@ -519,10 +519,23 @@ impl<E: Experiment> World<E> {
                 self.experiment.on_reject(&mut self.net, PeerId(peer), sender, reason);
             }
             Effect::Send { to, message } => {
-                self.experiment.on_send(PeerId(peer), &[to], &message);
+                self.before_send(PeerId(peer), &[to], &message);
                 self.net.transmit(peer, &[to], message, None);
             }
             Effect::Cancel(_) | Effect::Set { .. } => unreachable!("`Host` keeps the timers"),
+        }
+    }
+
+    #[inline]
+    fn before_send(
+        &mut self,
+        peer: PeerId,
+        to: &[PeerId],
+        message: &<E::Protocol as Protocol>::Message,
+    ) {
+        self.experiment.on_send(peer, to, message);
+        if self.net.has_faults {
+            self.net.lost_to = self.experiment.lost_to(&self.net, peer, message);
         }
     }
 }

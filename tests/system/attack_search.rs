@@ -59,6 +59,12 @@ fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator(
     let seed = &run["seed"];
     let replay = folder.run(&format!("sim replay fork.toml --seed {seed}"), 5);
     assert_has(&replay, &[first_move, "reproduced: both runs failed"]);
+    assert_has(&replay, &["The two branches", "`commit` from p", "certified by p"]);
+    let replay = folder.json(&format!("sim replay fork.toml --seed {seed}"), 5);
+    assert_eq!(replay["diagnosis"], report["attack"]["diagnosis"]);
+    assert_eq!(replay["failed"], run["failed"]);
+    let last = replay["last"].as_array().and_then(|events| events.last()).expect("an event");
+    assert_has(&last.to_string(), &[run["failed"]["time"].as_str().expect("a time")]);
     assert_has(
         &folder.run(&format!("sim shrink fork.toml --seed {seed} --tries 9"), 0),
         &["moves"],
@@ -66,6 +72,14 @@ fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator(
     folder.run(&format!("sim replay fork-shrunk.toml --seed {seed}"), 5);
 
     assert_has(&folder.run("sim run fork.toml --real", 3), &["schedule"]);
+}
+
+#[test]
+fn the_replay_of_a_fork_that_the_oracles_have_found_tells_its_branches() {
+    let replay = Folder::new().json("sim replay pbft-colluders --seed 1", 5);
+    assert_eq!(replay["reproduced"], true);
+    let branches = &replay["diagnosis"]["branches"];
+    assert_ne!(branches[0]["committed"], branches[1]["committed"], "{replay}");
 }
 
 #[test]
@@ -109,7 +123,17 @@ fn a_search_that_finds_nothing_says_that_this_proves_nothing() {
     let folder = Folder::new();
     let text = folder.run("attack search --consensus pbft --tries 5", 0);
     assert_has(&text, &["In 5 runs, the search found no way", "proves nothing", "--byzantine 2"]);
+    assert_has(&text, &["--nodes 4,5,6"]);
     assert!(folder.is_empty());
+}
+
+#[test]
+fn each_size_of_a_list_gets_all_tries() {
+    let search = "attack search --consensus pbft --goal liveness --tries 2 --nodes 4,5";
+    let report = Folder::new().json(search, 0);
+    for (size, validators) in [(&report["earlier"][0], 4), (&report, 5)] {
+        assert_eq!((&size["validators"], &size["tries"]), (&validators.into(), &2.into()));
+    }
 }
 
 #[test]
@@ -120,6 +144,8 @@ fn a_search_without_sense_is_refused_before_it_begins() {
         ("--consensus pbft --byzantine 3", 2, "expected 0 to 2"),
         ("--consensus jolteon --nodes 3 --goal latency", 2, "tolerates no faulty validator"),
         ("--consensus pbft --set absent=[3]", 2, "counts only its own faults"),
+        ("--consensus pbft --nodes 4,5 --goal latency", 2, "give one number"),
+        ("--consensus pbft --nodes 7,4 --byzantine 3", 2, "expected 0 to 2"),
         ("--consensus pbft --nodes 0", 2, "--nodes"),
         ("--consensus pbft --set chain.params.none=1", 3, "unknown parameter `none`"),
         ("--consensus pbft --out missing/attack.toml", 1, "missing/attack.toml"),

@@ -140,5 +140,8 @@ fn shell(folder: &Path, command: &str) -> (bool, String) {
         .env_remove("SYNOD_PROTOCOL")
         .output()
         .expect("bash runs");
-    (output.status.success(), String::from_utf8_lossy(&output.stdout).into_owned())
+    // A reader's terminal has a bar in place of these lines, whose number depends on the machine.
+    let text = String::from_utf8_lossy(&output.stdout);
+    let shown = text.split_inclusive('\n').filter(|line| !line.starts_with("progress: "));
+    (output.status.success(), shown.collect())
 }

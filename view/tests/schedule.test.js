@@ -1,5 +1,6 @@
 // The page of a scenario with a schedule, such as `synod attack search` saves.
 
+import { match } from "node:assert/strict";
 import { after, test } from "node:test";
 import { Bench, sees } from "./harness.js";
 
@@ -33,4 +34,10 @@ test("a recording tells each move at its time, although they are written last", 
   const page = await bench.open(`${url}#time=4000`);
   await sees(page, "#story", /Move 1 begins in round 2.*`commit` messages of p3/);
   await sees(page, "#story", "Move 1 ends in round 3");
+});
+
+test("the page of a replay opens at the fork", async () => {
+  const server = await bench.serve("sim", "replay", "pbft-colluders", "--seed", "1", "--view");
+  match(server.url, /#time=\d+$/);
+  await sees(await bench.open(server.url), "#story", "two blocks are final");
 });

@@ -167,7 +167,7 @@ class Validator:
 
     def is_quorum(self, validators: Iterable[int]) -> bool:
         """Whether these are enough to decide: by default 2f + 1 of 3f + 1."""
-        return sum(self.stakes[each] for each in set(validators)) >= self.quorum
+        return sum(map(self.stakes.__getitem__, set(validators))) >= self.quorum
 
     def is_blocking(self, validators: Iterable[int]) -> bool:
         """Whether every quorum has one of these: f + 1 of 3f + 1."""
@@ -341,7 +341,8 @@ class Tally(Generic[S]):
 
     def add(self, vote: Signed[S]) -> Signed[S] | None:
         """Returns the certificate if this is its last vote. Later votes are ignored."""
-        key = _key(vote.statement)
+        known = _known(vote)
+        key = known.key if known else _key(vote.statement)
         signatures = self._signatures(key)
         if not vote.signers or self._is_enough(signatures):
             return None
@@ -398,6 +399,7 @@ class _Link:
     ordered: Sequence[int] = ()
     early: Sequence[Ref] = ()
     unawaited: Sequence[int] = ()
+    liars: Sequence[int] = ()
     round: tuple[int, int] | None = None
     certified: Ref | None = None
     sender: int = 0
@@ -432,6 +434,8 @@ def _encode(value: Any) -> Any:
     if kind is tuple:
         return [_encode(item) for item in value]
     if kind is Signed:
+        if known := _known(value):
+            return known.json
         by = [list(pair) for pair in zip(value.signers, value._signatures, strict=True)]
         return {"signed": _encode(value.statement), "by": by}
     if _CLASSES.get(kind.__name__) is kind:
@@ -462,12 +466,7 @@ def _decode(json: Any) -> Any:
     if kind is not dict:
         return json
     if "signed" in json:
-        signers = tuple([signer for signer, _ in json["by"]])
-        signatures = tuple([signature for _, signature in json["by"]])
-        statement = _decode(json["signed"])
-        if _encode(statement) != json["signed"]:
-            raise ValueError("the signatures would not fit the statement when it is passed on")
-        return Signed(statement, signers, signatures)
+        return _decode_signed(json)
     [(name, content)] = json.items()
     if name == "str":
         return content[1:]
@@ -477,6 +476,56 @@ def _decode(json: Any) -> Any:
     for key, item in zip(_field_names(name), content, strict=True):
         object.__setattr__(value, key, _decode(item))
     return value
+
+
+class _Decoded(NamedTuple):
+    """A signed value that cannot change, so that all its receivers can share it."""
+
+    signed: Signed[Any]
+    json: Any
+    key: str
+
+
+_DECODED: dict[tuple[str | None, ...], _Decoded] = {}
+"""The latest ones by their signatures. A vote reaches many validators, and a certificate often."""
+_DECODED_MAX = 1024
+
+
+def _known(signed: Signed[Any]) -> _Decoded | None:
+    known = _DECODED.get(tuple(signed._signatures))
+    return known if known and known.signed is signed else None
+
+
+def _decode_signed(json: Any) -> Signed[Any]:
+    signatures = tuple([signature for _, signature in json["by"]])
+    known = _DECODED.get(signatures)
+    if known and known.json == json:
+        return known.signed
+    statement = _decode(json["signed"])
+    encoded = _encode(statement)
+    if encoded != json["signed"]:
+        raise ValueError("the signatures would not fit the statement when it is passed on")
+    signed = Signed(statement, tuple([signer for signer, _ in json["by"]]), signatures)
+    if signatures and _is_frozen(statement):
+        if len(_DECODED) == _DECODED_MAX:
+            _DECODED.clear()
+        _DECODED[signatures] = _Decoded(
+            signed, {"signed": encoded, "by": json["by"]}, repr(encoded)
+        )
+    return signed
+
+
+def _is_frozen(value: Any) -> bool:
+    """Whether no validator can change a value, or tell it from an equal one."""
+    kind = type(value)
+    if value is None or kind in (Ref, int, str, bool):
+        return True
+    if kind is tuple:
+        return all(map(_is_frozen, value))
+    options = getattr(kind, "__dataclass_params__", None)
+    if not (options and options.frozen and options.eq):
+        return False
+    return all(_is_frozen(getattr(value, each.name)) for each in dataclasses.fields(value))
 
 
 _CONTAINERS: dict[str, type] = {"dict": dict, "frozenset": frozenset, "list": list, "set": set}

@@ -10,7 +10,7 @@ import os
 import sys
 import time
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from random import Random
 from types import ModuleType
 from typing import Any
@@ -113,8 +113,8 @@ class Child(io.TextIOBase):
             is_valid = self.create(request["setup"]).is_valid(vertex)
         except Invalid:
             is_valid = False
-        except WRONG_TYPE as error:
-            self.blame_sender(error)
+        except Exception as error:
+            self.blame(vertex.author, request["setup"].get("liars", ()), error)
             is_valid = False
         if is_valid is None:
             raise TypeError("`is_valid` must return True or False")
@@ -141,10 +141,11 @@ class Child(io.TextIOBase):
         if event := request.get("event"):
             try:
                 deliver(validator, event)
-            except WRONG_TYPE as error:
-                if event.get("sender", validator.me) == validator.me:
+            except Exception as error:
+                sender = event.get("sender")
+                if sender in (None, validator.me) and sender not in link.liars:
                     raise
-                self.blame_sender(error)
+                self.blame(sender, link.liars, error)
                 link.act("reject", "its values do not fit")
         if validator.adversary:
             getattr(validator, validator.adversary.replace("-", "_"))()
@@ -152,18 +153,24 @@ class Child(io.TextIOBase):
         lines = "".join(self.printed).splitlines()
         return {"actions": [{"print": line} for line in lines] + link.actions}
 
-    def blame_sender(self, error: Exception) -> None:
-        """A real peer may run other code, and must not stop this node with what it sends.
+    def blame(self, sender: int, liars: Sequence[int], error: Exception) -> None:
+        """A real peer or a liar must not stop this node with what it sends, or others pass on.
 
-        In a simulation all validators run this file, so the mistake is its own.
+        In any other simulation all validators follow this file, so the mistake is its own.
         """
-        if not self.is_real:
+        is_wrong_type = isinstance(error, WRONG_TYPE)
+        is_lie = sender in liars or (bool(liars) and is_wrong_type)
+        if self.is_real and is_wrong_type:
+            print(f"the protocol rejects a message: {self.explain(error)}", file=sys.stderr)
+        elif is_lie and type(error).__name__ != "BdbQuit":
+            print(f"rejects a message of p{sender}: {error!r}")
+        else:
             raise error
-        print(f"the protocol rejects a message: {self.explain(error)}", file=sys.stderr)
 
     def create(self, setup: Json) -> Validator:
         validator = self.protocol()
         validator._link = _Link(setup["leaders"], setup["leader_rounds"])
+        validator._link.liars = setup.get("liars", ())
         validator.stakes = setup["stakes"]
         validator.n = len(validator.stakes)
         validator.quorum = setup["quorum"]

@@ -3,8 +3,10 @@
 import json
 import os
 import shlex
+import shutil
 import subprocess
 import time
+import venv
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -115,6 +117,49 @@ def test_an_exception_comes_with_its_traceback_and_a_command_that_replays_it() -
     assert failure["replay"] == f"synod sim replay --swarm mine --seed 0 --twins 1 {MINE}"
 
 
+LONER = """
+from synod_protocol import GENESIS, Chain
+
+class Loner(Chain):
+    name = "mine"
+    defaults = {"commits": True}
+
+    def start(self, saved):
+        self.has_led = False
+
+    def advance(self):
+        self.set_round(1)
+        if self.has_work and not self.has_led:
+            self.has_led = True
+            self.save(("led", self.me))
+            self.propose(1, [GENESIS], "hello")
+        for block in self.vertices_of(1):
+            if self.params["commits"] and block.author == self.me:
+                self.commit(block.ref)
+"""
+
+
+def test_a_replay_ends_at_a_fork_and_tells_its_branches() -> None:
+    Path("mine.py").write_text(LONER)
+    replay = synod_json(f"{MINE} sim replay small.toml --seed 1", 5)
+    assert replay["reproduced"]
+    assert replay["last"][-1].startswith(replay["failed"]["time"])
+    assert any('data ("hello")' in event for event in replay["last"])
+    assert replay["diagnosis"]["common"] == "r0/v0/0000"
+    for branch in replay["diagnosis"]["branches"]:
+        [block] = branch["blocks"]
+        assert (block["round"], block["leader"]) == (1, branch["node"])
+        assert block["messages"][0]["senders"] == [branch["node"]]
+
+
+def test_the_replay_of_a_deadlock_tells_what_each_validator_has_saved_and_sent() -> None:
+    Path("mine.py").write_text(LONER)
+    Path("small.toml").write_text(SCENARIO + 'stall-max = "2 s"\nchain.params.commits = false\n')
+    replay = synod(f"{MINE} sim replay small.toml --seed 1", 5)
+    assert 'p2 is running in round 1, led by p1\n    saved: "led", 2\n' in replay
+    assert "last sent `proposal`" in replay
+
+
 def test_the_swarm_finds_that_votes_are_not_saved_and_that_the_clock_is_read() -> None:
     template = Path("mine.py").read_text()
     before_each_vote("__import__('time').time()")
@@ -151,6 +196,44 @@ def test_a_byzantine_voter_cannot_spoil_a_tally() -> None:
     assert add(3, 3, block).signers == (1, 2, 3)
     with pytest.raises(ValueError, match="would not fit"):
         _decode({"signed": "@ 99/0/a", "by": []})
+
+
+def test_receivers_share_only_signed_values_that_cannot_change() -> None:
+    vote = {"signed": [1, 2], "by": [[0, "a"]]}
+    assert _decode(vote) is _decode(vote)
+    assert _decode({**vote, "signed": [1, 3]}).statement == (1, 3)
+    mutable = {"signed": [{"list": [1]}], "by": [[0, "b"]]}
+    _decode(mutable).statement[0].append(2)
+    assert _decode(mutable).statement == ([1],)
+
+
+def test_a_protocol_runs_in_the_environment_of_the_program(tmp_path: Path) -> None:
+    environment = tmp_path / "environment"
+    venv.create(environment, symlinks=True)
+    program = shutil.copy(find_program(), environment / "bin/synod")
+    (next(environment.glob("lib/*/site-packages")) / "installed_here.py").touch()
+    edit("mine.py", "from synod_protocol", "import installed_here\nfrom synod_protocol")
+    assert "installed_here" in synod(f"{MINE} sim list", 3)
+    subprocess.run([program, *MINE.split(), "sim", "list"], check=True)
+    synod(f"--protocol '{environment}/bin/python mine.py' sim list")
+
+
+def test_a_file_in_the_place_of_a_name_gets_a_hint() -> None:
+    assert "the `name` of its class" in synod("swarm --consensus mine.py", 2)
+    assert "`mine.py` has the engine `mine`" in synod(f"{MINE} swarm --consensus other", 2)
+    assert "only with `--consensus mine`" in synod(f"{MINE} swarm --seeds 1")
+
+
+def test_the_swarm_and_its_replay_have_the_given_nodes_and_parameters() -> None:
+    edit("mine.py", "    votes = (", "    defaults = {'rule': 'old'}\n    votes = (")
+    edit("mine.py", "self.state = saved", "{}[self.n, self.params['rule']]; self.state = saved")
+    swarm = f"{MINE} swarm --consensus mine --seeds 2"
+    failures = synod_json(f"{swarm} --nodes 5,6 --param rule=new", 5)["failures"]
+    for failure, nodes in zip(failures, (5, 6), strict=True):
+        assert f"({nodes}, 'new')" in failure["reason"]
+        assert f"({nodes}, 'new')" in synod(failure["replay"].removeprefix("synod "), 5)
+    assert "unknown" in synod(f"{swarm} --param unknown=1", 2)
+    assert "4 to 40" in synod(f"{swarm} --nodes 3", 2)
 
 
 def test_what_a_protocol_prints_need_not_be_deterministic() -> None:
@@ -331,8 +414,18 @@ if IS_LONG:
         ("mine.py", "mine", 50),
         (str(EXAMPLES / "jolteon.py"), "jolteon-py", 50),
         (str(EXAMPLES / "dag.py"), "dag-py", 10),
+        (str(EXAMPLES / "ibft.py"), "ibft", 10),
+        (str(EXAMPLES / "streamlet.py"), "streamlet", 10),
         (shlex.join(["node", str(CLIENTS / "javascript/examples/baton.js")]), "baton-js", 10),
     ]
+
+    @pytest.mark.parametrize(
+        ("flaw", "options"), [("quorum", "--nodes 6"), ("lock", "--goal liveness"), ("seal", "")]
+    )
+    def test_the_search_rediscovers_a_flaw_of_ibft(flaw: str, options: str) -> None:
+        synod("new engine --python ibft --example ibft")
+        search = f"--protocol ibft.py attack search --consensus ibft {options}"
+        assert synod_json(f"{search} --set chain.params.flaw={flaw}", 5)["attack"]["is_tolerated"]
 
     @pytest.mark.parametrize(("command", "name", "seeds"), PROTOCOLS)
     def test_an_example_passes_the_swarm_and_conforms(command: str, name: str, seeds: int) -> None:

@@ -113,6 +113,7 @@ pub struct EngineType {
     pub(super) payload: fn(&OtherMessage) -> Option<Payload>,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
+    lie_kinds: Vec<&'static str>,
     pub(super) definition: Box<dyn Definition>,
     messages_version: u32,
     weighs_stakes: bool,
@@ -133,6 +134,7 @@ impl EngineType {
             payload: |it| Some(Payload::of(&it.decode::<E::Message>(it.tag()).ok()?)),
             records_max: E::records_max,
             adversaries: adversary::names(variant.adversaries()),
+            lie_kinds: variant.lie_kinds(),
             definition: Box::new(Defined::<E>(variant)),
             messages_version: E::MESSAGES_VERSION,
             weighs_stakes: variant.weighs_stakes(),
@@ -158,6 +160,12 @@ impl EngineType {
     /// The names of the ways in which its validators can misbehave.
     pub fn adversaries(&self) -> &[&'static str] {
         &self.adversaries
+    }
+
+    /// The kinds of messages in which its validators can lie.
+    #[doc(hidden)]
+    pub fn lie_kinds(&self) -> &[&'static str] {
+        &self.lie_kinds
     }
 
     /// Those [`adversaries`](Self::adversaries) that it claims to tolerate.

@@ -31,6 +31,10 @@ pub trait Variant<P>: Sync + RefUnwindSafe {
     fn faulty_max(&self, validators: usize) -> usize;
     /// Its names for the first of the type's [adversaries](crate::engine::Engine::adversaries).
     fn adversaries(&self) -> Vec<&'static str>;
+    /// The kinds of messages in which its validators can tell a [`Lie`](super::Lie).
+    fn lie_kinds(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
     /// See [`Engine::message_kind`](crate::engine::Engine::message_kind).
     fn message_kind(&self, encoding: &[u8]) -> Option<&'static str>;
     /// Whether it has this one of the type's [shared parameters](super::SharedParams).

@@ -113,6 +113,7 @@ impl<P: Ordering> Engine for Ordered<P> {
                 }
             }
         }
+        typed.saved = records.last().cloned();
         Self { protocol: P::restore(&config.params, records), core, typed }
     }
 
@@ -309,6 +310,8 @@ impl<P: Ordering> Adversary<Ordered<P>> for Faulty<P> {
         event: EventOf<'_, Ordered<P>>,
         cx: &mut Context<'_>,
     ) {
+        engine.core.has_mischief = true;
         engine.handle(event, self.0, cx);
+        engine.core.has_mischief = false;
     }
 }

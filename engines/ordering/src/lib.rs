@@ -136,8 +136,11 @@ pub trait Ordering: Debug + Send + Sync + Sized + 'static {
     fn on_timeout(&mut self, cx: &mut Validator<'_, '_, Self>);
 
     /// Tells the live page its votes, certificates and locks, and why it has committed. It is
-    /// called after each step, but only while somebody watches.
-    fn describe(&self, _: &mut Portrait<'_, Self>) {}
+    /// called after each step, but only while somebody watches. The report of a deadlock has the
+    /// same variables. By default, it tells the last [saved](Portrait::saved) record.
+    fn describe(&self, portrait: &mut Portrait<'_, Self>) {
+        portrait.saved();
+    }
 
     /// The values that the live page writes on a message, such as `round 2`.
     fn describe_message(_: &Self::Message) -> Option<String> {

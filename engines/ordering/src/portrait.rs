@@ -82,6 +82,13 @@ impl<P: Ordering> Portrait<'_, P> {
         self.description.value(name, value);
     }
 
+    /// Adds the record that the protocol has [saved](crate::Validator::save) last, as a variable.
+    pub fn saved(&mut self) {
+        if let Some(record) = &self.typed.saved {
+            self.description.value("saved", format_args!("{record:?}"));
+        }
+    }
+
     /// Shows these validators against a quorum. `name` is in the plural: `timeouts of round 3`.
     pub fn voters(&mut self, name: impl Display, voters: impl IntoIterator<Item = ValidatorId>) {
         let voters = Vec::from_iter(voters);

@@ -71,6 +71,8 @@ pub(crate) struct Core {
     /// Whether anything has changed since the protocol last advanced.
     pub(crate) has_news: bool,
     pub(crate) has_work: bool,
+    /// Whether one of the protocol's own adversaries handles this event.
+    pub(crate) has_mischief: bool,
     /// See [`AWAKE_TICKS`].
     pub(crate) awake_ticks: u32,
     /// The state when [`Timer::Tick`] was set, if it is.
@@ -121,6 +123,7 @@ impl Core {
             recent_commits: VecDeque::new(),
             has_news: true,
             has_work: false,
+            has_mischief: false,
             awake_ticks: 0,
             at_tick: None,
             waited_ticks: 0,

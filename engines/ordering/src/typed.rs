@@ -18,6 +18,8 @@ pub(crate) struct Typed<P: Ordering> {
     pub(crate) own_messages: VecDeque<P::Message>,
     /// The protocol's last messages to one validator or to all, which are not repeated yet.
     pub(crate) sent: VecDeque<(Option<ValidatorId>, P::Message)>,
+    /// The protocol's last record, for [`Portrait::saved`](crate::Portrait::saved).
+    pub(crate) saved: Option<P::Record>,
 }
 
 /// All that a [`Step`](crate::step::Step) needs of [`Typed`].
@@ -31,7 +33,13 @@ pub(crate) trait Border {
 
 impl<P: Ordering> Typed<P> {
     pub(crate) const fn new(config: Config<P::Params>) -> Self {
-        Self { config, vertices: Vec::new(), own_messages: VecDeque::new(), sent: VecDeque::new() }
+        Self {
+            config,
+            vertices: Vec::new(),
+            own_messages: VecDeque::new(),
+            sent: VecDeque::new(),
+            saved: None,
+        }
     }
 
     #[inline]

@@ -7,7 +7,7 @@ use core::cell::OnceCell;
 use synod_consensus::engine::{Context, Rng, Stakes, Time, ValidatorId, ValidatorSet};
 
 use crate::message::MessageOf;
-use crate::records::RecordOf;
+use crate::records::Record;
 use crate::step::{Core, Step};
 use crate::typed::Typed;
 use crate::{Content, Ordering, Ref, Vertex};
@@ -130,7 +130,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
     /// Saves a record under a number, in place of any earlier one. [`Ordering::restore`] gets the
     /// records in the order of their numbers.
     pub fn save(&mut self, number: u16, record: P::Record) {
-        self.host.save(number.into(), &RecordOf::<P>::Protocol(record));
+        self.host.save(number.into(), &Record::<_, (), ()>::Protocol(&record));
+        self.typed.saved = Some(record);
     }
 
     /// Counts an event for a node's metrics and the reports of simulations.

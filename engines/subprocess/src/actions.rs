@@ -75,8 +75,8 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
                     let is_deleted = vertex.is_some() && message.vertex.is_none();
                     match to {
                         _ if is_deleted => {}
-                        Some(to) => cx.send(known(to, count)?, message),
-                        None => cx.broadcast(message),
+                        Some(to) => self.send(Some(known(to, count)?), message, cx),
+                        None => self.send(None, message, cx),
                     }
                 }
             }
@@ -85,7 +85,7 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
     }
 
     fn propose(
-        &self,
+        &mut self,
         kind: &str,
         round: u64,
         parents: Vec<Ref>,
@@ -113,7 +113,7 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
         let body = Value::sign(&Json::Array(Vec::new()), me, cx.context())?;
         let vertex = cx.propose(round, parents, data);
         cx.report_own("proposal", round, me, Some(vertex.reference()));
-        cx.broadcast(Message { kind, vertex: Some(vertex), body });
+        self.send(None, Message { kind, vertex: Some(vertex), body }, cx);
         Ok(())
     }
 

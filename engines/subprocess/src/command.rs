@@ -1,9 +1,9 @@
 //! The command that starts a child, and its digest.
 
-use std::path::{self, Path};
-use std::{fs, process};
+use std::path::{self, Path, PathBuf};
+use std::{env, fs, process};
 
-use synod_consensus::engine::digest;
+use synod_consensus::engine::{self, digest};
 
 #[derive(Debug)]
 pub(crate) struct Command {
@@ -25,7 +25,8 @@ impl Command {
         let word = |(index, text): (usize, String)| {
             // The name of a program is looked up in `PATH`, whatever lies in this folder.
             let may_be_file = index > 0 || text.contains('/') || is_alone && text.ends_with(".py");
-            let file = path::absolute(&text).ok().filter(|path| may_be_file && path.is_file());
+            let file =
+                path::absolute(with_home(&text)).ok().filter(|path| may_be_file && path.is_file());
             match file.and_then(|path| path.into_os_string().into_string().ok()) {
                 Some(text) => Word { text, is_file: true },
                 None => Word { text, is_file: false },
@@ -35,14 +36,37 @@ impl Command {
         match words.as_slice() {
             [] => Err("the command is empty; name a Python file or a program".into()),
             [only] if only.text.ends_with(".py") && !only.is_file => {
-                Err("there is no such file".into())
+                Err("there is no such file; `synod new engine --python NAME` writes NAME.py".into())
             }
             _ => Ok(Self { given: given.to_owned(), words }),
         }
     }
 
-    pub(crate) fn is_python_file(&self) -> bool {
-        matches!(self.words.as_slice(), [only] if only.text.ends_with(".py"))
+    /// What the user may have meant, if the command gives no answer.
+    pub(crate) fn hint(&self) -> Option<String> {
+        if self.python().is_some() {
+            return None;
+        }
+        let instead = |command: &str| Some(format!("try `--protocol {}`", quote(command)));
+        let [Word { text, .. }] = self.words.as_slice() else {
+            let file = self.words.iter().find(|word| word.text.ends_with(".py"))?;
+            return if file.is_file { instead(&file.text) } else { None };
+        };
+        // A module, perhaps with a class, as other tools for Python take it.
+        let module = text.split(':').next()?.trim_end_matches(".py");
+        let files = [format!("{module}.py"), format!("{}.py", module.replace('.', "/"))];
+        let path = Path::new(text);
+        if let Some(file) = files.iter().find(|file| Path::new(file).is_file()) {
+            instead(file)
+        } else if engine::find(text).is_some() {
+            Some(format!("the program has this engine, so use `--consensus {text}`"))
+        } else if path.is_dir() {
+            Some("it is a folder, so name the protocol's file in it".into())
+        } else if path.is_file() {
+            Some("write a program as ./FILE, and a script as in `--protocol 'node FILE'`".into())
+        } else {
+            Some("name a Python file, such as mine.py, or a program with its arguments".into())
+        }
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
@@ -63,17 +87,66 @@ impl Command {
     }
 
     pub(crate) fn to_process(&self) -> process::Command {
-        let mut words = self.words.iter().map(|word| word.text.as_str());
-        let program = if self.is_python_file() { None } else { words.next() };
-        let mut command = process::Command::new(program.unwrap_or("python3"));
-        if program.is_none() {
-            command.args(["-B", "-c", PYTHON_START]);
+        let mut command = if let Some((interpreter, file)) = self.python() {
+            let mut command = process::Command::new(interpreter);
+            command.args(["-B", "-c", PYTHON_START, file]);
             command.env("SYNOD_LIBRARY", include_str!("../python/__init__.py"));
             command.env("SYNOD_RUNNER", include_str!("../python/__main__.py"));
-        }
+            command
+        } else {
+            let mut command = process::Command::new(&self.words[0].text);
+            command.args(self.words[1..].iter().map(|word| &word.text));
+            command
+        };
         // Otherwise the order of a set of strings differs between Python's processes.
-        command.args(words).env("PYTHONHASHSEED", "0");
+        command.env("PYTHONHASHSEED", "0");
         command
+    }
+
+    /// The interpreter and the file, if the protocol is written with the Python library.
+    fn python(&self) -> Option<(PathBuf, &str)> {
+        match self.words.as_slice() {
+            [file] if file.text.ends_with(".py") => {
+                Some((own_python().unwrap_or_else(|| "python3".into()), file.text.as_str()))
+            }
+            [program, file] if is_python(&program.text) && needs_runner(&file.text) => {
+                Some((PathBuf::from(&program.text), file.text.as_str()))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The Python of the virtual or conda environment in which this program is installed.
+fn own_python() -> Option<PathBuf> {
+    // pipx links to the program from another folder.
+    let program = env::current_exe().and_then(fs::canonicalize).ok()?;
+    let environment = program.parent()?.parent()?;
+    let python = program.with_file_name("python3");
+    let is_environment =
+        ["conda-meta", "pyvenv.cfg"].iter().any(|it| environment.join(it).exists());
+    (is_environment && python.is_file()).then_some(python)
+}
+
+fn is_python(program: &str) -> bool {
+    let name = program.rsplit('/').next().unwrap_or_default();
+    name.starts_with("python") || name.starts_with("pypy")
+}
+
+/// Whether a file imports the library. Any other program in Python answers the lines itself.
+fn needs_runner(file: &str) -> bool {
+    let source = fs::read_to_string(file).unwrap_or_default();
+    let is_import = |line: &str| {
+        line.starts_with("from synod_protocol import") || line.starts_with("import synod_protocol")
+    };
+    source.lines().any(is_import) && !source.contains("__main__")
+}
+
+/// Expands `~/`, which a shell leaves as it is after `=` and in quotes.
+fn with_home(path: &str) -> PathBuf {
+    match path.strip_prefix("~/").zip(env::var_os("HOME")) {
+        Some((rest, home)) => Path::new(&home).join(rest),
+        None => path.into(),
     }
 }
 

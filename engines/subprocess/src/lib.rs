@@ -14,7 +14,9 @@ mod actions;
 mod command;
 #[doc(hidden)]
 pub mod fuzzing;
+mod lies;
 mod lines;
+mod notation;
 mod process;
 mod protocol;
 mod session;
@@ -49,11 +51,20 @@ impl Example {
     /// An uncertified DAG.
     pub const DAG: Self =
         Self { name: "dag-py", class: "Weave", source: include_str!("../protocols/dag.py") };
+    /// IBFT, with a parameter for its flaws.
+    pub const IBFT: Self =
+        Self { name: "ibft", class: "Ibft", source: include_str!("../protocols/ibft.py") };
     /// Jolteon.
     pub const JOLTEON: Self = Self {
         name: "jolteon-py",
         class: "Jolteon",
         source: include_str!("../protocols/jolteon.py"),
+    };
+    /// Streamlet, with a parameter for a flaw.
+    pub const STREAMLET: Self = Self {
+        name: "streamlet",
+        class: "Streamlet",
+        source: include_str!("../protocols/streamlet.py"),
     };
 
     /// Its source, with other names for the engine and for its class.
@@ -91,6 +102,8 @@ pub enum Mode {
     Debug,
     /// One child runs the validator of a real node.
     Node,
+    /// As in a simulation, but a second child repeats only the first of the many similar runs.
+    Search,
     /// A second child repeats the steps of validator 0, and must give the same answers. This is the
     /// default.
     Simulation,
@@ -123,6 +136,12 @@ pub fn set_mode(mode: Mode) {
     *MODE.lock().unwrap_or_else(PoisonError::into_inner) = mode;
 }
 
+/// Ends the children that are kept for later threads, and waits for them.
+#[doc(hidden)]
+pub fn end_unused_children() {
+    session::Session::release_all();
+}
+
 impl Protocol {
     /// Its name as an engine.
     pub fn name(&'static self) -> &'static str {
@@ -149,11 +168,6 @@ impl Protocol {
     pub fn files(&self) -> Vec<&Path> {
         self.command.files().collect()
     }
-
-    /// Whether the command is only a Python file, which runs wherever synod and `python3` do.
-    pub fn is_python_file(&self) -> bool {
-        self.command.is_python_file()
-    }
 }
 
 static LOADED: Mutex<Vec<&'static Protocol>> = Mutex::new(Vec::new());
@@ -170,9 +184,11 @@ fn add(command: &str) -> Result<&'static Protocol, String> {
     if let Some(known) = loaded.iter().find(|known| known.digest == digest) {
         return Ok(*known);
     }
-    let mut process = Process::start(&command, Role::Main)?;
-    process.write(&Request::Hello { version: VERSION, debug: false, real: false }.line())?;
-    let description = Description::parse(&process.read()?)?;
+    let answer = greet(&command).map_err(|reason| match command.hint() {
+        Some(hint) => format!("{reason}; {hint}"),
+        None => reason,
+    })?;
+    let description = Description::parse(&answer)?;
     let votes = description.votes.iter().map(|kind| &*kind.clone().leak()).collect();
     let protocol: &'static Protocol =
         Box::leak(Box::new(Protocol { command, digest, description, votes }));
@@ -188,4 +204,11 @@ fn add(command: &str) -> Result<&'static Protocol, String> {
     }
     loaded.push(protocol);
     Ok(protocol)
+}
+
+/// The answer of a new child to `hello`.
+fn greet(command: &Command) -> Result<String, String> {
+    let mut process = Process::start(command, Role::Main)?;
+    process.write(&Request::Hello { version: VERSION, debug: false, real: false }.line())?;
+    process.read()
 }

@@ -38,6 +38,8 @@ pub(crate) struct Setup<'a> {
     pub(crate) leaders: Vec<ValidatorId>,
     pub(crate) leader_rounds: u64,
     pub(crate) params: &'a EngineFields,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) liars: Vec<ValidatorId>,
 }
 
 #[derive(Debug, Serialize)]
@@ -64,7 +66,7 @@ pub(crate) struct Start<'a> {
 }
 
 /// What a protocol in Rust would ask its validator.
-#[derive(Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub(crate) struct View {
     pub(crate) adversary: Option<&'static str>,
     pub(crate) committed: RefText,

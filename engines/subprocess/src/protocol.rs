@@ -82,6 +82,10 @@ impl Variant<Params> for Loaded {
         self.0.description.adversaries.iter().map(String::as_str).collect()
     }
 
+    fn lie_kinds(&self) -> Vec<&'static str> {
+        self.0.description.kinds.iter().map(String::as_str).collect()
+    }
+
     /// A message of the protocol is the first variant of the engine's, and begins with its kind.
     fn message_kind(&self, encoding: &[u8]) -> Option<&'static str> {
         let [0, kind, ..] = encoding else { return None };

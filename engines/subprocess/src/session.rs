@@ -1,4 +1,5 @@
 //! The children of one thread. They hold all its validators of a protocol, and serve many runs.
+//! When the thread has ended, another takes them over, because an interpreter starts slowly.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -29,7 +30,15 @@ struct Children {
     /// It sees only one validator of each run. So it answers otherwise if validators share a global
     /// variable, or if they read a clock, addresses, or the system's random numbers.
     second: Option<Process>,
+    /// How many more calls the second child repeats, unless it repeats all.
+    repeats_left: Option<u32>,
 }
+
+/// The calls that a second child repeats in [`Mode::Search`]: those of some dozen short runs.
+const SEARCH_REPEATS_MAX: u32 = 10_000;
+
+/// The sessions of all threads, with their protocols' names.
+static ALL: Mutex<Vec<(&'static str, Session)>> = Mutex::new(Vec::new());
 
 thread_local! {
     static SESSIONS: RefCell<BTreeMap<&'static str, Session>> = RefCell::default();
@@ -43,12 +52,15 @@ impl Session {
             if let Some(session) = known.filter(|session| session.state().children.is_ok()) {
                 return session.clone();
             }
-            let children = Children::start(protocol);
-            let session =
-                Self(Arc::new(Mutex::new(State { children, last_id: 0, stopped: Vec::new() })));
+            let session = Self::unused(protocol).unwrap_or_else(|| Self::start(protocol));
             sessions.insert(protocol.name(), session.clone());
             session
         })
+    }
+
+    /// Ends the children that no thread uses, and lets the others end with their threads.
+    pub(crate) fn release_all() {
+        all().clear();
     }
 
     /// The id of a new validator.
@@ -83,6 +95,23 @@ impl Session {
         result
     }
 
+    fn unused(protocol: &'static Protocol) -> Option<Self> {
+        let is_unused = |session: &Self| Arc::strong_count(&session.0) == 1;
+        let mut all = all();
+        all.retain(|(_, session)| !is_unused(session) || session.state().children.is_ok());
+        let found = all.iter().find(|(name, session)| {
+            *name == protocol.name() && is_unused(session) && session.state().children.is_ok()
+        });
+        found.map(|(_, session)| session.clone())
+    }
+
+    fn start(protocol: &'static Protocol) -> Self {
+        let state = State { children: Children::start(protocol), last_id: 0, stopped: Vec::new() };
+        let session = Self(Arc::new(Mutex::new(state)));
+        all().push((protocol.name(), session.clone()));
+        session
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -94,8 +123,10 @@ impl Children {
             return Err("its file has changed since synod started; start again".into());
         }
         let start = |role| Process::start(&protocol.command, role);
-        let second = (mode() == Mode::Simulation).then(|| start(Role::Second)).transpose()?;
-        let mut children = Self { main: start(Role::Main)?, second };
+        let is_simulated = matches!(mode(), Mode::Search | Mode::Simulation);
+        let repeats_left = (mode() == Mode::Search).then_some(SEARCH_REPEATS_MAX);
+        let second = is_simulated.then(|| start(Role::Second)).transpose()?;
+        let mut children = Self { main: start(Role::Main)?, second, repeats_left };
         let debug = mode() == Mode::Debug;
         let hello = Request::Hello { version: VERSION, debug, real: mode() == Mode::Node };
         children.call(&hello, true, Description::parse)?;
@@ -108,6 +139,11 @@ impl Children {
         is_repeated: bool,
         parse: fn(&str) -> Result<T, String>,
     ) -> Result<T, String> {
+        match &mut self.repeats_left {
+            Some(0) => self.second = None,
+            Some(left) if is_repeated => *left -= 1,
+            Some(_) | None => {}
+        }
         let line = request.line();
         self.main.write(&line)?;
         let mut second = self.second.as_mut().filter(|_| is_repeated);
@@ -122,6 +158,10 @@ impl Children {
             Some(_) | None => Ok(parsed),
         }
     }
+}
+
+fn all() -> MutexGuard<'static, Vec<(&'static str, Session)>> {
+    ALL.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// What a protocol prints may differ between processes, as the address of an object does.
@@ -144,8 +184,9 @@ fn not_deterministic(one: &str, other: &str) -> String {
         |line: &str| shorten(&String::from_iter(line.chars().skip(common.saturating_sub(CONTEXT))));
     format!(
         "it is not deterministic: two processes have answered the same steps differently. Look \
-         for a clock, a global variable, or random numbers that are not synod's.\n  one:   {}\n  \
-         other: {}",
+         for a clock, a global variable, random numbers that are not synod's, or a loop over a \
+         set. In Python, the order of a set with None or objects in it can depend on their \
+         addresses; use a list or a dict.\n  one:   {}\n  other: {}",
         excerpt(one),
         excerpt(other)
     )

@@ -15,6 +15,7 @@ use synod_ordering::{
 };
 
 use crate::Protocol;
+use crate::lies::{Memory, is_liar};
 use crate::lines::{
     self, ADVERSARIES_MAX, Action, Actions, Event, RefText, Request, Setup, Start, Step, Verdict,
     VertexLine, View,
@@ -35,12 +36,16 @@ pub(crate) struct Remote<const IS_DAG: bool> {
     /// Its children and its id there, from its first step on. A node that only follows has none.
     place: Option<(Session, u64)>,
     saved: Option<Value>,
+    /// The last adversary as which it has acted.
     adversary: Option<&'static str>,
+    pub(crate) memory: Memory,
     /// What the child knows.
     view: Option<View>,
     vertices: BTreeSet<Ref>,
     /// Whether the child's last actions may have to be repeated or continued.
     pub(crate) is_unsettled: bool,
+    /// The vertices that the child has asked for in its last step, if it has done nothing else.
+    awaited: Option<Vec<RefText>>,
     pub(crate) round: u64,
     pub(crate) certified: Option<Ref>,
     /// See [`OWN_STEPS_MAX`].
@@ -81,9 +86,11 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
             place: None,
             saved: records.pop(),
             adversary: None,
+            memory: Memory::default(),
             view: None,
             vertices: BTreeSet::new(),
             is_unsettled: true,
+            awaited: None,
             round: 0,
             certified: None,
             own_steps: 0,
@@ -125,17 +132,21 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
         let is_own = sender == cx.me();
         if !is_own {
             self.own_steps = 0;
-            message.body.verify(cx.context())?;
-            if let Some(vertex) = &message.vertex {
-                // Anybody may pass a vertex on, because its author has signed it.
-                cx.receive(vertex.author, vertex)?;
+            receive(&message, cx)?;
+        }
+        let lies = is_liar(cx.me(), cx.lies());
+        if lies {
+            // It may have lied to itself.
+            if is_own && receive(&message, cx).is_err() {
+                return Ok(());
             }
+            self.memory.learn(&message, cx.me());
         }
         let vertex = message.vertex.as_ref().map(line_of);
         let event = Event::Message { sender, kind, vertex, body: message.body.json() };
         match self.step(Some(event), cx) {
             Some(_) if !is_own => Err(Reject::Malformed),
-            Some(reason) if self.adversary.is_none() => {
+            Some(reason) if self.adversary.is_none() && !lies => {
                 let reason = format!("it rejects its own message `{kind}`: {reason}");
                 fail(protocol, cx.me(), self.round, &reason)
             }
@@ -152,6 +163,7 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
     }
 
     fn describe(&self, portrait: &mut Portrait<'_, Self>) {
+        portrait.saved();
         if let Some(vertex) = self.certified {
             portrait.mark(vertex, "certified");
         }
@@ -160,7 +172,7 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
     fn describe_message(message: &Message) -> Option<String> {
         Some(match &message.vertex {
             Some(vertex) => format!("round {}", vertex.round),
-            None => lines::shorten(format!("{:?}", message.body).trim_start()),
+            None => lines::shorten(&format!("{:?}", message.body)),
         })
     }
 
@@ -206,8 +218,11 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
         }
         let new = cx.available().filter(|vertex| self.vertices.insert(vertex.reference()));
         let vertices = Vec::from_iter(new.map(line_of));
-        if event.is_none() && vertices.is_empty() && !has_changed && !self.is_unsettled {
-            return Ok(Vec::new());
+        if event.is_none()
+            && vertices.is_empty()
+            && let Some(actions) = self.foreseen_actions(&view)
+        {
+            return Ok(actions);
         }
         self.is_unsettled = false;
         self.count_step(cx.context().now)?;
@@ -229,13 +244,32 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
         let answer = session.call(&request, cx.me() == REPEATED, lines::parse::<Actions>)?;
         drop(request);
         self.view = Some(view);
+        let fetched = |action: &Action| {
+            if let Action::Fetch(vertex) = action { Some(*vertex) } else { None }
+        };
+        self.awaited = answer.actions.iter().map(fetched).collect();
         Ok(answer.actions)
+    }
+
+    /// What the child would do in a step that brings only this view, if there is no need to ask it.
+    fn foreseen_actions(&self, view: &View) -> Option<Vec<Action>> {
+        let known = self.view.as_ref()?;
+        if known == view && !self.is_unsettled {
+            return Some(Vec::new());
+        }
+        let awaited = self.awaited.as_ref()?;
+        if known == view {
+            return Some(awaited.iter().copied().map(Action::Fetch).collect());
+        }
+        // The deletion of old vertices matters only to a child that waits for one.
+        let after_deletion = View { deleted: view.deleted.clone(), ..known.clone() };
+        (awaited.is_empty() && after_deletion == *view).then(Vec::new)
     }
 
     fn view_of(&self, cx: &Cx<'_, '_, IS_DAG>) -> View {
         let early = cx.available().filter(|vertex| !cx.is_timely(vertex));
         View {
-            adversary: self.adversary,
+            adversary: self.adversary.filter(|_| cx.has_mischief()),
             committed: RefText(cx.last_committed()),
             deleted: ids(cx.count()).map(|author| cx.deleted_round(author)).collect(),
             early: early.map(|vertex| RefText(vertex.reference())).collect(),
@@ -270,11 +304,21 @@ impl<const IS_DAG: bool> Drop for Remote<IS_DAG> {
 
 impl fmt::Debug for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.vertex {
-            Some(vertex) => write!(f, "{vertex:?}{:?}{:?}", vertex.data, self.body),
-            None => f.write_str(format!("{:?}", self.body).trim_start()),
-        }
+        let body = format!("{:?}", self.body);
+        let Some(vertex) = &self.vertex else { return f.write_str(&body) };
+        write!(f, "{vertex:?}, data ({:?})", vertex.data)?;
+        if body.is_empty() { Ok(()) } else { write!(f, ", {body}") }
     }
+}
+
+/// Checks the signatures and the vertex of a message.
+fn receive<const IS_DAG: bool>(
+    message: &Message,
+    cx: &mut Cx<'_, '_, IS_DAG>,
+) -> Result<(), Reject> {
+    message.body.verify(cx.context())?;
+    // Anybody may pass a vertex on, because its author has signed it.
+    message.vertex.as_ref().map_or(Ok(()), |vertex| cx.receive(vertex.author, vertex))
 }
 
 fn fail(protocol: &'static Protocol, me: ValidatorId, round: u64, reason: &str) -> ! {
@@ -289,10 +333,11 @@ fn setup<'a, const IS_DAG: bool>(cx: &'a Cx<'_, '_, IS_DAG>) -> Setup<'a> {
         leaders: cx.leader_cycle().to_vec(),
         leader_rounds: cx.leader_rounds(),
         params: &cx.params().values,
+        liars: ids(cx.count()).filter(|it| is_liar(*it, cx.lies())).collect(),
     }
 }
 
-fn ids(count: usize) -> impl Iterator<Item = ValidatorId> {
+pub(crate) fn ids(count: usize) -> impl Iterator<Item = ValidatorId> {
     (0..=u8::MAX).take(count).map(ValidatorId)
 }
 

@@ -15,6 +15,7 @@ use synod_consensus::engine::{
 use synod_ordering::Ref;
 
 use crate::lines::{RefText, shorten};
+use crate::notation;
 
 /// How deeply lists and objects may be nested. A line adds some levels, and JSON parsers take 128.
 const DEPTH_MAX: usize = 48;
@@ -109,17 +110,7 @@ impl Value {
 /// Traces show values without their signatures, and with short references.
 impl fmt::Debug for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for token in &self.0.tokens {
-            match token {
-                Token::Bool(value) => write!(f, " {value}")?,
-                Token::Integer(value) => write!(f, " {value}")?,
-                Token::List(_) | Token::Null | Token::Object(_) => {}
-                Token::Ref(reference) => write!(f, " {reference:?}")?,
-                Token::Signed(votes) => write!(f, " signed by {}:", votes.len())?,
-                Token::Text(text) => write!(f, " {}", text.escape_debug())?,
-            }
-        }
-        Ok(())
+        f.write_str(&notation::of_items(&self.json()))
     }
 }
 

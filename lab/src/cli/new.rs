@@ -54,8 +54,12 @@ pub(super) enum PythonExample {
     Baton,
     /// An uncertified DAG, after Mysticeti
     Dag,
+    /// Istanbul BFT, whose parameter `flaw` brings back published flaws
+    Ibft,
     /// Jolteon, in which leaders collect the votes
     Jolteon,
+    /// Streamlet, in which three notarized blocks in a row make the second final
+    Streamlet,
 }
 
 #[derive(Debug, Args)]
@@ -195,7 +199,9 @@ fn python(context: &Context, name: &str, example: PythonExample) -> Result<(), C
     let example = match example {
         PythonExample::Baton => Example::BATON,
         PythonExample::Dag => Example::DAG,
+        PythonExample::Ibft => Example::IBFT,
         PythonExample::Jolteon => Example::JOLTEON,
+        PythonExample::Streamlet => Example::STREAMLET,
     };
     let text = example.renamed(name, &class);
     let file = format!("{name}.py");

@@ -8,9 +8,11 @@ use std::sync::OnceLock;
 use synod_experiment::protocols::{ProtocolError, inherited, is_failure};
 use synod_localnet::LocalnetError;
 use synod_node_startup::StartError;
+use synod_subprocess::Protocol;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::shell::warn_once;
 
 /// The variable that counts if no option is given. It has `;` between several commands.
 pub(super) const VARIABLE: &str = "SYNOD_PROTOCOL";
@@ -52,12 +54,21 @@ pub(super) fn catch_failure(
         Some(reason) if is_failure(reason) => _ = FIRST.set(reason.clone()),
         Some(_) | None => print(panic),
     }));
-    match (panic::catch_unwind(AssertUnwindSafe(command)), FIRST.get()) {
+    let result = panic::catch_unwind(AssertUnwindSafe(command));
+    synod_subprocess::end_unused_children();
+    match (result, FIRST.get()) {
         (Err(_) | Ok(Err(CommandError::Start(StartError::Internal))), Some(reason)) => {
             Err(LocalnetError::from(ProtocolError::Failed(reason.clone())).into())
         }
         (Err(panic), None) => panic::resume_unwind(panic),
         (Ok(result), _) => result,
+    }
+}
+
+/// Warns that a command takes its default engine, although the user has loaded a protocol.
+pub(super) fn warn_of_default_engine() {
+    if let Some(name) = synod_subprocess::loaded().into_iter().map(Protocol::name).next() {
+        warn_once([format!("`{name}` is loaded, but runs only with `--consensus {name}`")]);
     }
 }
 

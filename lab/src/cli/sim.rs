@@ -87,7 +87,7 @@ impl Overrides {
 pub(super) async fn run(context: &Context, command: SimCommand) -> Result<Exit, CommandError> {
     match command {
         SimCommand::List { folder } => list(context, folder.as_deref()),
-        SimCommand::Replay(args) => replay::run(context, args),
+        SimCommand::Replay(args) => replay::run(context, args).await,
         SimCommand::Run(args) if args.is_real() => run::run_real(context.shell, &args).await,
         SimCommand::Run(args) if args.is_viewed() => run::run_viewed(context, &args).await,
         SimCommand::Run(args) => run::run(context, args),

@@ -1,6 +1,8 @@
 //! `synod swarm`: simulates many small networks with random faults, one for each seed, and checks
 //! their safety and liveness.
 
+pub(super) mod options;
+
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -10,13 +12,14 @@ use synod_experiment::protocols;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{EVENT_BUDGET, SeedRun, Swarm, SwarmTest};
 
+use self::options::{EngineOptions, scenario_of};
 use super::COMMIT;
 use super::signals::workers;
 use super::sim::simulation_threads;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, render};
-use crate::units::{format_count, format_duration};
+use crate::shell::{Shell, render, write_remark};
+use crate::units::{assignment, format_count, format_duration};
 
 /// `synod swarm`.
 #[derive(Clone, Debug, Args)]
@@ -29,6 +32,7 @@ Example:
   synod swarm --consensus mysticeti --seeds 50 --whole
   synod swarm --consensus jolteon --twins 1 --seeds 200
   synod swarm --consensus pos --switches 2 --seeds 200
+  synod swarm --consensus jolteon --nodes 4,5,6 --param leader_rounds=2
   synod swarm --overlay chord --seeds 500
 
 This is deterministic simulation testing. Each seed determines a random network of a few nodes, with
@@ -41,10 +45,18 @@ right nodes, and searches all holders of an item.
 
 Each failure is printed with the command that replays it. The exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
-    /// The consensus engine
-    #[arg(long, alias = "engine", value_name = "ENGINE", default_value = "pow")]
+    /// The consensus engine [default: pow]
+    #[arg(long, alias = "engine", value_name = "ENGINE")]
     #[arg(value_parser = super::choices::swarm())]
-    consensus: Swarm,
+    consensus: Option<Swarm>,
+    /// The number of full nodes, which are all validators if the engine has any. The seeds take
+    /// those of a list such as 4,5,6 in turn [default: a random number for each]
+    #[arg(long, value_name = "N", value_delimiter = ',', conflicts_with = "overlay")]
+    nodes: Vec<u32>,
+    /// Give a parameter of the engine this value in all runs; can be repeated
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = assignment)]
+    #[arg(conflicts_with = "overlay")]
+    params: Vec<(String, String)>,
     /// Test an overlay or a search protocol instead of a blockchain
     #[arg(long, conflicts_with = "consensus", value_parser = super::choices::overlay())]
     overlay: Option<Overlay>,
@@ -167,11 +179,30 @@ struct Moment {
 }
 
 impl SwarmArgs {
-    fn test(&self) -> Result<SwarmTest, CommandError> {
+    /// One test for each size of `--nodes`, and at least one.
+    fn tests(&self) -> Result<Vec<SwarmTest>, CommandError> {
         if let Some(overlay) = self.overlay {
-            return Ok(SwarmTest::of_overlay(overlay));
+            return Ok(vec![SwarmTest::of_overlay(overlay)]);
         }
-        let test = test_of(self.consensus, self.gossip.as_deref(), self.twins, self.switches)?;
+        if self.consensus.is_none() {
+            super::protocols::warn_of_default_engine();
+        }
+        if self.nodes.is_empty() {
+            return Ok(vec![self.engine_test(None)?]);
+        }
+        self.nodes.iter().map(|count| self.engine_test(Some(*count))).collect()
+    }
+
+    fn engine_test(&self, nodes: Option<u32>) -> Result<SwarmTest, CommandError> {
+        let options = EngineOptions {
+            engine: self.consensus.unwrap_or(Swarm::Pow),
+            gossip: self.gossip.as_deref(),
+            nodes,
+            params: &self.params,
+            switches: self.switches,
+            twins: self.twins,
+        };
+        let test = options.test()?;
         Ok(if self.whole { test } else { test.with_budget(EVENT_BUDGET) })
     }
 
@@ -181,37 +212,33 @@ impl SwarmArgs {
     }
 }
 
-/// The test that the options of `swarm` and of `sim replay --swarm` choose for an engine.
-pub(super) fn test_of(
-    engine: Swarm,
-    gossip: Option<&str>,
-    twins: Option<u32>,
-    switches: Option<u8>,
-) -> Result<SwarmTest, CommandError> {
-    let test = SwarmTest::of_engine(engine).with_gossip(gossip);
-    let test = switches.map_or(test, |count| test.with_switches(count));
-    let Some(twins) = twins else { return Ok(test) };
-    test.with_twins(twins).ok_or_else(|| {
-        CommandError::usage(format!(
-            "`--twins {twins}`: expected an engine with validators, and 1 to all but two of them"
-        ))
-    })
-}
-
 pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Result<Exit, CommandError> {
-    let test = args.test()?;
+    let tests = args.tests()?;
+    let test_of = move |seed: u64| tests[(seed % tests.len() as u64) as usize];
+    let seeds = args.first_seed..args.first_seed + args.seeds;
+    if !args.params.is_empty() {
+        for seed in seeds.clone().take(CHECKED_SEEDS_MAX) {
+            scenario_of(test_of(seed), seed)?;
+        }
+    }
     let start = Instant::now();
+    let mut next_line_after = FIRST_LINE_AFTER;
     let bar = shell.bar(args.seeds);
     let mut report = SwarmReport::new(args.overlay, args.first_seed);
-    let seeds = args.first_seed..args.first_seed + args.seeds;
     let on_run = |run: SeedRun| {
         report.add(&run);
         if !run.report.verdict.is_pass() && !shell.json {
             bar.suspend(|| shell.print(&(run.failure(COMMIT) + &protocols::options())));
         }
         bar.inc(1);
+        let elapsed = start.elapsed();
+        if bar.is_hidden() && !shell.json && elapsed >= next_line_after {
+            write_remark("progress", &report.progress(args.seeds, elapsed));
+            next_line_after = elapsed + elapsed.min(LINE_INTERVAL_MAX);
+        }
     };
-    workers::map(simulation_threads(args.jobs()), seeds, move |seed| test.run_seed(seed), on_run);
+    let run_seed = move |seed: u64| test_of(seed).run_seed(seed);
+    workers::map(simulation_threads(args.jobs()), seeds, run_seed, on_run);
     bar.finish_and_clear();
     report.interrupted = report.runs < args.seeds;
     report.wall_seconds = start.elapsed().as_secs_f64();
@@ -223,6 +250,12 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Result<Exit, CommandError> 
         (true, false) => Exit::Ok,
     })
 }
+
+/// `--param` is checked against this many seeds before any runs.
+const CHECKED_SEEDS_MAX: usize = 200;
+/// Without a terminal, lines take the place of the progress bar, at intervals that double.
+const FIRST_LINE_AFTER: Duration = Duration::from_secs(5);
+const LINE_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 impl SwarmReport {
     fn new(overlay: Option<Overlay>, from: u64) -> Self {
@@ -251,6 +284,11 @@ impl SwarmReport {
                 replay: run.test.replay_command(run.seed) + &protocols::options(),
             });
         }
+    }
+
+    fn progress(&self, seeds: u64, elapsed: Duration) -> String {
+        let took = format_duration(elapsed);
+        format!("{} of {seeds} seeds in {took}, {} failed", self.runs, self.failures.len())
     }
 
     fn text(&self, shell: Shell) -> String {

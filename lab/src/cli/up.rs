@@ -184,6 +184,9 @@ fn prepare(
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
+            if current.is_none() && from_file.is_none() && args.consensus.is_none() {
+                super::protocols::warn_of_default_engine();
+            }
             let mut defaults = Settings::default();
             defaults.nodes = placement.default_nodes(defaults.nodes);
             let mut settings = args.apply(match &from_file {

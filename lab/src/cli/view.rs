@@ -116,9 +116,20 @@ pub(super) async fn show(
     record: Option<(&Path, &Feed)>,
 ) -> Result<(), CommandError> {
     record.map(|(path, _)| check_writable(path)).transpose()?;
+    serve(shell, source, args, "").await?;
+    record.map_or(Ok(()), |(path, feed)| save(shell, path, feed))
+}
+
+/// Serves the page until a signal arrives. The `fragment` of its address says what it shows first.
+pub(super) async fn serve(
+    shell: Shell,
+    source: Source,
+    args: &PageArgs,
+    fragment: &str,
+) -> Result<(), CommandError> {
     let server = Server::bind(source, args.port.unwrap_or(0)).await?;
     warn_if_blocked(args.port.unwrap_or(0), "the page", "with `--port`");
-    let url = server.url();
+    let url = server.url() + fragment;
     let announce = async {
         shell.progress(&json!({ "page": url }), || format!("The page is at {url} until Ctrl-C."));
         if !args.no_open && !shell.json {
@@ -131,7 +142,7 @@ pub(super) async fn show(
         () = wait_for_signal() => {}
         never = announce => match never {},
     }
-    record.map_or(Ok(()), |(path, feed)| save(shell, path, feed))
+    Ok(())
 }
 
 /// Warns if browsers refuse the port of `server`. Other programs, or a tunnel, can still use it.

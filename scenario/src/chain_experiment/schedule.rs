@@ -1,6 +1,7 @@
 //! Follows the validators' rounds, and plays a schedule of moves: the scenario's, or else the
 //! random splits of [`Twins`](crate::twins::Twins).
 
+mod senders;
 #[cfg(test)]
 mod tests;
 
@@ -8,13 +9,14 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use synod_consensus::Command as ReplicaCommand;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::BlockRoute;
-use synod_machine::PeerId;
+use synod_consensus::{Command as ReplicaCommand, Replica};
+use synod_machine::{PeerId, Time};
 use synod_peer::Command;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites};
 
+use self::senders::Senders;
 use super::{Alarm, FullPeers, Trial};
 use crate::ScenarioPlan;
 use crate::config::{Move, MoveKind, SCHEDULED};
@@ -33,6 +35,8 @@ pub(super) struct Schedule {
     /// The greatest progress of each validator, and of all of them.
     progress: BTreeMap<PeerId, Progress>,
     front: Progress,
+    /// `None` unless a move follows the rounds of senders.
+    senders: Option<Senders>,
     /// The last is the current one.
     pub(super) rounds: Vec<RoundStart>,
     pub(super) changes: Vec<MoveChange>,
@@ -55,6 +59,21 @@ struct Progress {
     round: u64,
 }
 
+impl Progress {
+    fn of(replica: &Replica) -> Self {
+        Self {
+            height: if counts_on(replica) { 0 } else { replica.state().height().0 },
+            round: replica.engine_state().round.map_or(0, |round| round.number),
+        }
+    }
+}
+
+/// Whether the engine's rounds are those of the schedule.
+fn counts_on(replica: &Replica) -> bool {
+    replica.chain().about().block_route() == BlockRoute::Derived
+        && replica.engine_state().round.is_some()
+}
+
 impl Schedule {
     pub(super) fn new(plan: &ScenarioPlan) -> Self {
         let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
@@ -63,6 +82,7 @@ impl Schedule {
             in_force: BTreeMap::new(),
             progress: BTreeMap::new(),
             front: Progress::default(),
+            senders: plan.schedule.iter().any(|step| step.by_sender).then(Senders::default),
             rounds: vec![RoundStart { number: 1, at: plan.era_start(), leader: None }],
             changes: Vec::new(),
             patience: timeout * TIMEOUTS_MAX,
@@ -88,6 +108,9 @@ impl Schedule {
 impl Trial {
     /// Begins the moves of the first round.
     pub(super) fn begin_schedule(&mut self, net: &mut NetOf<Self>) {
+        if self.schedule.senders.is_some() {
+            net.expect_faults();
+        }
         self.enter_rounds(net, 1..=1);
         self.draw_split(net);
         self.restart_schedule_timer(net);
@@ -110,6 +133,19 @@ impl Trial {
         self.twins.stop();
         self.end_moves(net, |_, _| true);
         self.schedule.moves.clear();
+    }
+
+    /// Since when no move has begun or ended, apart from those that come and go for ever. `None`
+    /// while a move that does not repeat is in force.
+    #[doc(hidden)]
+    pub fn calm_since(&self) -> Option<Time> {
+        let Schedule { moves, in_force, changes, .. } = &self.schedule;
+        if in_force.keys().any(|index| !moves[*index].repeats()) {
+            return None;
+        }
+        let is_single = |step: &Move| !step.repeats() || step.every == Some(1);
+        let last = changes.iter().rfind(|change| is_single(&self.plan.schedule[change.index]));
+        Some(last.map_or(self.plan.era_start(), |change| change.at))
     }
 
     /// The behaviour of a validator under the moves in force. The last of them counts.
@@ -137,12 +173,8 @@ impl Trial {
         let is_validator = validators.contains(self.twins.original(peer));
         let Some(node) = net.full_peer(peer).filter(|_| is_validator) else { return };
         let state = node.replica().engine_state();
-        let counts_on =
-            self.plan.chain.about().block_route() == BlockRoute::Derived && state.round.is_some();
-        let progress = Progress {
-            height: if counts_on { 0 } else { node.replica().state().height().0 },
-            round: state.round.map_or(0, |round| round.number),
-        };
+        let counts_on = counts_on(node.replica());
+        let progress = Progress::of(node.replica());
         let schedule = &mut self.schedule;
         let own = schedule.progress.entry(peer).or_default();
         let is_news = progress > *own;
@@ -153,6 +185,9 @@ impl Trial {
         if progress > schedule.front {
             schedule.front = progress;
             if number > current {
+                if let Some(senders) = &mut schedule.senders {
+                    senders.on_new_round(progress, number);
+                }
                 schedule.rounds.push(RoundStart { number, at: net.now(), leader: None });
                 self.enter_rounds(net, current + 1..=number);
             }
@@ -207,7 +242,8 @@ impl Trial {
     /// Ends the moves whose rounds are over. Those that have just begun again go on without a gap.
     fn end_expired_moves(&mut self, net: &mut NetOf<Self>) {
         let round = self.schedule.round().number;
-        self.end_moves(net, |_, last_round| last_round < round);
+        let rear = self.schedule.rear();
+        self.end_moves(net, |step, last| last < if step.by_sender { rear } else { round });
         self.draw_split(net);
     }
 
@@ -249,7 +285,11 @@ impl Trial {
             MoveKind::Crash => self.crash(net, &peers, UnsyncedWrites::Lost),
             MoveKind::Delay => change_delays(net, &step, Duration::saturating_add),
             MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
-            MoveKind::Deafen | MoveKind::Mute | MoveKind::Restart | MoveKind::Split => {}
+            MoveKind::Deafen
+            | MoveKind::Lie
+            | MoveKind::Mute
+            | MoveKind::Restart
+            | MoveKind::Split => {}
         }
     }
 
@@ -276,7 +316,11 @@ impl Trial {
             }
             MoveKind::Delay => change_delays(net, &step, Duration::saturating_sub),
             MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
-            MoveKind::Deafen | MoveKind::Mute | MoveKind::Restart | MoveKind::Split => {}
+            MoveKind::Deafen
+            | MoveKind::Lie
+            | MoveKind::Mute
+            | MoveKind::Restart
+            | MoveKind::Split => {}
         }
     }
 
@@ -318,12 +362,19 @@ impl Trial {
 
 /// Makes the cuts of a move, if it loses messages.
 fn cut(net: &mut NetOf<Trial>, step: &Move) -> Vec<CutId> {
+    if step.by_sender {
+        return Vec::new();
+    }
     let peers = step.peers.iter().copied().map(PeerId);
     let direction = match step.kind {
         MoveKind::Deafen => Direction::In,
         MoveKind::Mute => Direction::Out,
         MoveKind::Split => return vec![net.cut(&Vec::from_iter(peers), Direction::Both, None)],
-        MoveKind::Crash | MoveKind::Delay | MoveKind::Misbehave | MoveKind::Restart => {
+        MoveKind::Crash
+        | MoveKind::Delay
+        | MoveKind::Lie
+        | MoveKind::Misbehave
+        | MoveKind::Restart => {
             return Vec::new();
         }
     };

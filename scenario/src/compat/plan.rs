@@ -80,6 +80,7 @@ pub struct RunPlan {
     base: Plan,
     roster: Roster,
     schedule: Vec<crate::config::Move>,
+    stall_max: Option<Duration>,
     /// The gossip, if [`Plan::gossip`] cannot name it.
     tree: Option<Gossip>,
     overlays: Option<OverlayPlan>,
@@ -191,6 +192,7 @@ impl RunPlan {
             },
             roster: plan.roster,
             schedule: plan.schedule,
+            stall_max: plan.stall_max,
             tree,
             overlays: plan.overlays,
             further_actions,
@@ -211,6 +213,7 @@ impl RunPlan {
             (self.workload != Workload::PLAIN, "load"),
             (self.overlays.is_some(), "overlays"),
             (!self.schedule.is_empty(), "schedule"),
+            (self.stall_max.is_some(), "stall-max"),
         ];
         let Some((_, field)) = fields.into_iter().find(|(is_set, _)| *is_set) else {
             return Ok(self.base);
@@ -226,6 +229,7 @@ impl From<Plan> for RunPlan {
             base,
             roster: Roster::ALL_FULL,
             schedule: Vec::new(),
+            stall_max: None,
             tree: None,
             overlays: None,
             further_actions: Vec::new(),
@@ -246,6 +250,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             base,
             roster,
             schedule,
+            stall_max,
             overlays,
             workload,
             has_real_signatures,
@@ -292,6 +297,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             gossip,
             actions,
             schedule,
+            stall_max,
             roster,
             overlays,
             workload,

@@ -25,6 +25,10 @@ impl Scenario {
         if let Some(bundling) = self.bundling(bundle) {
             chain = chain.with_bundling(bundling);
         }
+        let lies = Vec::from_iter(self.schedule.iter().filter_map(super::Move::lie));
+        if !lies.is_empty() {
+            chain = chain.with_lies(lies);
+        }
         Ok(self.chain.certificates.apply(chain))
     }
 

@@ -39,6 +39,20 @@ impl ChainConfig {
         }
         Ok(chain)
     }
+
+    /// Sets parameters of the engine, whatever values they have had.
+    pub(crate) fn replace_params(&mut self, given: &EngineFields) -> Result<(), ScenarioError> {
+        let wrong = |error| ScenarioError::field("params", "parameters of the engine", error);
+        self.engine.about().complete_params(given).map_err(wrong)?;
+        for (written, value) in given {
+            let name = written.replace('-', "_");
+            match self.engine.with_param(&name, value)? {
+                Some(changed) => self.engine = changed,
+                None => _ = self.params.insert(name, value.clone()),
+            }
+        }
+        Ok(())
+    }
 }
 
 impl EngineConfig {

@@ -1,6 +1,7 @@
 //! The section `schedule` of a scenario: the moves of an attacker, which follow the validators'
 //! rounds. `chain_experiment/schedule.rs` plays them.
 
+mod lies;
 mod sentence;
 #[cfg(test)]
 mod tests;
@@ -14,6 +15,7 @@ use synod_consensus::adversary::Behaviour;
 use synod_machine::PeerId;
 use synod_sim::model::Span;
 
+pub use self::lies::Mutation;
 use super::{Scenario, ScenarioError};
 use crate::twins::{self, TWINS};
 
@@ -29,11 +31,11 @@ pub struct Move {
     pub kind: MoveKind,
     /// The numbers of the nodes. Each twin has its own: the copies follow all other nodes.
     pub peers: Vec<u32>,
-    /// With `mute`, `deafen` and `delay`: the nodes at the other end of the messages. By default
-    /// all.
+    /// With `mute`, `deafen`, `delay` and `lie`: the nodes at the other end of the messages. By
+    /// default all others.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub others: Vec<u32>,
-    /// With `mute` and `deafen`: the kinds of messages that are lost, as traces name them, such as
+    /// With `mute`, `deafen` and `lie`: the kinds of messages, as traces name them, such as
     /// `vote`. By default all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub messages: Vec<String>,
@@ -43,12 +45,27 @@ pub struct Move {
     /// With `misbehave`: the name of one of the engine's adversaries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<String>,
+    /// With `lie`: how a value changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Mutation>,
+    /// With `lie`: which of a message's numbers, references or certificates changes. By default 1,
+    /// the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nth: Option<u32>,
+    /// With `lie`: by how much a number changes, or how far another value goes back. By default 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<u32>,
     /// The round in which the move begins, or from which on it repeats. The first is 1.
     #[serde(default = "one")]
     pub round: u64,
     /// How many rounds it lasts, each time.
     #[serde(default = "one")]
     pub rounds: u64,
+    /// With `mute`, `deafen` and `split`: the rounds are those of each message's sender, and not
+    /// those of the first validator. What was sent in other rounds arrives. Such a move does not
+    /// repeat, and waits for at most two rounds for senders that are behind.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_sender: bool,
     /// Repeats the move after this many rounds. With 1, it never ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<u64>,
@@ -78,6 +95,9 @@ pub enum MoveKind {
     Restart,
     /// Messages between the nodes and all others are lost, also those that are under way.
     Split,
+    /// The nodes change one value of their messages, in their own rounds and even if these stall.
+    /// They must be among the `adversaries`, and run a protocol of `--protocol`.
+    Lie,
 }
 
 impl Move {
@@ -90,8 +110,12 @@ impl Move {
             messages: Vec::new(),
             delay: None,
             behaviour: None,
+            change: None,
+            nth: None,
+            by: None,
             round: 1,
             rounds: 1,
+            by_sender: false,
             every: None,
             leader: None,
         }
@@ -104,13 +128,18 @@ impl Move {
 
     /// Checks that it has the fields of its kind, and no others.
     fn check_fields(&self) -> Result<(), ScenarioError> {
-        use MoveKind::{Deafen, Delay, Misbehave, Mute, Restart};
+        use MoveKind::{Deafen, Delay, Lie, Misbehave, Mute, Restart};
         let kind = self.kind;
         for (field, is_set, has_effect) in [
-            ("others", !self.others.is_empty(), matches!(kind, Deafen | Delay | Mute)),
-            ("messages", !self.messages.is_empty(), matches!(kind, Deafen | Mute)),
+            ("others", !self.others.is_empty(), matches!(kind, Deafen | Delay | Lie | Mute)),
+            ("messages", !self.messages.is_empty(), matches!(kind, Deafen | Lie | Mute)),
             ("delay", self.delay.is_some(), kind == Delay),
             ("behaviour", self.behaviour.is_some(), kind == Misbehave),
+            ("by-sender", self.by_sender, matches!(kind, Deafen | Mute | MoveKind::Split)),
+            ("change", self.change.is_some(), kind == Lie),
+            ("nth", self.nth.is_some(), kind == Lie),
+            ("by", self.by.is_some(), kind == Lie),
+            ("leader", self.leader.is_some(), kind != Lie),
             ("rounds", self.rounds != 1, kind != Restart),
         ] {
             if is_set && !has_effect {
@@ -133,6 +162,10 @@ impl Move {
             if !(1..=ROUNDS_MAX).contains(&count) {
                 return Err(ScenarioError::field(field, format!("1 to {ROUNDS_MAX}"), count));
             }
+        }
+        if self.by_sender && self.repeats() {
+            let expected = "a move without `every` and `leader`";
+            return Err(ScenarioError::field("by-sender", expected, "one that repeats"));
         }
         match self.every {
             Some(_) if self.leader.is_some() => {
@@ -174,11 +207,7 @@ impl Move {
         }
     }
 
-    fn check_behaviour(
-        &self,
-        chain: &Chain,
-        is_byzantine: impl Fn(u32) -> bool,
-    ) -> Result<(), ScenarioError> {
+    fn check_behaviour(&self, chain: &Chain) -> Result<(), ScenarioError> {
         let mut known = chain.about().adversaries().to_vec();
         known.retain(|name| !["honest", TWINS].contains(name));
         let name = self.behaviour.as_deref().unwrap_or("none");
@@ -186,6 +215,10 @@ impl Move {
             let expected = format!("one of {}", known.join(", "));
             return Err(ScenarioError::field("behaviour", expected, name));
         }
+        Ok(())
+    }
+
+    fn check_byzantine(&self, is_byzantine: impl Fn(u32) -> bool) -> Result<(), ScenarioError> {
         match self.peers.iter().find(|peer| !is_byzantine(**peer)) {
             Some(honest) => {
                 let expected = format!(
@@ -200,7 +233,7 @@ impl Move {
 }
 
 impl Scenario {
-    /// Checks the schedule. `adversaries` has no copies of twins yet.
+    /// Checks the schedule and `stall-max`. `adversaries` has no copies of twins yet.
     pub(super) fn check_schedule(
         &self,
         chain: &Chain,
@@ -211,6 +244,9 @@ impl Scenario {
             let expected = "a chain with validators, whose rounds the moves follow";
             return Err(ScenarioError::field("schedule", expected, "none"));
         }
+        if self.stall_max.is_some() && !(self.chain.enabled && chain.has_finality()) {
+            return Err(ScenarioError::field("stall-max", "a chain with final blocks", "none"));
+        }
         let count = self.peers + twins::twins_in(adversaries).count() as u32;
         let is_byzantine = |peer| peer >= self.peers || adversaries.contains_key(&PeerId(peer));
         for (index, step) in self.schedule.iter().enumerate() {
@@ -218,7 +254,11 @@ impl Scenario {
             step.check_fields().map_err(within)?;
             step.check_nodes(count, validators).map_err(within)?;
             if step.kind == MoveKind::Misbehave {
-                step.check_behaviour(chain, is_byzantine).map_err(within)?;
+                step.check_behaviour(chain).map_err(within)?;
+                step.check_byzantine(is_byzantine).map_err(within)?;
+            } else if step.kind == MoveKind::Lie {
+                step.check_lie(chain, validators).map_err(within)?;
+                step.check_byzantine(is_byzantine).map_err(within)?;
             }
         }
         Ok(())

@@ -26,6 +26,8 @@ pub(crate) struct Finality {
     validators: ValidatorNodes,
     /// By height from 1 on: the block that is final at honest nodes, and the first of them.
     chain: Vec<(SharedHeader, PeerId)>,
+    /// When that chain grew last.
+    pub(crate) grown_at: Time,
     /// When blocks became final. `None` if that is when they arrive.
     times: Option<HashMap<BlockId, Times>>,
     /// The blocks that half of the nodes have as final since the last [`Self::take_committed`].
@@ -68,6 +70,7 @@ impl Finality {
             faulty: plan.adversaries.keys().copied().collect_set(),
             validators: plan.validators(),
             chain: Vec::new(),
+            grown_at: Time::ZERO,
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),
             violation: None,
@@ -76,6 +79,24 @@ impl Finality {
             decisions: HashMap::new(),
             fork: None,
         }
+    }
+
+    /// The greatest height that is final at any honest node.
+    pub(crate) fn height(&self) -> Height {
+        Height(self.chain.len() as u64)
+    }
+
+    /// The greatest height that has been final at all honest nodes.
+    pub(crate) fn common_height(&self) -> Height {
+        let all = (0..).map(PeerId).zip(&self.peers);
+        let honest = all.filter(|(peer, _)| !self.faulty.contains(peer));
+        honest.map(|(_, state)| state.height).min().unwrap_or_default()
+    }
+
+    /// The time in the final block of a height above 0.
+    pub(crate) fn made_at(&self, height: Height) -> Option<Time> {
+        let (header, _) = self.chain.get(height.0.checked_sub(1)? as usize)?;
+        Some(header.time)
     }
 
     /// When a block was final at the first node.
@@ -206,7 +227,10 @@ impl Finality {
     fn check(&mut self, now: Time, peer: PeerId, replica: &Replica, header: &SharedHeader) {
         let height = header.height;
         match self.chain.get(height.0 as usize - 1) {
-            None => self.chain.push((header.clone(), peer)),
+            None => {
+                self.chain.push((header.clone(), peer));
+                self.grown_at = now;
+            }
             Some((first, by)) if first.id() != header.id() && self.violation.is_none() => {
                 let (first, second) = (describe(first, *by), describe(header, peer));
                 self.is_fork_expected = has_outlasted_partition(now, replica, header);

@@ -10,8 +10,10 @@ use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Span, Topology};
 
 use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, FaultPlan, faults, severe_faults};
+use super::fixed::Fixed;
 use super::pow::Sampler;
 use super::{pbft, pos};
+use crate::ScenarioError;
 use crate::config::{
     Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, STAKES, Scenario,
     StopConfig, ValidatorBehaviour,
@@ -19,14 +21,17 @@ use crate::config::{
 use crate::forge::Forgery;
 
 /// Generates the scenario of a seed.
-pub(super) fn draw(name: &str, seed: u64) -> Scenario {
+pub(super) fn draw(name: &str, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
     let engine = EngineType::named(name).expect("the program has added the engine");
-    let mut scenario =
-        if engine.about().is_final() { pbft::draw_plain(seed).0 } else { pos::draw(seed) };
+    let mut scenario = if engine.about().is_final() {
+        pbft::draw_plain(seed, fixed.nodes).0
+    } else {
+        pos::draw(seed, fixed.nodes)
+    };
     let sampler = &mut Sampler::new(seed, "swarm, added");
     let peers = scenario.peers;
     let time_unit = scenario.chain.block_time;
-    let validators = peers - sampler.within(0..=u64::from(peers / 4)) as u32;
+    let validators = fixed.nodes.unwrap_or(peers - sampler.within(0..=u64::from(peers / 4)) as u32);
     let mut faulty = sampler.random_peers(validators, validators);
     if sampler.one_in(4) {
         faulty.clear();
@@ -72,7 +77,7 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         stop: StopConfig { blocks: None, time: units(heal_after + 10) },
         ..scenario
     };
-    super::validators::vary(scenario, &all_faulty)
+    Ok(super::validators::vary(fixed.set_params(scenario)?, &all_faulty))
 }
 
 /// The stakes of a seed, if it is among the third that has some. Half of these seeds have small

@@ -9,7 +9,9 @@ use synod_sim::model::{Links, Rate, Span, Topology};
 use super::faults::{
     BEHAVIOURS, COMMON_FAULTS, FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults,
 };
+use super::fixed::Fixed;
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load};
+use crate::ScenarioError;
 use crate::config::{
     Action, AdversaryConfig, ChainConfig, Check, DiskConfig, EngineConfig, LimitsConfig,
     PeerSelection, Retarget, Scenario, StopConfig, ValidatorBehaviour,
@@ -18,19 +20,19 @@ use crate::forge::Forgery;
 use crate::oracle::faulty_max;
 
 /// Generates the scenario of a seed.
-pub(super) fn draw(seed: u64) -> Scenario {
-    let (scenario, faulty) = draw_plain(seed);
-    super::validators::vary(scenario, &faulty)
+pub(super) fn draw(seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
+    let (scenario, faulty) = draw_plain(seed, fixed.nodes);
+    Ok(super::validators::vary(fixed.set_params(scenario)?, &faulty))
 }
 
 /// The scenario before it is [varied](super::validators), and the validators that are faulty in it.
-pub(super) fn draw_plain(seed: u64) -> (Scenario, Vec<PeerId>) {
+pub(super) fn draw_plain(seed: u64, nodes: Option<u32>) -> (Scenario, Vec<PeerId>) {
     let mut sampler = Sampler::new(seed, "swarm pbft");
     let sampler = &mut sampler;
     let validators =
         (if sampler.one_in(4) { sampler.within(8..=13) } else { sampler.within(4..=7) }) as u32;
-    let validators = super::validators::large_committee(seed).unwrap_or(validators);
-    let peers = validators + sampler.one_of(&[0, 0, 1, 2, 4]);
+    let validators = nodes.or(super::validators::large_committee(seed)).unwrap_or(validators);
+    let peers = nodes.unwrap_or(validators + sampler.one_of(&[0, 0, 1, 2, 4]));
     let time_unit = Span::from_millis(sampler.one_of(&[500, 1_000, 2_000, 4_000]));
     let units = |count: u64| Span::from_nanos(time_unit.nanos() * count);
     let heal_after = sampler.within(15..=35);

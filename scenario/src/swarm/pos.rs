@@ -21,10 +21,10 @@ use crate::config::{
 use crate::forge::Forgery;
 
 /// Generates the scenario of a seed.
-pub(super) fn draw(seed: u64) -> Scenario {
+pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Scenario {
     let mut sampler = Sampler::new(seed, "swarm pos");
     let sampler = &mut sampler;
-    let peers = peers(sampler);
+    let peers = nodes.unwrap_or_else(|| peers(sampler));
     let block_time = Span::from_millis(sampler.one_of(&[4_000, 5_000, 10_000, 30_000]));
     let blocks = |count: u64| Span::from_nanos(block_time.nanos() * count);
     let heal_after = sampler.within(15..=35);

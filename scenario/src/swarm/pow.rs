@@ -56,10 +56,10 @@ impl Sampler {
 }
 
 /// Generates the scenario of a seed.
-pub(super) fn draw(seed: u64) -> Scenario {
+pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Scenario {
     let mut sampler = Sampler::new(seed, "swarm");
     let sampler = &mut sampler;
-    let peers = peers(sampler);
+    let peers = nodes.unwrap_or_else(|| peers(sampler));
     let block_time = Span::from_millis(sampler.one_of(&[2_000, 5_000, 10_000, 30_000]));
     let chain = chain(sampler, block_time);
     let blocks = |count: u64| Span::from_nanos(block_time.nanos() * count);

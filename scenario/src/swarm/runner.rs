@@ -6,10 +6,14 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 use synod_consensus::engine::{self, Makers};
+use synod_ledger::EngineFields;
 use synod_parallel::ParallelMap;
+use synod_text::escape;
 
+use super::fixed::Fixed;
 use super::validators::with_twins;
-use super::{Swarm, plan_of, switches};
+use super::{Swarm, plan_of, switches, vary};
+use crate::ScenarioError;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
 use crate::overlay::Overlay;
@@ -25,6 +29,7 @@ pub struct SwarmTest {
     twins: Option<u32>,
     /// The number of switches in all runs of an engine.
     switches: Option<u8>,
+    fixed: Fixed,
     budget: u64,
 }
 
@@ -43,6 +48,7 @@ impl SwarmTest {
             gossip: None,
             twins: None,
             switches: None,
+            fixed: Fixed::NOTHING,
             budget: u64::MAX,
         }
     }
@@ -54,6 +60,7 @@ impl SwarmTest {
             gossip: None,
             twins: None,
             switches: None,
+            fixed: Fixed::NOTHING,
             budget: u64::MAX,
         }
     }
@@ -64,13 +71,28 @@ impl SwarmTest {
         Self { gossip: GossipConfig::KINDS.into_iter().find(|known| kind == Some(known)), ..self }
     }
 
+    /// Gives all runs of an engine this many full nodes, which are its validators if it has any.
+    /// `None` unless that is one of its [sizes](Swarm::sizes), and two are no twins.
+    pub fn with_nodes(self, count: u32) -> Option<Self> {
+        let Subject::Engine(engine) = self.subject else { return None };
+        let fits = engine.sizes().contains(&count) && self.twins.is_none_or(|it| it + 2 <= count);
+        fits.then_some(Self { fixed: Fixed { nodes: Some(count), ..self.fixed }, ..self })
+    }
+
+    /// Gives all runs of an engine these parameters, which [`try_scenario`](Self::try_scenario)
+    /// checks. Each seed still draws the others.
+    #[must_use]
+    pub const fn with_params(self, params: &'static EngineFields) -> Self {
+        Self { fixed: Fixed { params: Some(params), ..self.fixed }, ..self }
+    }
+
     /// Makes each run one of a [small committee](engine::About::small_committee), of which the
     /// first `twins` run twice with one key. `None` unless there is a twin, two validators stay
     /// honest, and the engine has validators.
     pub fn with_twins(self, twins: u32) -> Option<Self> {
         let Subject::Engine(engine) = self.subject else { return None };
         let has_validators = engine::find(engine.name())?.makers() == Makers::Validators;
-        let is_in_range = (1..=small_committee(engine.name()) - 2).contains(&twins);
+        let is_in_range = (1..=self.committee(engine) - 2).contains(&twins);
         (has_validators && is_in_range).then_some(Self { twins: Some(twins), ..self })
     }
 
@@ -81,12 +103,16 @@ impl SwarmTest {
         Self { switches: Some(count), ..self }
     }
 
-    /// The options that choose its gossip, twins and switches, each after a space.
+    /// The options with which `synod sim replay --swarm` draws its scenarios, each after a space.
     pub fn options(self) -> String {
         let gossip = self.gossip.map(|kind| format!(" --gossip {kind}"));
         let twins = self.twins.map(|count| format!(" --twins {count}"));
         let switches = self.switches.map(|count| format!(" --switches {count}"));
-        gossip.into_iter().chain(twins.or(switches)).collect()
+        let nodes = self.fixed.nodes.map(|count| format!(" --swarm-nodes {count}"));
+        let params = self.fixed.params.into_iter().flatten();
+        let params = params
+            .map(|(name, value)| format!(" --param {}", escape::shell(format!("{name}={value}"))));
+        gossip.into_iter().chain(twins.or(switches)).chain(nodes).chain(params).collect()
     }
 
     /// [Cuts a run short](SeedRun::is_cut_short) once it has had this many events, such as
@@ -96,17 +122,25 @@ impl SwarmTest {
         Self { budget: events, ..self }
     }
 
-    /// Generates the scenario of a seed.
+    /// Generates the scenario of a seed. Panics if [`try_scenario`](Self::try_scenario) fails.
     pub fn scenario(self, seed: u64) -> Scenario {
+        self.try_scenario(seed).unwrap_or_else(|error| panic!("{error}"))
+    }
+
+    /// Generates the scenario of a seed, unless the [given parameters](Self::with_params) are wrong
+    /// or do not fit the drawn ones.
+    pub fn try_scenario(self, seed: u64) -> Result<Scenario, ScenarioError> {
         match (self.subject, self.twins) {
             (Subject::Engine(engine), Some(twins)) => {
-                with_twins(engine.name(), small_committee(engine.name()), twins, seed)
+                let scenario = with_twins(engine.name(), self.committee(engine), twins, seed);
+                self.fixed.set_params(scenario)
             }
             (Subject::Engine(engine), None) => {
                 let gossip = self.gossip.and_then(GossipConfig::named);
-                switches::add(engine.with_one_era(seed, gossip.as_ref()), self.switches)
+                let scenario = vary(engine.draw(seed, self.fixed)?, gossip.as_ref());
+                Ok(switches::add(scenario, self.switches, self.fixed))
             }
-            (Subject::Overlay(overlay), _) => overlay.scenario(seed),
+            (Subject::Overlay(overlay), _) => Ok(overlay.scenario(seed)),
         }
     }
 
@@ -151,6 +185,11 @@ impl SwarmTest {
                 format!("synod swarm --overlay {overlay} --first-seed {seed} --seeds 1")
             }
         }
+    }
+
+    /// The number of validators in a run with twins.
+    fn committee(self, engine: Swarm) -> u32 {
+        self.fixed.nodes.unwrap_or_else(|| small_committee(engine.name()))
     }
 }
 
@@ -231,6 +270,7 @@ fn small_committee(name: &str) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::{Action, EngineConfig};
     use crate::oracle::Oracle;
 
     fn unsafe_run(test: SwarmTest) -> SeedRun {
@@ -252,6 +292,24 @@ mod tests {
             "FAILED scenario=swarm/chord seed=7 commit=abc: unsafe: lost\nreplay: synod swarm \
              --overlay chord --first-seed 7 --seeds 1"
         );
+    }
+
+    #[test]
+    fn given_nodes_and_parameters_hold_in_every_seed_and_era() {
+        let params = EngineFields::from([("batch_max".to_owned(), 7.into())]);
+        let test = SwarmTest::of_engine(Swarm::Pbft).with_params(Box::leak(Box::new(params)));
+        assert!(test.with_nodes(3).is_none() && test.with_nodes(41).is_none());
+        let test = test.with_nodes(6).expect("it is in range").with_switches(1);
+        for scenario in (0..20).map(|seed| test.scenario(seed)) {
+            let engine = &scenario.chain.engine;
+            assert!(matches!(engine, EngineConfig::Pbft { validators: 6, batch_max: 7, .. }));
+            for action in &scenario.actions {
+                let Action::Switch(switch) = action else { continue };
+                assert_eq!(switch.params["batch_max"], 7);
+                assert_eq!(switch.validators.as_ref().map(|it| it.listed().count()), Some(6));
+            }
+        }
+        assert_eq!(test.options(), " --switches 1 --swarm-nodes 6 --param batch_max=7");
     }
 
     #[test]

@@ -14,6 +14,7 @@ use synod_machine::{PeerId, Rng};
 use synod_sim::model::Span;
 
 use super::Swarm;
+use super::fixed::Fixed;
 use super::pow::Sampler;
 use super::validators::peers_of;
 use crate::config::{Action, Coins, PaymentRoute, PeerSelection, STAKES, Scenario, Switch, Tail};
@@ -23,10 +24,11 @@ use crate::forge::Forgery;
 const ONE_IN: u64 = 5;
 
 /// Adds `count` switches, or else a random number, which is mostly zero.
-pub(super) fn add(mut scenario: Scenario, count: Option<u8>) -> Scenario {
+pub(super) fn add(mut scenario: Scenario, count: Option<u8>, fixed: Fixed) -> Scenario {
     let mut sampler = Sampler::new(scenario.seed, "switches");
     let drawn = if sampler.one_in(ONE_IN) { sampler.one_of(&[1, 2, 2, 3]) } else { 0 };
-    let mut generator = SwitchGenerator { sampler, scenario: &scenario, actions: Vec::new() };
+    let mut generator =
+        SwitchGenerator { sampler, scenario: &scenario, fixed, actions: Vec::new() };
     let mut times = BTreeSet::new();
     while times.len() < usize::from(count.unwrap_or(drawn)) {
         times.insert(generator.time());
@@ -43,6 +45,7 @@ struct SwitchGenerator<'a> {
     sampler: Sampler,
     /// The scenario without switches.
     scenario: &'a Scenario,
+    fixed: Fixed,
     actions: Vec<Action>,
 }
 
@@ -84,7 +87,7 @@ impl SwitchGenerator<'_> {
     }
 
     /// A switch to the engine of the first era, in half of the cases with other validators or
-    /// further stakes.
+    /// further stakes. What the user has fixed stays.
     fn tested_engine(&mut self, at: Span) -> Switch {
         let config = &self.scenario.chain;
         let chain = self.scenario.chain().expect("a generated scenario is valid");
@@ -97,7 +100,7 @@ impl SwitchGenerator<'_> {
             payments: config.payments,
             ..Switch::default()
         };
-        let is_changed = self.sampler.one_in(2);
+        let is_changed = self.sampler.one_in(2) && self.fixed.is_nothing();
         if about.makers() == Makers::Stakers && is_changed {
             self.add_stakes(&mut switch);
         }

@@ -84,6 +84,7 @@ impl<P: Protocol, A> Net<P, A> {
         for to in to {
             self.transmit_one(from, to.0, envelope, len, item);
         }
+        self.lost_to.clear();
         self.finish_delivery(envelope);
     }
 
@@ -279,7 +280,8 @@ impl<P: Protocol, A> Net<P, A> {
         envelope: u32,
         sequence: u64,
     ) -> Option<LossCause> {
-        if !self.cuts.is_empty() && self.is_cut(from, to, envelope) {
+        let is_cut = !self.cuts.is_empty() && self.is_cut(from, to, envelope);
+        if is_cut || self.lost_to.contains(&PeerId(to)) {
             return Some(LossCause::Cut);
         }
         let state = &mut self.peer_states[from as usize];

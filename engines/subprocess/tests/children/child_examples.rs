@@ -73,9 +73,16 @@ fn parameters_are_checked_and_reach_the_protocol_which_may_print() {
     assert_eq!(Vec::from_iter(notes.try_iter()), ["depth 7"; 4]);
 }
 
-fn examples() -> [&'static str; 4] {
+fn examples() -> [&'static str; 6] {
     let script = load("node ../../clients/javascript/examples/baton.js").expect("it loads");
-    [example("baton.py"), example("jolteon.py"), example("dag.py"), script.name()]
+    [
+        example("baton.py"),
+        example("jolteon.py"),
+        example("dag.py"),
+        example("ibft.py"),
+        example("streamlet.py"),
+        script.name(),
+    ]
 }
 
 fn example(file: &str) -> &'static str {

@@ -2,6 +2,7 @@
 //! `scripts/suites/clients` runs them, and `scripts/test` does not.
 
 mod child_examples;
+mod child_lies;
 mod child_mistakes;
 
 use std::fs;

@@ -15,6 +15,7 @@ use synod_experiment::protocols::{self, ProtocolError};
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_localnet::LocalnetError;
 use synod_localnet::setup::settings::Consensus;
+use synod_scenario::ScenarioPlan;
 
 use self::saving::Destination;
 use crate::cli::signals::workers;
@@ -32,6 +33,7 @@ Example:
   synod attack search --consensus jolteon --goal latency
   synod attack search --consensus jolteon --goal fairness --set chain.params.leader_rounds=2
   synod attack search --consensus pbft --goal safety --byzantine 2 --out fork.toml
+  synod attack search --consensus tendermint --goal liveness --nodes 4,5,6
   synod attack search --scenario my-network.toml --goal throughput --tries 500
 
 The search runs in the simulator. It chooses the faulty validators, and tries random schedules of
@@ -39,16 +41,18 @@ moves, such as \"whenever p1 leads, p2 hears no votes\". The best one is shrunk,
 fresh seeds, and saved as a scenario that `synod sim run FILE --view` shows.
 
 The same options give the same result with any number of --jobs. Ctrl-C keeps the best attack so
-far. The exit code is 5 if the engine has forked or has failed a check of its own.")]
+far. The exit code is 5 if the engine has forked or has failed a check of its own, or if the goal
+`liveness` has found a deadlock.")]
 pub(in crate::cli) struct SearchArgs {
     /// The consensus engine, which must have validators
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
     #[arg(required_unless_present = "scenario")]
     consensus: Option<Consensus>,
-    /// The number of validators
-    #[arg(long, value_name = "N", default_value_t = 4)]
+    /// The number of validators; for safety and liveness also a list such as 4,5,6, each of which
+    /// gets all tries until one fails
+    #[arg(long, value_name = "N", default_value = "4", value_delimiter = ',')]
     #[arg(value_parser = clap::value_parser!(u32).range(2..=OTHER_VALIDATORS_MAX as i64))]
-    nodes: u32,
+    nodes: Vec<u32>,
     /// What the attack is to harm
     #[arg(long, default_value = "safety", value_parser = goals())]
     goal: Goal,
@@ -86,6 +90,7 @@ const TRIES_MAX: u64 = 1_000_000_000;
 fn goals() -> impl TypedValueParser<Value = Goal> {
     let help = |goal| match goal {
         Goal::Safety => "Make two conflicting blocks final",
+        Goal::Liveness => "Stop all commits, although the network heals",
         Goal::Latency => "Raise the median latency of transactions",
         Goal::Throughput => "Lower the number of transactions that are committed",
         Goal::Fairness => "Lower the honest validators' share of the blocks",
@@ -110,25 +115,30 @@ struct SearchReport {
     /// The scenario in which a check of the engine has failed.
     violation_file: Option<String>,
     wall_seconds: f64,
+    /// The sizes of `--nodes` before that of the findings. Nothing was found with them.
+    earlier: Vec<Findings>,
+    /// Whether `--nodes` has chosen the size.
+    #[serde(skip)]
+    has_nodes: bool,
     #[serde(flatten)]
     findings: Findings,
 }
 
 pub(super) fn run(shell: Shell, args: &SearchArgs) -> Result<Exit, CommandError> {
-    let network = args.network()?;
-    let draft = network.draft(network.scenario.seed)?;
-    let jobs = network.jobs(&draft, args.tries.max(RUNS_MIN), args.jobs)?;
-    let plan = network.finish(draft)?;
-    let destination = Destination::new(args.out.as_deref(), network.folder())?;
-    let mut search = Search::new(network.scenario.clone(), args.goal);
-    search.folder = network.folder().to_owned();
-    search.faulty = args.byzantine;
-    search.tries = args.tries;
-    search.seed = args.seed;
-    search.threads = simulation_threads(jobs);
-
+    synod_subprocess::set_mode(synod_subprocess::Mode::Search);
+    let mut searches = args.searches()?;
+    let destination = Destination::new(args.out.as_deref(), searches[0].1.folder())?;
     let start = Instant::now();
-    let findings = find(shell, search)?.map_err(|error| refusal(error, &network.path))?;
+    let mut earlier = Vec::new();
+    let (findings, network, plan) = loop {
+        let (search, network, plan) = searches.remove(0);
+        let findings = find(shell, search)?.map_err(|error| refusal(error, &network.path))?;
+        let has_found = findings.attack.is_some() || findings.violation.is_some();
+        if has_found || findings.is_interrupted || searches.is_empty() {
+            break (findings, network, plan);
+        }
+        earlier.push(findings);
+    };
     let mut report = SearchReport {
         commit: COMMIT,
         command: args.command(),
@@ -136,6 +146,8 @@ pub(super) fn run(shell: Shell, args: &SearchArgs) -> Result<Exit, CommandError>
         file: None,
         violation_file: None,
         wall_seconds: start.elapsed().as_secs_f64(),
+        earlier,
+        has_nodes: args.scenario.is_none(),
         findings,
     };
     let is_saved = destination.save(&mut report);
@@ -145,19 +157,46 @@ pub(super) fn run(shell: Shell, args: &SearchArgs) -> Result<Exit, CommandError>
 }
 
 impl SearchArgs {
+    /// One search for each size, all checked before the first begins.
+    fn searches(&self) -> Result<Vec<(Search, ScenarioFile, ScenarioPlan)>, CommandError> {
+        if self.nodes.len() > 1 && !self.goal.is_property() {
+            return Err(CommandError::usage(format!(
+                "`--nodes`: the {} of different sizes cannot be ranked; give one number",
+                self.goal.figure()
+            )));
+        }
+        let mut searches = Vec::new();
+        for nodes in &self.nodes {
+            let network = self.network(*nodes)?;
+            let draft = network.draft(network.scenario.seed)?;
+            let jobs = network.jobs(&draft, self.tries.max(RUNS_MIN), self.jobs)?;
+            let plan = network.finish(draft)?;
+            let mut search = Search::new(network.scenario.clone(), self.goal);
+            search.folder = network.folder().to_owned();
+            search.faulty = self.byzantine;
+            search.tries = self.tries;
+            search.seed = self.seed;
+            search.threads = simulation_threads(jobs);
+            search.check().map_err(|error| refusal(error, &network.path))?;
+            searches.push((search, network, plan));
+        }
+        Ok(searches)
+    }
+
     /// The network without an attack.
-    fn network(&self) -> Result<ScenarioFile, CommandError> {
+    fn network(&self, nodes: u32) -> Result<ScenarioFile, CommandError> {
         if let Some(path) = &self.scenario {
             return ScenarioFile::with_fields(path, &self.set);
         }
         let engine = self.consensus.expect("clap requires an engine without a scenario");
         let name = Path::new(engine.about().name);
-        let scenario = synod_attack_search::network(self.goal, engine.about().name, self.nodes);
+        let scenario = synod_attack_search::network(self.goal, engine.about().name, nodes);
         ScenarioFile::generated(name, scenario.map_err(CommandError::usage)?, &self.set)
     }
 
     fn command(&self) -> String {
         let Self { nodes, goal, tries, seed, .. } = self;
+        let nodes = Vec::from_iter(nodes.iter().map(u32::to_string)).join(",");
         let mut command = "synod attack search".to_owned();
         if let Some(engine) = self.consensus {
             command += &format!(" --consensus {} --nodes {nodes}", engine.about().name);
@@ -191,7 +230,7 @@ fn find(shell: Shell, search: Search) -> Result<Result<Findings, SearchError>, C
 fn show_progress(bar: &ProgressBar, goal: Goal, progress: &Progress) {
     bar.set_length(progress.total.unwrap_or(progress.done));
     bar.set_position(progress.done);
-    let best = progress.best.filter(|_| goal != Goal::Safety);
+    let best = progress.best.filter(|_| !goal.is_property());
     let best = best.map(|best| format!("; {} so far: {}", goal.figure(), goal.show(best)));
     bar.set_message(format!("{}{}", progress.stage.name(), best.unwrap_or_default()));
 }
@@ -210,8 +249,8 @@ fn refusal(error: SearchError, path: &Path) -> CommandError {
 
 /// Harm to performance is what a search expects to find, so only a broken promise is a failure.
 fn exit(findings: &Findings) -> Exit {
-    let has_forked = findings.goal == Goal::Safety && findings.attack.is_some();
-    if has_forked || findings.violation.is_some() {
+    let is_broken = findings.goal.is_property() && findings.attack.is_some();
+    if is_broken || findings.violation.is_some() {
         Exit::Check
     } else {
         super::exit(!findings.is_interrupted)

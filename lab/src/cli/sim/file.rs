@@ -18,8 +18,9 @@ use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
 
 use super::{Overrides, fields};
+use crate::cli::choices;
 use crate::cli::outputs::Outputs;
-use crate::cli::{choices, swarm};
+use crate::cli::swarm::options::{EngineOptions, scenario_of};
 use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{warn_once, write_remark};
@@ -45,6 +46,14 @@ pub(super) struct SeededScenario {
     #[arg(long, value_name = "N", requires = "swarm")]
     #[arg(conflicts_with_all = ["file", "overlay", "twins"])]
     switches: Option<u8>,
+    /// With --swarm: the number of nodes that `synod swarm` was given for this seed
+    #[arg(long, value_name = "N", requires = "swarm")]
+    #[arg(conflicts_with_all = ["file", "overlay", "peers"])]
+    swarm_nodes: Option<u32>,
+    /// With --swarm: a parameter that `synod swarm` was given; can be repeated
+    #[arg(long = "param", value_name = "NAME=VALUE", value_parser = crate::units::assignment)]
+    #[arg(requires = "swarm", conflicts_with_all = ["file", "overlay"])]
+    params: Vec<(String, String)>,
     /// Use the scenario that `synod swarm` generates from the seed for this overlay
     #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
     overlay: Option<Overlay>,
@@ -65,8 +74,17 @@ impl SeededScenario {
             (overlay.name(), format!("--overlay {overlay}"), overlay.scenario(self.seed))
         } else {
             let swarm = self.swarm.unwrap_or(Swarm::Pow);
-            let test = swarm::test_of(swarm, self.gossip.as_deref(), self.twins, self.switches)?;
-            (swarm.name(), format!("--swarm {swarm}{}", test.options()), test.scenario(self.seed))
+            let options = EngineOptions {
+                engine: swarm,
+                gossip: self.gossip.as_deref(),
+                nodes: self.swarm_nodes,
+                params: &self.params,
+                switches: self.switches,
+                twins: self.twins,
+            };
+            let test = options.test()?;
+            let scenario = scenario_of(test, self.seed)?;
+            (swarm.name(), format!("--swarm {swarm}{}", test.options()), scenario)
         };
         let path = Path::new("swarm").join(name);
         ScenarioFile { path, swarm: Some(options), scenario, overrides: self.overrides.clone() }

@@ -4,15 +4,21 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde::Serialize;
-use synod_scenario::Broken;
-use synod_scenario::checked_run::{CheckedRun, RunOptions, TraceOptions, examine, show};
+use synod_attack_search::{Diagnosis, Transcript};
+use synod_machine::Time;
+use synod_scenario::checked_run::{CheckedRun, RunOptions, TraceOptions, examine_observed, show};
+use synod_scenario::{Broken, ScenarioPlan, Trial};
+use synod_sim::{TraceFilter, World};
+use synod_view::{Recorder, Source};
 
 use super::batch::single;
 use super::file::{ScenarioFile, SeededScenario};
 use super::report::{RunReport, run_text};
+use super::run::finish_recording;
 use super::trace::{self, TraceArgs};
 use crate::cli::context::Context;
 use crate::cli::signals::workers;
+use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::Shell;
@@ -23,10 +29,12 @@ use crate::shell::Shell;
 Example:
   synod sim replay partition --seed 7
   synod sim replay --swarm pow --seed 7
+  synod sim replay pbft-colluders --seed 1 --view
   synod sim replay partition --seed 7 --until-step 12000 --trace-nodes 3,4 --trace before.shiviz
 
 The scenario runs twice: first to find the step where it fails, then to record the events before
-that step. The exit code is 5 if the run failed.")]
+that step. A fork is told as its two branches, and a deadlock by the state of each validator.
+The exit code is 5 if the run failed.")]
 pub(in crate::cli) struct ReplayArgs {
     /// Stop after N simulation steps, counted over all nodes
     #[arg(long, value_name = "N")]
@@ -40,6 +48,11 @@ pub(in crate::cli) struct ReplayArgs {
     #[arg(long, conflicts_with_all = ["last", "trace", "trace_from", "trace_until"])]
     #[arg(conflicts_with_all = ["trace_kinds", "trace_peers"])]
     debug: bool,
+    /// Then show the run in the browser, at the moment of its failure
+    #[arg(long, conflicts_with = "debug")]
+    view: bool,
+    #[command(flatten)]
+    page: PageArgs,
     #[command(flatten)]
     scenario: SeededScenario,
     #[command(flatten)]
@@ -56,9 +69,14 @@ struct ReplayReport {
     reproduced: Option<bool>,
     /// The latest events, oldest first.
     last: Vec<String>,
+    /// What has led to a fork or a deadlock.
+    diagnosis: Option<Diagnosis>,
 }
 
-pub(super) fn run(context: &Context, args: ReplayArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(context: &Context, args: ReplayArgs) -> Result<Exit, CommandError> {
+    if args.page.is_given() && !args.view {
+        return Err(CommandError::usage("`--port` and `--no-open` need `--view`"));
+    }
     let args = Arc::new(args);
     let seed = args.scenario.seed;
     let shell = context.shell;
@@ -71,50 +89,112 @@ pub(super) fn run(context: &Context, args: ReplayArgs) -> Result<Exit, CommandEr
         Err(error) if args.trace.file().is_some() => return Err(error),
         Err(_) => None,
     };
-    let options = |record| RunOptions {
-        checks: file.scenario.checks.clone(),
-        record,
-        steps_max: args.until_step,
-    };
-    let run_once = |record: Option<TraceOptions>| {
-        let args = Arc::clone(&args);
-        let file = file.clone();
-        let plan = plan.clone();
-        let options = options(record);
-        single(seed, move |_| {
-            RunResult::of(&file, &args, examine(plan.clone(), &options, |_| workers::watch()))
-        })
-    };
+    let page = args.view.then(|| Recorder::new(&file.scenario, &plan)).transpose()?;
+    let mut replay = Replay { args: Arc::clone(&args), file, plan, stop_at: None };
     if args.debug {
-        return debug(shell, || Ok(result_or_error(&file, seed, run_once(None))?.report));
+        return debug(shell, || Ok(replay.once(None, Observer::None)?.report));
     }
     let spinner = shell.spinner(&format!("running seed {seed}"));
-    let first = run_once(None);
-    let last_step = match &first {
-        Some(Ok(result)) => result.steps,
-        Some(Err(broken)) => broken.step,
-        None => 0,
-    };
-    let record = filter.map(|filter| {
-        let from_step = if args.trace.file().is_some() {
-            0
-        } else {
-            last_step.saturating_sub(STEPS_BEFORE_END)
-        };
-        TraceOptions { filter, from_step }
-    });
-    let second = run_once(record);
+    let report = replay.twice(filter);
     spinner.finish_and_clear();
-    let first = result_or_error(&file, seed, first)?.report;
-    let second = result_or_error(&file, seed, second)?;
-    let interrupted = first.interrupted || second.report.interrupted;
-    let reproduced =
-        (first.failed.is_some() && !interrupted).then(|| second.report.failed == first.failed);
-    // The last events of an interrupted run are not those before the failure.
-    let last = if interrupted { Vec::new() } else { second.last_events };
-    let replay = ReplayReport { report: RunReport { interrupted, ..first }, reproduced, last };
-    shell.result(&replay, || text(shell, &replay));
-    Ok(exit(&replay.report))
+    let report = report?;
+    match page {
+        Some(recorder) if !report.report.interrupted => {
+            shell.print_text(&text(shell, &report));
+            replay.show_page(shell, recorder).await?;
+        }
+        Some(_) | None => shell.result(&report, || text(shell, &report)),
+    }
+    Ok(exit(&report.report))
+}
+
+/// What the runs of a replay share.
+#[derive(Clone)]
+struct Replay {
+    args: Arc<ReplayArgs>,
+    file: ScenarioFile,
+    plan: ScenarioPlan,
+    /// The conflicting commits of the first run. Other failures end a run by themselves.
+    stop_at: Option<Broken>,
+}
+
+/// A simulation has at most one observer.
+enum Observer {
+    None,
+    Page(Recorder),
+    Transcript(Transcript),
+}
+
+impl Replay {
+    /// Finds the failure, and then records what leads to it.
+    fn twice(&mut self, filter: Option<TraceFilter>) -> Result<ReplayReport, CommandError> {
+        let first = self.once(None, Observer::None)?;
+        self.stop_at.clone_from(&first.conflict);
+        let last_step = first.conflict.as_ref().map_or(first.steps, |it| it.step);
+        let from_step = match self.args.trace.file() {
+            Some(_) => 0,
+            None => last_step.saturating_sub(STEPS_BEFORE_END),
+        };
+        let observer = if first.can_be_diagnosed && filter.is_some() {
+            Observer::Transcript(Transcript::default())
+        } else {
+            Observer::None
+        };
+        let second =
+            self.once(filter.map(|filter| TraceOptions { filter, from_step }), observer)?;
+        let interrupted = first.report.interrupted || second.report.interrupted;
+        let has_failed = first.report.failed.is_some();
+        let reproduced = (has_failed && !interrupted).then(|| second.fails_like(&first));
+        // The last events of an interrupted run are not those before the failure.
+        let last = if interrupted { Vec::new() } else { second.last_events };
+        let report = RunReport { interrupted, ..first.report };
+        Ok(ReplayReport { report, reproduced, last, diagnosis: second.diagnosis })
+    }
+
+    /// Records the run, and serves a page that stands at its end.
+    async fn show_page(&self, shell: Shell, recorder: Recorder) -> Result<(), CommandError> {
+        let spinner = shell.spinner("recording the run");
+        let recorded = self.once(None, Observer::Page(recorder.clone()));
+        spinner.finish_and_clear();
+        let fragment = format!("#time={}", recorded?.end.0.div_ceil(1_000_000));
+        let source = Source::Recording(recorder.feed().clone());
+        view::serve(shell, source, &self.args.page, &fragment).await
+    }
+
+    fn once(
+        &self,
+        record: Option<TraceOptions>,
+        observer: Observer,
+    ) -> Result<RunResult, CommandError> {
+        let seed = self.args.scenario.seed;
+        let checks = self.file.scenario.checks.clone();
+        let options = RunOptions { checks, record, steps_max: self.args.until_step };
+        let replay = self.clone();
+        let result = single(seed, move |_| replay.simulate(&options, &observer));
+        result_or_error(&self.file, seed, result)
+    }
+
+    fn simulate(&self, options: &RunOptions, observer: &Observer) -> RunResult {
+        let mut prepare = |world: &mut World<Trial>| {
+            if let Some(conflict) = &self.stop_at {
+                world.parts_mut().0.stop_at_conflict(conflict);
+            }
+            match observer {
+                Observer::None => {}
+                Observer::Page(recorder) => recorder.attach(world.net_mut()),
+                Observer::Transcript(transcript) => transcript.attach(world),
+            }
+        };
+        let plan = self.plan.clone();
+        let run = examine_observed(plan, options, &mut prepare, &mut |_| workers::watch());
+        let mut diagnosis = None;
+        match observer {
+            Observer::None => {}
+            Observer::Page(recorder) => finish_recording(recorder, &run),
+            Observer::Transcript(transcript) => diagnosis = Diagnosis::of(transcript, &run.world),
+        }
+        RunResult { diagnosis, ..RunResult::of(&self.file, &self.args, run) }
+    }
 }
 
 /// Runs once and without a spinner, which would draw over the debugger's prompt.
@@ -143,6 +223,11 @@ const fn exit(report: &RunReport) -> Exit {
 struct RunResult {
     report: RunReport,
     steps: u64,
+    end: Time,
+    /// The conflicting commits for which it has failed.
+    conflict: Option<Broken>,
+    can_be_diagnosed: bool,
+    diagnosis: Option<Diagnosis>,
     last_events: Vec<String>,
     /// Whether the trace was written, if one is requested.
     written: Result<(), CommandError>,
@@ -159,11 +244,31 @@ impl RunResult {
             (None, _) | (_, None) => Ok(()),
         };
         let steps = run.world.net().stats().steps;
+        let end = run.world.net().now();
+        let conflict = run.conflict().cloned();
+        let can_be_diagnosed = Diagnosis::is_possible(&run);
         let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
         if report.failed.is_none() {
             report.measure(&run.world);
         }
-        Self { report, steps, last_events, written }
+        Self {
+            report,
+            steps,
+            end,
+            conflict,
+            can_be_diagnosed,
+            diagnosis: None,
+            last_events,
+            written,
+        }
+    }
+
+    /// Whether two runs have failed at the same step, for the same reason.
+    fn fails_like(&self, other: &Self) -> bool {
+        match (&self.conflict, &other.conflict) {
+            (Some(one), Some(other)) => one.step == other.step && one.reason == other.reason,
+            (None, _) | (_, None) => self.report.failed == other.report.failed,
+        }
     }
 }
 
@@ -180,7 +285,16 @@ fn result_or_error(
         Some(Err(broken)) => RunReport::before_start(file, seed, broken),
         None => RunReport::unfinished(file, seed),
     };
-    Ok(RunResult { report, steps: 0, last_events: Vec::new(), written: Ok(()) })
+    Ok(RunResult {
+        report,
+        steps: 0,
+        end: Time::ZERO,
+        conflict: None,
+        can_be_diagnosed: false,
+        diagnosis: None,
+        last_events: Vec::new(),
+        written: Ok(()),
+    })
 }
 
 fn text(shell: Shell, replay: &ReplayReport) -> String {
@@ -195,6 +309,7 @@ fn text(shell: Shell, replay: &ReplayReport) -> String {
         lines.push(format!("the last {} events:", replay.last.len()));
         lines.extend(replay.last.iter().map(|line| format!("  {line}")));
     }
+    lines.extend(replay.diagnosis.iter().map(ToString::to_string));
     match replay.reproduced {
         None if has_failed => {
             lines.push("interrupted before the failure was reproduced".to_owned())

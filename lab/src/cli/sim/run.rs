@@ -9,7 +9,9 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_experiment::timeline::Timeline;
-use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
+use synod_scenario::checked_run::{
+    CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
+};
 use synod_scenario::measure::Measurement;
 use synod_scenario::measure::waits::{explain_so_far, why_unexplained};
 use synod_scenario::{Progress, Scenario, ScenarioPlan, Watch};
@@ -295,9 +297,7 @@ fn run_one(
     };
     let run = examine_observed(plan, options, &mut prepare, &mut watch);
     if let Some(recorder) = recorder {
-        recorder.note_moves(run.world.experiment());
-        let failure = run.broken.as_ref().map(|broken| format!("A check has failed: {broken}"));
-        recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
+        finish_recording(recorder, &run);
     }
     let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
     // A broken invariant may have left a node in the middle of a step.
@@ -318,6 +318,13 @@ fn run_one(
     let written = write_files(file, args, &report, &run.world);
     synod_scenario::Trial::discard(run.world);
     FinishedRun { report, timeline, written }
+}
+
+/// Records the moves of a run, and how it has ended.
+pub(super) fn finish_recording(recorder: &Recorder, run: &CheckedRun) {
+    recorder.note_moves(run.world.experiment());
+    let failure = run.broken.as_ref().map(|broken| format!("A check has failed: {broken}"));
+    recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
 }
 
 /// Writes the selected outputs and the trace.

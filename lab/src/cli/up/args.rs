@@ -51,7 +51,7 @@ pub(in crate::cli) struct UpArgs {
     nodes: Option<u16>,
     /// The consensus engine [default: pow]
     #[arg(long, value_name = "ENGINE", value_parser = choices::consensus())]
-    consensus: Option<Consensus>,
+    pub(super) consensus: Option<Consensus>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", help_heading = "Consensus")]

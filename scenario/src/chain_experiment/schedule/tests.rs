@@ -67,6 +67,29 @@ fn a_move_that_stalls_all_validators_ends_unless_it_repeats() {
 }
 
 #[test]
+fn a_move_by_the_senders_round_loses_the_messages_of_exactly_its_rounds() {
+    let lost = |fields: &str| {
+        let step = "messages = ['commit'], peers = [3], round = 3, by-sender = true";
+        run(&format!("schedule = [{{ {step}, {fields} }}]")).world.net().stats().lost
+    };
+    assert_eq!(lost("do = 'mute'"), 3);
+    assert_eq!(lost("do = 'mute', others = [1], rounds = 2"), 2);
+    assert_eq!(lost("do = 'deafen', others = [1]"), 1);
+}
+
+#[test]
+fn a_run_fails_if_it_ends_in_a_longer_stall_than_its_scenario_allows() {
+    let failure = |down: &str, limit: &str| {
+        let step = format!("do = 'crash', peers = {down}, round = 3, every = 1");
+        run(&format!("stall-max = '{limit}'\nschedule = [{{ {step} }}]")).broken.map(|it| it.reason)
+    };
+    assert_eq!(failure("[3]", "5 s"), None);
+    assert_eq!(failure("[2, 3]", "12 s"), None);
+    let reason = failure("[2, 3]", "5 s").expect("two of four are no quorum");
+    assert!(reason.starts_with("no progress: no block has become final above height"), "{reason}");
+}
+
+#[test]
 fn delays_crashes_and_adversaries_end_with_their_moves() {
     let with = |step: &str| {
         run(&format!(

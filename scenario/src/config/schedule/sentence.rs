@@ -37,6 +37,10 @@ impl Move {
                 let (first, second) = (span(round), span(round.saturating_add(every)));
                 format!("In {rounds} of every {every} rounds ({first}, {second}, …)")
             }
+            (None, None) if self.by_sender => {
+                let noun = if rounds == 1 { "round" } else { "rounds" };
+                format!("In the sender's {noun} {}", span(round))
+            }
             (None, None) if rounds == 1 => format!("In round {round}"),
             (None, None) => format!("In rounds {}", span(round)),
         }
@@ -69,6 +73,15 @@ impl Move {
                     nanos => format!("{} s", nanos / 1e9),
                 };
                 format!("the messages of {peers}{to} arrive {late} late")
+            }
+            MoveKind::Lie => {
+                let to = if self.others.is_empty() { "the others" } else { &others };
+                let messages = match self.messages.is_empty() {
+                    true => "each message".to_owned(),
+                    false => format!("each `{}`", self.messages.join("` or `")),
+                };
+                let falsehood = self.falsehood();
+                format!("{peers} {} to {to}: in {messages}, {falsehood}", verb("lies", "lie"))
             }
             MoveKind::Misbehave => {
                 let name = self.behaviour.as_deref().unwrap_or_default();

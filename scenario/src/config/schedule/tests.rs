@@ -54,6 +54,19 @@ fn a_move_is_told_in_one_sentence_and_survives_a_file() {
 }
 
 #[test]
+fn a_lie_is_told_with_the_value_that_it_changes() {
+    let lie = Move {
+        messages: vec!["seal".into()],
+        change: Some(Mutation::OlderReference),
+        nth: Some(2),
+        ..Move::new(MoveKind::Lie, vec![1])
+    };
+    let sentence =
+        "In round 1, p1 lies to the others: in each `seal`, the 2nd reference is an older one.";
+    assert_eq!(lie.to_string(), sentence);
+}
+
+#[test]
 fn a_move_without_sense_is_refused() {
     for (fields, error) in [
         ("do = 'mute', peers = []", "peers: expected 1 to 510 nodes"),
@@ -70,6 +83,8 @@ fn a_move_without_sense_is_refused() {
         ("do = 'restart', peers = [1], rounds = 2", "rounds: expected no such field"),
         ("do = 'delay', peers = [1]", "delay: expected a time above 0"),
         ("do = 'delay', peers = [1], delay = '25 h'", "delay: expected a time above 0"),
+        ("do = 'lie', peers = [0]", "do: expected `misbehave` for pbft"),
+        ("do = 'mute', peers = [0], nth = 2", "nth: expected no such field"),
         ("do = 'misbehave', peers = [0]", "behaviour: expected one of colluder"),
         ("do = 'misbehave', peers = [0], behaviour = 'twins'", "behaviour: expected one of"),
         ("do = 'misbehave', peers = [1], behaviour = 'slow'", "peers: expected Byzantine"),

@@ -23,14 +23,16 @@ pub(super) fn conclusion(findings: &Findings) -> String {
     let figure = goal.figure();
     let (verb, past) = match goal {
         Goal::Latency => ("raise", "raised"),
-        Goal::Fairness | Goal::Safety | Goal::Throughput => ("lower", "lowered"),
+        Goal::Fairness | Goal::Liveness | Goal::Safety | Goal::Throughput => ("lower", "lowered"),
     };
     let result = match (&findings.attack, goal) {
         (None, Goal::Safety) => format!("the search found no way for {who} to fork {engine}"),
+        (None, Goal::Liveness) => format!("the search found no way for {who} to stall {engine}"),
         (None, _) => {
             format!("the search found no way for {who} to {verb} the {figure} of {engine}")
         }
         (Some(_), Goal::Safety) => format!("{who} made two conflicting blocks final in {engine}"),
+        (Some(_), Goal::Liveness) => format!("{who} left {engine} in a deadlock"),
         (Some(attack), _) => {
             let from = findings.baseline.as_ref().map(|it| format!(" from {}", goal.show(it.mean)));
             let to = goal.show(attack.confirmed.as_ref().map_or(attack.value, |it| it.mean));
@@ -51,23 +53,30 @@ pub(super) fn report(
     plan: &ScenarioPlan,
 ) -> String {
     let findings = &report.findings;
-    let mut paragraphs = vec![report.conclusion.clone()];
+    let sizes = || report.earlier.iter().chain([findings]);
+    let mut paragraphs = Vec::new();
+    for size in sizes() {
+        let label = (!report.earlier.is_empty()).then(|| format!("{} nodes: ", size.validators));
+        paragraphs.push(label.unwrap_or_default() + &conclusion(size));
+        paragraphs.extend(stalls_text(size));
+    }
     match &findings.attack {
         Some(attack) => paragraphs.extend(attack_text(attack, report.file.as_deref())),
-        None => paragraphs.push(nothing_found(findings)),
+        None => paragraphs.push(nothing_found(report)),
     }
     paragraphs.extend(measurements(shell, findings));
     paragraphs.push(network_text(network, plan));
     paragraphs.extend(findings.attack.as_ref().map(|attack| defence(report, attack, plan)));
     if let Some(violation) = &findings.violation {
         paragraphs.push(violation_text(violation, report.violation_file.as_deref()));
+        paragraphs.extend(violation.diagnosis.iter().map(ToString::to_string));
         if violation.is_fork {
             paragraphs.push(verdict(findings, &violation.faulty, violation.is_tolerated, plan));
         }
     }
     paragraphs.push(format!(
         "{} in all, with those that shrink and confirm, took {}.",
-        counted(findings.runs, "run"),
+        counted(sizes().map(|size| size.runs).sum::<u64>(), "run"),
         format_duration(Duration::from_secs_f64(report.wall_seconds))
     ));
     paragraphs.join("\n\n")
@@ -76,8 +85,13 @@ pub(super) fn report(
 /// Those of the attack, or else those that the search had.
 fn attackers(findings: &Findings) -> String {
     let count = findings.attack.as_ref().map_or(findings.faulty, |it| it.faulty.len() as u32);
-    if count == 0 {
+    let is_liveness = findings.goal == Goal::Liveness;
+    if count == 0 || (is_liveness && findings.lacks_leaders && findings.attack.is_none()) {
         return "lost messages and restarts".to_owned();
+    }
+    if is_liveness {
+        let faulty = counted(count, "faulty validator");
+        return format!("the network and {faulty} of {}", findings.validators);
     }
     let kind = if findings.is_byzantine { "Byzantine validator" } else { "faulty validator" };
     format!("{} of {}", counted(count, kind), findings.validators)
@@ -85,7 +99,7 @@ fn attackers(findings: &Findings) -> String {
 
 fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
     let origin = match attack.found_at {
-        0 if attack.moves.is_empty() => "The network forks without any move".to_owned(),
+        0 if attack.moves.is_empty() => "The network fails without any move".to_owned(),
         0 => "No schedule did more harm than this known fault".to_owned(),
         run => format!("The attack of run {run}"),
     };
@@ -102,6 +116,7 @@ fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
     if !attack.effects.is_empty() {
         paragraphs.push(listed("What happens:", &attack.effects));
     }
+    paragraphs.extend(attack.diagnosis.iter().map(ToString::to_string));
     paragraphs
 }
 
@@ -117,12 +132,40 @@ pub(super) fn story(cast: &[String], moves: &[String], scenario: &Scenario) -> V
     lines
 }
 
-fn nothing_found(findings: &Findings) -> String {
+/// The stalls that the search has met, and those that it has avoided.
+fn stalls_text(findings: &Findings) -> Option<String> {
+    let Findings { engine, faulty, validators, .. } = findings;
+    let is_liveness = findings.goal == Goal::Liveness;
+    let mut lines = Vec::new();
+    if let Some(stalls) = findings.stalls {
+        let advice = if is_liveness { "raise `stop.time`" } else { "use `--goal liveness`" };
+        lines.push(format!(
+            "{} ended in a stall: no block had become final for up to {:.0} s.\nTo see whether \
+             the engine recovers in a healed network, {advice}.",
+            counted(stalls.tries, "run"),
+            stalls.seconds_max
+        ));
+    }
+    if findings.lacks_leaders && (is_liveness || findings.stalls.is_some()) {
+        let effect = if is_liveness { ", so fewer were faulty" } else { "" };
+        lines.push(format!(
+            "{engine} has too few live leaders in a row without {faulty} of {validators} \
+             validators{effect}."
+        ));
+    }
+    (!lines.is_empty()).then(|| lines.join("\n"))
+}
+
+fn nothing_found(report: &SearchReport) -> String {
+    let findings = &report.findings;
     let mut text = "That proves nothing. These are few of all schedules, on one network. And \
                     the faulty validators\nsend only what the engine or one of its adversaries \
                     would send.\nTo search further, use more `--tries`, another `--seed`, or \
                     another network."
         .to_owned();
+    if findings.goal.is_property() && report.has_nodes && report.earlier.is_empty() {
+        text += "\nA wrong quorum may show only where n is not 3f + 1: use `--nodes 4,5,6`.";
+    }
     let too_many = findings.tolerated + 1;
     // A fork needs two honest validators.
     let is_possible = findings.faulty < too_many && too_many + 2 <= findings.validators;
@@ -139,18 +182,19 @@ fn measurements(shell: Shell, findings: &Findings) -> Option<String> {
     let goal = findings.goal;
     let confirmed = findings.attack.as_ref().and_then(|attack| attack.confirmed.as_ref());
     if findings.attack.is_some() && confirmed.is_none() {
-        let text = if goal == Goal::Safety {
-            "The saved seed forks each time, but the attack is not confirmed on fresh seeds."
+        let text = if goal.is_property() {
+            "The saved seed fails each time, but the attack is not confirmed on fresh seeds."
         } else {
             "The attack's figure is not confirmed: it is the best of many single runs, and so \
              overstates it."
         };
         return Some(text.to_owned());
     }
-    if goal == Goal::Safety {
+    if goal.is_property() {
+        let verb = if goal == Goal::Safety { "fork" } else { "stall" };
         let Estimate { mean, low, high, seeds, .. } = confirmed?;
         return Some(format!(
-            "The saved seed forks each time. Of {seeds} fresh seeds, {:.0} fork too (95 % \
+            "The saved seed {verb}s each time. Of {seeds} fresh seeds, {:.0} {verb} too (95 % \
              interval: {} to {}).",
             mean * *seeds as f64,
             goal.show(*low),
@@ -218,18 +262,26 @@ fn network_text(network: &Scenario, plan: &ScenarioPlan) -> String {
 /// What the reader can conclude from an attack, and try next.
 fn defence(report: &SearchReport, attack: &Attack, plan: &ScenarioPlan) -> String {
     let mut lines = Vec::new();
-    if !attack.is_tolerated || report.findings.goal == Goal::Safety {
+    if !attack.is_tolerated || report.findings.goal.is_property() {
         lines.push(verdict(&report.findings, &attack.faulty, attack.is_tolerated, plan));
     }
     if let Some(file) = &report.file {
         let run = format!("synod sim run {}{}", quote_path(file), protocols::options());
         lines.push(format!("To watch it: {run} --view"));
+        if report.findings.goal.is_property() {
+            lines.push(format!(
+                "To step back from the failure: synod sim replay {} --seed {}{} --view",
+                quote_path(file),
+                attack.scenario.seed,
+                protocols::options()
+            ));
+        }
         if report.findings.goal == Goal::Latency {
             lines.push(format!("To see what a commit waits for: {run} --explain"));
         }
     }
-    // Other parameters could only hide a fork.
-    if report.findings.goal != Goal::Safety {
+    // Other parameters could only hide a fork or a deadlock.
+    if !report.findings.goal.is_property() {
         lines.push(
             "To try a defence, search again with `--set chain.params.NAME=VALUE`;\n\
              docs/reference/parameters.md lists the names."
@@ -239,7 +291,7 @@ fn defence(report: &SearchReport, attack: &Attack, plan: &ScenarioPlan) -> Strin
     lines.join("\n")
 }
 
-/// Whether a fork by these validators breaks a promise of the engine.
+/// Whether a fork or a deadlock by these validators breaks a promise of the engine.
 fn verdict(findings: &Findings, faulty: &[u32], is_tolerated: bool, plan: &ScenarioPlan) -> String {
     let Findings { engine, tolerated, validators, .. } = findings;
     if is_tolerated {

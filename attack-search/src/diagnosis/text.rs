@@ -1,0 +1,119 @@
+//! Tells a [`Diagnosis`] in indented lines.
+
+use std::fmt;
+
+use synod_text::{counted, escape, list};
+
+use super::deadlock::{Deadlock, LastMessage, Validator};
+use super::fork::{Block, Branch, Fork};
+use super::transcript::{Cause, SentMessage};
+use super::votes::MessageGroup;
+use super::{Diagnosis, Failure, Note};
+
+/// The text has this many groups of messages for a block. The JSON has all.
+const GROUPS_MAX: usize = 8;
+
+impl fmt::Display for Diagnosis {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = match &self.failure {
+            Failure::Deadlock(it) => deadlock(it),
+            Failure::Fork(it) => fork(it),
+        };
+        if !self.notes.is_empty() {
+            lines.push("The validators' last notes:".to_owned());
+        }
+        for Note { seconds, node, text } in &self.notes {
+            lines.push(format!("  {seconds:.3} s, p{node}: {text}"));
+        }
+        f.write_str(&Vec::from_iter(lines.iter().map(|line| escape::line(line))).join("\n"))
+    }
+}
+
+fn fork(fork: &Fork) -> Vec<String> {
+    let common = fork.common.as_ref().map(|name| format!(", from their common block {name}"));
+    let mut lines = vec![format!("The two branches{}:", common.unwrap_or_default())];
+    for (branch, number) in fork.branches.iter().zip(1..) {
+        lines.push(format!("  Branch {number}:"));
+        lines.extend(branch.blocks.iter().flat_map(block));
+        lines.push(commit(branch));
+        lines.extend(branch.reason.iter().map(|it| format!("    Its engine's reason: {it}.")));
+    }
+    lines.push("  What a validator sends to itself, such as its own vote, is not listed.".into());
+    lines
+}
+
+fn block(block: &Block) -> Vec<String> {
+    let mut title = format!("    Block {}", block.name);
+    title.extend(block.round.map(|round| format!(" of round {round}")));
+    title.extend(block.leader.map(|leader| format!(", led by p{leader}")));
+    if !block.parents.is_empty() {
+        title += &format!(", on {}", list(&block.parents, "and"));
+    }
+    if !block.signers.is_empty() {
+        title += &format!(", certified by {}", nodes(&block.signers));
+    }
+    let mut lines = vec![title];
+    for group in block.messages.iter().take(GROUPS_MAX) {
+        let MessageGroup { seconds, kind, contents, senders, .. } = group;
+        let senders = nodes(senders);
+        lines.push(format!("      {seconds:.3} s, `{kind}` from {senders}; {}", receivers(group)));
+        lines.push(format!("        {contents}"));
+    }
+    if block.messages.len() > GROUPS_MAX {
+        let more = counted(block.messages.len() - GROUPS_MAX, "later message");
+        lines.push(format!("      and {more}, which `--json` lists"));
+    }
+    lines
+}
+
+fn receivers(group: &MessageGroup) -> String {
+    if group.received.is_empty() {
+        return "heard by no other node".to_owned();
+    }
+    if group.senders.len() == 1 {
+        return format!("heard by {}", nodes(group.received.keys()));
+    }
+    let counts = group.received.iter().map(|(node, from)| format!("p{node} hears {}", from.len()));
+    Vec::from_iter(counts).join(", ")
+}
+
+fn commit(branch: &Branch) -> String {
+    let Branch { committed, node, seconds, .. } = branch;
+    let cause = match &branch.cause {
+        Cause::Command => "on a command of its host".to_owned(),
+        Cause::Connection => "when a connection opens or closes".to_owned(),
+        Cause::Message(SentMessage { from, kind, contents, .. }) => {
+            format!("on `{kind}` from p{from}: {contents}")
+        }
+        Cause::Timer => "on a timer".to_owned(),
+    };
+    format!("    At {seconds:.3} s, p{node} commits {committed} {cause}")
+}
+
+fn deadlock(deadlock: &Deadlock) -> Vec<String> {
+    let Deadlock { since_seconds, seconds, validators } = deadlock;
+    let heading =
+        format!("The validators at {seconds:.3} s, with a block due since {since_seconds:.3} s:");
+    [heading].into_iter().chain(validators.iter().flat_map(validator)).collect()
+}
+
+fn validator(validator: &Validator) -> Vec<String> {
+    let faulty = if validator.is_faulty { " (faulty)" } else { "" };
+    let state = if validator.is_up { "is running" } else { "went down" };
+    let mut title = format!("  p{}{faulty} {state}", validator.node);
+    title.extend(validator.round.map(|round| format!(" in round {round}")));
+    title.extend(validator.leader.map(|leader| format!(", led by p{leader}")));
+    let mut lines = vec![title];
+    lines.extend(validator.state.iter().map(|(name, value)| format!("    {name}: {value}")));
+    for tally in &validator.tallies {
+        lines.push(format!("    {}: {} of {}", tally.name, tally.voters.len(), tally.needed));
+    }
+    for LastMessage { seconds, kind, contents } in &validator.sent {
+        lines.push(format!("    last sent `{kind}` at {seconds:.3} s: {contents}"));
+    }
+    lines
+}
+
+fn nodes<'a>(numbers: impl IntoIterator<Item = &'a u32>) -> String {
+    list(&Vec::from_iter(numbers.into_iter().map(|number| format!("p{number}"))), "and")
+}

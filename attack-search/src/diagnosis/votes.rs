@@ -1,0 +1,68 @@
+//! The proposals and votes for a block: the messages that name it before any other block.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use synod_collections::SharedSort;
+use synod_machine::Time;
+
+use super::seconds;
+use super::transcript::Log;
+
+/// Messages that differ only in their senders.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(super) struct MessageGroup {
+    /// When the first was sent.
+    pub(super) seconds: f64,
+    pub(super) kind: &'static str,
+    pub(super) contents: String,
+    pub(super) senders: BTreeSet<u32>,
+    /// For each receiver, the senders that it has heard.
+    pub(super) received: BTreeMap<u32, BTreeSet<u32>>,
+}
+
+/// The messages about the block `name` until `end`, the oldest first. `names` has all blocks.
+pub(super) fn about_block(
+    log: &Log,
+    name: &str,
+    names: &BTreeSet<String>,
+    end: Time,
+) -> Vec<MessageGroup> {
+    let mut messages = Vec::from_iter(log.protocol_messages().filter(|(sent, delivery)| {
+        let mut words = sent.traced.split(|it: char| !it.is_ascii_alphanumeric() && it != '/');
+        delivery.first_sent <= end && words.find(|word| names.contains(*word)) == Some(name)
+    }));
+    messages.shared_sort_by_key(|(_, delivery)| delivery.first_sent);
+    let mut groups: Vec<MessageGroup> = Vec::new();
+    for (sent, delivery) in messages {
+        let contents = without_first_signer(&sent.contents);
+        let known = groups.iter().position(|it| it.kind == sent.kind && it.contents == contents);
+        let index = known.unwrap_or(groups.len());
+        if known.is_none() {
+            groups.push(MessageGroup {
+                seconds: seconds(delivery.first_sent),
+                kind: sent.kind,
+                contents,
+                senders: BTreeSet::new(),
+                received: BTreeMap::new(),
+            });
+        }
+        let group = &mut groups[index];
+        group.senders.insert(sent.from);
+        for (receiver, _) in delivery.received.iter().filter(|(_, at)| **at <= end) {
+            group.received.entry(*receiver).or_default().insert(sent.from);
+        }
+    }
+    groups
+}
+
+/// The votes of a protocol in a subprocess name their signers, and are otherwise equal.
+fn without_first_signer(contents: &str) -> String {
+    if let Some((statement, rest)) = contents.split_once(" signed by [")
+        && let Some((signers, rest)) = rest.split_once(']')
+        && signers.parse::<u8>().is_ok()
+    {
+        return format!("{statement} signed by one{rest}");
+    }
+    contents.to_owned()
+}
