@@ -435,6 +435,18 @@ impl Chain {
         self.about().faulty_max(self.stakes().total() as usize) as u64
     }
 
+    /// See [`Engine::partition_time_max`](crate::engine::Engine::partition_time_max).
+    #[doc(hidden)]
+    pub fn partition_time_max(&self) -> Option<Duration> {
+        self.other()?.partition_time_max()
+    }
+
+    /// See [`Adversary::honest_stale_rate`](crate::engine::Adversary::honest_stale_rate).
+    #[doc(hidden)]
+    pub fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64> {
+        self.other()?.honest_stale_rate(adversary, faulty)
+    }
+
     /// Whether the genesis names validators.
     pub(crate) fn has_validators(&self) -> bool {
         !self.genesis.engine.validators().is_empty()

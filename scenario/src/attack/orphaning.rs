@@ -10,7 +10,6 @@ pub(crate) fn honest_stale_rate(plan: &ScenarioPlan) -> Figure {
     if behaviours.any(|other| other != first) {
         return Err("the Byzantine validators have several behaviours");
     }
-    let rule = plan.chain.other().ok_or("the engine has no formula for it")?;
-    let rate = rule.honest_stale_rate(first.name(), plan.adversaries.len());
+    let rate = plan.chain.honest_stale_rate(first.name(), plan.adversaries.len());
     rate.ok_or("the adversary has no formula for this network")
 }
