@@ -3,6 +3,7 @@
 
 mod eras;
 
+use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -175,6 +176,13 @@ impl Chain {
         };
         if let Rule::Other(rule) = &rule {
             rule.check_room(genesis.ledger.block_bytes_max)?;
+            if genesis.is_play()
+                && let Some(name) = rule.empty_blocks_param()
+            {
+                let engine = rule.engine().about().name;
+                let reason = format!("`{name}` has no effect with blocks on demand; leave it out");
+                return Err(EngineError::Params { engine, reason }.into());
+            }
         }
         let block = genesis.block();
         let first = block.shared_header();

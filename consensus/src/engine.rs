@@ -165,6 +165,13 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// The name of the parameter that makes validators decide blocks without transactions, if it
+    /// is on. A chain with blocks on demand refuses it.
+    #[doc(hidden)]
+    fn empty_blocks_param(_: &Self::Rule) -> Option<&'static str> {
+        None
+    }
+
     /// How many [votes](About::votes) decide a block in theory, if there are no faults.
     fn votes_per_block(_: &Self::Rule) -> Option<f64> {
         None

@@ -157,6 +157,11 @@ impl OtherRule {
         self.erased.honest_stale_rate(adversary, faulty)
     }
 
+    /// See [`Engine::empty_blocks_param`].
+    pub(crate) fn empty_blocks_param(&self) -> Option<&'static str> {
+        self.erased.empty_blocks_param()
+    }
+
     /// See [`Engine::partition_time_max`].
     pub fn partition_time_max(&self) -> Option<Duration> {
         self.erased.partition_time_max()
@@ -229,6 +234,7 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
     fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64>;
     fn leader_timeout(&self) -> Option<Duration>;
     fn partition_time_max(&self) -> Option<Duration>;
+    fn empty_blocks_param(&self) -> Option<&'static str>;
     fn request_interval(&self) -> Option<Duration>;
     fn restore(
         &self,
@@ -302,6 +308,10 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn partition_time_max(&self) -> Option<Duration> {
         E::partition_time_max(&self.0)
+    }
+
+    fn empty_blocks_param(&self) -> Option<&'static str> {
+        E::empty_blocks_param(&self.0)
     }
 
     fn request_interval(&self) -> Option<Duration> {

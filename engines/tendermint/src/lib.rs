@@ -291,6 +291,11 @@ impl Engine for Tendermint {
         Some((validators - 1.0) * (2.0 * validators + 1.0))
     }
 
+    fn empty_blocks_param(config: &Self::Rule) -> Option<&'static str> {
+        let pace: Pace = config.shared();
+        pace.has_empty_blocks().then_some("empty_blocks")
+    }
+
     fn leader_timeout(config: &Self::Rule) -> Option<Duration> {
         let pace: Pace = config.shared();
         Some(pace.pause() + pace.propose_timeout(&config.params))

@@ -57,7 +57,7 @@ impl Tendermint {
             // Otherwise a validator that is late would stay late.
             return self.votes.has_quorum(height, 0, Kind::Precommit);
         }
-        (self.pace.has_empty_blocks() && !cx.chain().genesis().is_play())
+        self.pace.has_empty_blocks()
             || !cx.mempool().is_empty()
             || self.proposals.keys().any(|(of, _)| *of == height)
             || self.votes.has_any_of(height)

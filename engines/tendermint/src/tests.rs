@@ -1,4 +1,8 @@
+use alloc::string::ToString;
+
+use synod_consensus::Chain;
 use synod_consensus::engine::register;
+use synod_scenario::Scenario;
 use synod_scenario::check::{measured, run, swarm};
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
@@ -40,6 +44,20 @@ fn a_height_takes_the_pause_and_three_delays_if_it_has_transactions_or_may_be_em
         let rate = measured(&format!("peers = 4\n{engine}"))["blocks_per_second"];
         assert!((rate * interval - 1.0).abs() < 0.06, "{params}: {rate}");
     }
+}
+
+#[test]
+fn empty_blocks_are_refused_where_blocks_are_made_on_demand() {
+    register::<Tendermint>();
+    let text = "name = 'empty'
+        peers = 4
+        topology.kind = 'complete'
+        links.delay = '1 ms'
+        stop.time = '1 s'
+        chain.engine = { kind = 'tendermint', commit-pause-ms = 100, empty-blocks = true }";
+    let chain = Scenario::parse(text).and_then(|it| it.chain()).expect("a valid scenario");
+    let error = Chain::real(chain.genesis().clone().for_play()).expect_err("it has no effect");
+    assert!(error.to_string().contains("`empty_blocks` has no effect"), "{error}");
 }
 
 #[test]
