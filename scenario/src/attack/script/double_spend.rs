@@ -43,6 +43,10 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         }
     };
     let is_undone = end == End::Forked || states.iter().all(|state| state.rival.is_confirmed());
+    if is_undone && let Some(depth) = stage.abandoned_depth {
+        stage.reorganisation = depth;
+        stage.tell("the branch that the attacker gave up has won after all").await;
+    }
     let outcome = match (stage.merchant_wait, is_undone) {
         (None, _) => Outcome::Undelivered,
         (Some(_), true) => Outcome::Undone,

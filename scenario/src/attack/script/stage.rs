@@ -54,6 +54,8 @@ pub(super) struct Stage {
     /// Set once the merchant has delivered.
     pub(super) merchant_wait: Option<Duration>,
     pub(super) reorganisation: u64,
+    /// If the attacker has given up a branch: how many blocks it would have replaced then.
+    pub(super) abandoned_depth: Option<u64>,
     pub(super) blocks: u64,
     pub(super) culprits: Vec<usize>,
     /// The time limit of [`wait_for`](Self::wait_for).
@@ -86,6 +88,7 @@ impl Stage {
             timeline: Vec::new(),
             merchant_wait: None,
             reorganisation: 0,
+            abandoned_depth: None,
             blocks: 0,
             culprits: Vec::new(),
             meter: RefCell::default(),
@@ -379,7 +382,7 @@ impl Stage {
                 let behind = counted(behind, "block");
                 let branches = self.compare_branches(node).await;
                 self.tell(format!("the attacker gives up, {behind} behind: {branches}")).await;
-                return false;
+                break;
             }
             if self.is_out_of_time() {
                 // One side may have the votes for a checkpoint, which outweighs any length.
@@ -390,10 +393,13 @@ impl Stage {
                 };
                 let lack = format!("{lack}, with {}", self.compare_branches(node).await);
                 self.give_up_after(self.attack.params.limit, &lack).await;
-                return false;
+                break;
             }
             self.wait().await;
         }
+        // The branch can still win when the partition ends, and then the fork is no longer seen.
+        self.abandoned_depth = Some(self.depth_to(node).await);
+        false
     }
 
     pub(super) async fn publish_branch(&mut self) {

@@ -89,6 +89,27 @@ fn a_tenth_of_the_miners_gives_up_against_six_confirmations() {
 }
 
 #[test]
+fn a_branch_that_wins_after_the_attacker_gave_up_has_its_reorganisation() {
+    let scenario = Scenario::parse(MINERS).expect("the scenario is valid");
+    let target = simulated::target(&scenario, 0).expect("the chain is valid");
+    let limit = Duration::from_secs(100_000);
+    let params = Params { confirmations: 1, limit, ..Params::of(&target.chain) };
+    let majority = Strategy::named("majority").expect("it exists");
+    let mut attack = Attack::new(majority, target, params).expect("it applies");
+    // It gives up even a tie, which the next block decides.
+    attack.params.give_up = 0;
+    let late_win = (1..=100).find_map(|seed| {
+        let News::Ended(Ok(ended)) = play(&scenario, &attack, (3..10).collect(), seed) else {
+            panic!("seed {seed} does not end in time")
+        };
+        let has_given_up = ended.timeline.iter().any(|entry| entry.what.contains("gives up"));
+        (has_given_up && ended.outcome == Outcome::Undone).then_some(ended)
+    });
+    let ended = late_win.expect("the attacker wins some ties");
+    assert!(ended.reorganisation >= 1, "{ended:#?}");
+}
+
+#[test]
 fn a_strategy_that_cannot_apply_names_one_that_does() {
     let scenario = Scenario::parse(MINERS).expect("the scenario is valid");
     let target = simulated::target(&scenario, 0).expect("the chain is valid");
