@@ -19,6 +19,12 @@ pub fn put(table: &mut Table, path: &str, value: &Value) -> Result<(), String> {
         return Err("the name of a field, such as `load.rate`".to_owned());
     }
     let is_tag = TAGS.contains(&last);
+    if section == ENGINE
+        && is_tag
+        && let Some(Value::Table(chain)) = table.get_mut("chain")
+    {
+        move_stakes(chain, value);
+    }
     let depth = path.matches('.').count();
     let mut parent = table;
     for (index, name) in path.split('.').take(depth).enumerate() {
@@ -61,6 +67,11 @@ pub(crate) fn merge(table: &mut Table, path: &str, part: &Table) {
         part.iter().partition(|(name, _)| TAGS.contains(&name.as_str()));
     for (name, value) in tags.into_iter().chain(others) {
         let inner = if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
+        if inner == ENGINE
+            && let Some(kind) = value.get("kind")
+        {
+            move_stakes(table, kind);
+        }
         match (table.get_mut(name), value) {
             (Some(Value::Table(existing)), Value::Table(new))
                 if inner == ENGINE || tag(existing).zip(tag(new)).is_none_or(|(a, b)| a == b) =>
@@ -69,6 +80,17 @@ pub(crate) fn merge(table: &mut Table, path: &str, part: &Table) {
             }
             _ => insert(table, path, name, value),
         }
+    }
+}
+
+/// Keeps the stakes of an engine that becomes `pos`, which takes them only in `chain.params`.
+fn move_stakes(chain: &mut Table, kind: &Value) {
+    if kind.as_str() == Some("pos")
+        && let Some(Value::Table(engine)) = chain.get_mut("engine")
+        && let Some(stakes) = engine.remove("stakes")
+        && let Value::Table(params) = chain.entry("params").or_insert_with(|| Table::new().into())
+    {
+        params.entry("stakes").or_insert(stakes);
     }
 }
 
@@ -134,6 +156,16 @@ mod tests {
             assert_eq!(put(&mut changed, path, &kind.into()), Ok(()));
             assert_eq!(changed, table(after));
         }
+    }
+
+    #[test]
+    fn proof_of_stake_keeps_the_stakes_of_another_engine() {
+        let mut set = table("chain.engine = { kind = 'other', stakes = [3, 1] }");
+        let mut merged = set.clone();
+        assert_eq!(put(&mut set, "chain.engine.kind", &"pos".into()), Ok(()));
+        merge(&mut merged, "", &table("chain.engine.kind = 'pos'"));
+        assert_eq!(set, table("chain = { engine.kind = 'pos', params.stakes = [3, 1] }"));
+        assert_eq!(merged, set);
     }
 
     #[test]

@@ -44,7 +44,9 @@ pub(super) fn set(
         after.retain(|name, _| table == "chain.engine" || *field == format!("{table}.{name}"));
         let after = Value::from(after);
         put(&mut whole, table, &after).map_err(refusal)?;
+        let has_moved_stakes = get(&written, "chain.params.stakes").is_some();
         let lost = before.iter().flat_map(Table::keys).filter(|name| after.get(name).is_none());
+        let lost = lost.filter(|name| *name != "stakes" || !has_moved_stakes);
         let lost = Vec::from_iter(lost.map(|name| format!("`{table}.{name}`"))).join(", ");
         if !lost.is_empty() {
             notes.push(format!("`--set {field}={text}` leaves out {lost}"));
