@@ -62,7 +62,9 @@ const FINALITY: ChainMetric = ChainMetric::ClientLatencyMean;
 /// The sentence on finality, unless a further axis has changed the chains.
 fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
     let part = |chain: &SimulatedChain<'_>| {
-        Some(format!("{} for {}", chain.figure(FINALITY).short?, chain.real.case))
+        let mean = chain.results.figure(FINALITY)?.mean;
+        let (metric, divisor) = readable(FINALITY, mean);
+        Some(format!("{} for {}", words::quantity(&metric, mean / divisor), chain.real.case))
     };
     let parts = Vec::from_iter(chains.iter().filter_map(part));
     (!parts.is_empty() && summary.axes.len() == 1)
@@ -183,6 +185,7 @@ fn table(
 }
 
 impl SimulatedChain<'_> {
+    /// It has no short form, because the table would not fit a terminal without intervals either.
     fn figure(&self, id: ChainMetric) -> Entry {
         let Some(figure) = self.results.figure(id) else { return Entry::text("") };
         let (metric, divisor) = readable(id, figure.mean);
@@ -190,7 +193,6 @@ impl SimulatedChain<'_> {
         Entry {
             text: words::estimate(&metric, &Estimate { mean, low, high, ..*figure }),
             mean: Some(figure.mean),
-            short: Some(words::quantity(&metric, mean)),
             ..Entry::default()
         }
     }
