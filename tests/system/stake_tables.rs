@@ -115,6 +115,10 @@ fn real_nodes_take_tables_and_formulas_and_status_shows_their_stakes() {
     net.up(&options);
     net.run("down");
     net.up(&options);
+    net.run("down");
+    net.run("switch pos");
+    assert_refused(&net, "up --detach --param stakes=[1,2,3]", "params");
+    net.up(&options);
     net.run("fault crash peer3");
     assert_eq!(stakes(&net), json!([1_000, 625, 250].map(|it| Amount::from_coins(it).0)));
     let shown = synod_in(&net.path, &["status"]);

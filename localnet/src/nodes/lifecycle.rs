@@ -88,7 +88,8 @@ impl Network {
     ) -> Result<PreparedNetwork, LocalnetError> {
         let choose_checked = |network: &Self| {
             let current = network.description_with_params()?;
-            let new = current.with_chosen(choose(Some(&current.settings())))?;
+            let chosen = network.without_first_stakes(choose(Some(&current.settings())));
+            let new = current.with_chosen(chosen)?;
             placement.check(&new).map(|()| new)
         };
         let existing = match Self::open(dir, program) {

@@ -13,11 +13,13 @@ use synod_ledger::{
     Amount, Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget,
     RulesVersion, VersionedGenesis,
 };
-use synod_node::config::Config;
+use synod_node::config::{Config, load_genesis};
+use synod_scenario::config::staked_coins;
 
 use super::change::first_difference;
 use super::{Consensus, LedgerSettings, Settings, Transport, WalletSettings};
-use crate::description::{ChainDescription, Description, Validators};
+use crate::description::{ChainDescription, Description, Validators, miner_wallet};
+use crate::nodes::network::Network;
 use crate::setup::manifest::{MANIFEST, Manifest};
 use crate::switch::STAKES;
 
@@ -50,6 +52,35 @@ impl Manifest {
         let source = genesis.era().map_or("the network was created with", |_| "the network has");
         let remedy = "use `synod switch` if it concerns the engine, or else another --dir";
         recorded.warnings(&self.settings, source, remedy)
+    }
+}
+
+impl Network {
+    /// Leaves `stakes` out of chosen settings if it only repeats the staked coins of the genesis.
+    /// Under proof of stake, the stored settings lack that parameter after a switch, and after a
+    /// reset with other nodes.
+    pub(crate) fn without_first_stakes(&self, mut chosen: Settings) -> Settings {
+        if chosen.params.contains_key(STAKES)
+            && !self.description().chain.params.contains_key(STAKES)
+            && self.has_first_stakes_of(&chosen.chain())
+        {
+            chosen.params.remove(STAKES);
+        }
+        chosen
+    }
+
+    fn has_first_stakes_of(&self, chain: &ChainDescription) -> bool {
+        let Ok(genesis) = load_genesis(&self.genesis_path()) else { return false };
+        let founders = Vec::from_iter(self.nodes().ever().filter(|(_, node)| !node.is_added));
+        let Ok(coins) = staked_coins(&chain.params, founders.len(), chain.stake) else {
+            return false;
+        };
+        genesis.engine.stake_rules().is_some()
+            && founders.into_iter().zip(coins).all(|((index, node), stake)| {
+                let name = miner_wallet(&node.name);
+                !self.nodes().contains(index)
+                    || genesis.balances.iter().any(|it| it.name == name && it.stake == stake)
+            })
     }
 }
 
@@ -224,7 +255,6 @@ mod tests {
 
     use super::*;
     use crate::machines::Placement;
-    use crate::nodes::network::Network;
     use crate::setup::settings::{Gossip, PlaySettings};
 
     type Edit = fn(&mut Settings);
