@@ -21,7 +21,8 @@ pub(crate) enum Length {
     /// have had its turn in the healed network. Nothing is measured.
     UntilCommit,
     /// At a fork or a deadlock, when a block that was made after the last move is final at all
-    /// honest nodes, or this many rounds after that move. Nothing is measured.
+    /// honest nodes, or this many rounds after that move. A stall gets the time to become notable.
+    /// Nothing is measured.
     UntilFork { rounds_after: u64 },
     /// At the scenario's end.
     Whole,
@@ -43,13 +44,21 @@ impl Length {
                 is_after(trial.final_anywhere_until(), last_round + u64::from(target.validators))
             }
             Self::UntilFork { rounds_after } => {
-                end_of(last_round + rounds_after).is_some()
+                (end_of(last_round + rounds_after).is_some() && !may_become_notable(target, world))
                     || is_after(trial.final_everywhere_until(), last_round)
             }
             Self::Whole => return false,
         };
         has_passed || history.fork.is_some() || is_deadlocked(target, world)
     }
+}
+
+/// Whether no block has become final since the last move, but it is too early to report a stall.
+fn may_become_notable(target: &Target, world: &World<Trial>) -> bool {
+    let trial = world.experiment();
+    trial.standstill(world.net()).is_some_and(|stall| {
+        Some(stall.since) == trial.calm_since() && stall.length() < liveness::notable(target)
+    })
 }
 
 fn is_deadlocked(target: &Target, world: &World<Trial>) -> bool {

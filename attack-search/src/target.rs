@@ -94,8 +94,7 @@ impl Target {
     /// without them.
     pub(crate) fn lacks_leaders(&self, faulty: &[u32]) -> bool {
         let is_live = |validator: ValidatorId| !faulty.contains(&u32::from(validator.0));
-        self.tolerates(faulty)
-            && self.chain.other().is_some_and(|rule| !rule.has_enough_leaders(&is_live))
+        self.tolerates(faulty) && !self.chain.has_enough_leaders(&is_live)
     }
 
     /// The greatest number of faulty validators.

@@ -443,6 +443,12 @@ impl Chain {
         self.about().faulty_max(self.stakes().total() as usize) as u64
     }
 
+    /// See [`Engine::has_enough_leaders`](crate::engine::Engine::has_enough_leaders).
+    #[doc(hidden)]
+    pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
+        self.other().is_none_or(|rule| rule.has_enough_leaders(is_live))
+    }
+
     /// See [`Engine::partition_time_max`](crate::engine::Engine::partition_time_max).
     #[doc(hidden)]
     pub fn partition_time_max(&self) -> Option<Duration> {

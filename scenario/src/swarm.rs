@@ -77,7 +77,7 @@ impl Swarm {
 
     /// Generates a scenario of full nodes with plain gossip.
     pub fn scenario(self, seed: u64) -> Scenario {
-        self.draw(seed, Fixed::NOTHING).expect("only given parameters can be wrong")
+        self.draw_with(seed, Fixed::NOTHING).expect("only given parameters can be wrong")
     }
 
     /// The sizes that [`SwarmTest::with_nodes`] takes, up to the largest that a seed draws.
@@ -86,7 +86,7 @@ impl Swarm {
         if about.is_some_and(|about| about.is_final()) { 4..=40 } else { 4..=24 }
     }
 
-    fn draw(self, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
+    fn draw_with(self, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
         match self {
             Self::Other(name) => other::draw(name, seed, fixed),
             Self::Pbft => pbft::draw(seed, fixed),

@@ -23,6 +23,7 @@ from synod_protocol import (
     Validator,
     Vertex,
     _decode,
+    _field_names,
     _Link,
     _parse_ref,
 )
@@ -225,6 +226,7 @@ def describe(protocol: type[Validator]) -> Json:
         "defaults": dict(protocol.defaults),
         "swarm_values": {name: list(values) for name, values in protocol.swarm_values.items()},
         "adversaries": [name.replace("_", "-") for name in adversaries],
+        "field_names": {name: _field_names(name) for name in _CLASSES},
         "weighs_stakes": protocol.weighs_stakes,
         "is_paced": issubclass(protocol, Dag) and protocol.is_paced,
         "leaders_in_a_row": protocol.leaders_in_a_row,

@@ -118,7 +118,12 @@ def test_an_exception_comes_with_its_traceback_and_a_command_that_replays_it() -
 
 
 LONER = """
+from dataclasses import dataclass
 from synod_protocol import GENESIS, Chain
+
+@dataclass
+class Led:
+    by: int
 
 class Loner(Chain):
     name = "mine"
@@ -131,7 +136,7 @@ class Loner(Chain):
         self.set_round(1)
         if self.has_work and not self.has_led:
             self.has_led = True
-            self.save(("led", self.me))
+            self.save(Led(self.me))
             self.propose(1, [GENESIS], "hello")
         for block in self.vertices_of(1):
             if self.params["commits"] and block.author == self.me:
@@ -156,8 +161,15 @@ def test_the_replay_of_a_deadlock_tells_what_each_validator_has_saved_and_sent()
     Path("mine.py").write_text(LONER)
     Path("small.toml").write_text(SCENARIO + 'stall-max = "2 s"\nchain.params.commits = false\n')
     replay = synod(f"{MINE} sim replay small.toml --seed 1", 5)
-    assert 'p2 is running in round 1, led by p1\n    saved: "led", 2\n' in replay
+    assert "p2 is running in round 1, led by p1\n    saved: Led(by=2)\n" in replay
     assert "last sent `proposal`" in replay
+
+
+def test_a_lie_that_changes_nothing_gets_a_warning() -> None:
+    liar = "adversaries = [{ peers = [1], behaviour = 'scheduled' }]\n"
+    lie = "schedule = [{ do = 'lie', peers = [1], change = 'lower-number', nth = 99 }]\n"
+    Path("small.toml").write_text(SCENARIO + liar + lie)
+    assert "no lie has changed a message" in synod(f"{MINE} sim run small.toml")
 
 
 def test_the_swarm_finds_that_votes_are_not_saved_and_that_the_clock_is_read() -> None:

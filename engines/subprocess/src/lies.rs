@@ -68,7 +68,10 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
             if receivers.is_empty() {
                 continue;
             }
-            let Some((changed, exchange)) = self.falsify(message, lie, cx) else { continue };
+            let Some((changed, exchange)) = self.falsify(message, lie, cx) else {
+                cx.count_event("lies without effect");
+                continue;
+            };
             let names = Vec::from_iter(receivers.iter().map(|it| format!("p{}", it.0))).join(", ");
             let [old, new] =
                 [exchange.old, exchange.new].map(|it| shorten(&notation::of_value(&it)));

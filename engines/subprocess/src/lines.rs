@@ -115,6 +115,9 @@ pub(crate) struct Description {
     pub(crate) swarm_values: BTreeMap<String, Vec<Json>>,
     #[serde(default)]
     pub(crate) adversaries: Vec<String>,
+    /// The names of each dataclass's fields, which its values leave out.
+    #[serde(default)]
+    pub(crate) field_names: BTreeMap<String, Vec<String>>,
     #[serde(default)]
     pub(crate) weighs_stakes: bool,
     #[serde(default)]

@@ -1,11 +1,14 @@
 //! Writes the values of a child for people: as its source would, with short references, and with
 //! signers in place of signatures.
 
+use std::sync::PoisonError;
+
 use serde_json::{Map, Value as Json};
 
+use crate::LOADED;
 use crate::lines::RefText;
 
-/// A value, such as `Vote("prepare", r5/v1/9c2e) signed by [0, 2, 3]`.
+/// A value, such as `Vote(phase="prepare", block=r5/v1/9c2e) signed by [0, 2, 3]`.
 pub(crate) fn of_value(value: &Json) -> String {
     match value {
         Json::Array(_) => format!("({})", of_items(value)),
@@ -32,12 +35,29 @@ fn of_object(object: &Map<String, Json>) -> String {
         return format!("{} signed by {signers:?}", of_value(statement));
     }
     // The Python library writes a dataclass or a collection as its name with a list.
-    if let [(name, items @ Json::Array(_))] = Vec::from_iter(object)[..] {
-        return format!("{}{}", name.escape_debug(), of_value(items));
+    if let [(name, Json::Array(items))] = Vec::from_iter(object)[..] {
+        let names = field_names(name, items.len()).unwrap_or_default();
+        let fields = items.iter().enumerate().map(|(index, item)| match names.get(index) {
+            Some(field) => format!("{}={}", field.escape_debug(), of_value(item)),
+            None => of_value(item),
+        });
+        return format!("{}({})", name.escape_debug(), Vec::from_iter(fields).join(", "));
     }
     let fields =
         object.iter().map(|(name, it)| format!("{}: {}", name.escape_debug(), of_value(it)));
     format!("{{{}}}", Vec::from_iter(fields).join(", "))
+}
+
+/// The names of a dataclass's fields. A value does not know its protocol, so all loaded protocols
+/// with such a class must agree on them.
+fn field_names(class: &str, count: usize) -> Option<&'static [String]> {
+    let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let mut candidates = loaded
+        .into_iter()
+        .filter_map(|protocol| protocol.description.field_names.get(class))
+        .filter(|names| names.len() == count);
+    let first = candidates.next()?;
+    candidates.all(|names| names == first).then_some(first.as_slice())
 }
 
 #[cfg(test)]

@@ -50,7 +50,10 @@ impl Process {
     }
 
     pub(crate) fn read(&mut self) -> Result<String, String> {
-        self.poll_briefly().map_err(|error| self.explain(&error))?;
+        // A search has work for every core, so polling would take time from its other runs.
+        if mode() != Mode::Search {
+            self.poll_briefly().map_err(|error| self.explain(&error))?;
+        }
         let mut line = Vec::new();
         let result = self.stream.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
         match result {

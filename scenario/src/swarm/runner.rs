@@ -137,7 +137,7 @@ impl SwarmTest {
             }
             (Subject::Engine(engine), None) => {
                 let gossip = self.gossip.and_then(GossipConfig::named);
-                let scenario = vary(engine.draw(seed, self.fixed)?, gossip.as_ref());
+                let scenario = vary(engine.draw_with(seed, self.fixed)?, gossip.as_ref());
                 Ok(switches::add(scenario, self.switches, self.fixed))
             }
             (Subject::Overlay(overlay), _) => Ok(overlay.scenario(seed)),

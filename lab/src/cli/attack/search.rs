@@ -33,7 +33,7 @@ Example:
   synod attack search --consensus jolteon --goal latency
   synod attack search --consensus jolteon --goal fairness --set chain.params.leader_rounds=2
   synod attack search --consensus pbft --goal safety --byzantine 2 --out fork.toml
-  synod attack search --consensus tendermint --goal liveness --nodes 4,5,6
+  synod attack search --consensus pbft --goal liveness --nodes 4,5,6
   synod attack search --scenario my-network.toml --goal throughput --tries 500
 
 The search runs in the simulator. It chooses the faulty validators, and tries random schedules of

@@ -102,6 +102,10 @@ pub(super) async fn run(context: &Context, args: ReplayArgs) -> Result<Exit, Com
         Some(recorder) if !report.report.interrupted => {
             shell.print_text(&text(shell, &report));
             replay.show_page(shell, recorder).await?;
+            // The first line of JSON has the page's address, as with any other `--view`.
+            if shell.json {
+                shell.json_line(&report);
+            }
         }
         Some(_) | None => shell.result(&report, || text(shell, &report)),
     }

@@ -236,6 +236,7 @@ pub(super) fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError
     }
     report::print(shell, &runs, is_single);
     warn_of_idle_lanes(&file.scenario, &runs);
+    warn_of_untold_lies(&file.scenario, &runs);
     if let Some((path, recorder)) = args.record.as_ref().zip(recorder) {
         view::save(shell, path, recorder.feed())?;
     }
@@ -277,6 +278,19 @@ fn warn_of_idle_lanes(scenario: &Scenario, runs: &[RunReport]) {
             let warning = format!("links.transport.lanes: no message of kind {kind:?} was sent");
             write_remark("warning", &warning);
         }
+    }
+}
+
+/// Only a run shows which values its messages have.
+fn warn_of_untold_lies(scenario: &Scenario, runs: &[RunReport]) {
+    let is_truthful = |run: &RunReport| {
+        !run.interrupted
+            && run.outcome.as_ref().is_some_and(|it| !it.engine_events.contains_key("lies"))
+    };
+    if scenario.schedule.iter().any(|it| it.change.is_some()) && runs.iter().all(is_truthful) {
+        let warning = "schedule: no lie has changed a message; compare its `round`, `messages`, \
+                       `change` and `nth` with the messages that `synod sim replay` shows";
+        write_remark("warning", warning);
     }
 }
 

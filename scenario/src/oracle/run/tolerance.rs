@@ -116,7 +116,7 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
 /// Whether enough of the live validators lead in a row for the engine to commit.
 fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> bool {
     let is_live = |validator: ValidatorId| is_live(plan.validators().node_of(validator));
-    plan.chain.other().is_none_or(|rule| rule.has_enough_leaders(&is_live))
+    plan.chain.has_enough_leaders(&is_live)
 }
 
 /// Whether the engine has enough leaders in the healed network. Adversaries stay, and validators

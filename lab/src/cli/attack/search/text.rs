@@ -160,7 +160,8 @@ fn nothing_found(report: &SearchReport) -> String {
     let findings = &report.findings;
     let mut text = "That proves nothing. These are few of all schedules, on one network. And \
                     the faulty validators\nsend only what the engine or one of its adversaries \
-                    would send.\nTo search further, use more `--tries`, another `--seed`, or \
+                    would send.\nUnder `--protocol` they may also change one value of a \
+                    message.\nTo search further, use more `--tries`, another `--seed`, or \
                     another network."
         .to_owned();
     if findings.goal.is_property() && report.has_nodes && report.earlier.is_empty() {
