@@ -30,6 +30,8 @@ from synod_protocol import (
 
 VERSION = 1
 Json = dict[str, Any]
+# The answer to most steps.
+IDLE: Json = {"actions": []}
 # What a value of another program's validator may cause when it is decoded.
 MALFORMED = (KeyError, TypeError, ValueError)
 # What a value of another type or shape causes in the code that uses it.
@@ -151,8 +153,9 @@ class Child(io.TextIOBase):
         if validator.adversary:
             getattr(validator, validator.adversary.replace("-", "_"))()
         validator.advance()
-        lines = "".join(self.printed).splitlines()
-        return {"actions": [{"print": line} for line in lines] + link.actions}
+        if self.printed:
+            link.actions[:0] = [{"print": line} for line in "".join(self.printed).splitlines()]
+        return {"actions": link.actions}
 
     def blame(self, sender: int, liars: Sequence[int], error: Exception) -> None:
         """A real peer or a liar must not stop this node with what it sends, or others pass on.
@@ -297,8 +300,11 @@ def main() -> None:
         os.dup2(2, 1)
         child = Child(sys.argv[1])
         encode = json.JSONEncoder(separators=(",", ":"), check_circular=False, default=repr).encode
+        decode = json.JSONDecoder().raw_decode
+        idle = encode(IDLE).encode() + b"\n"
         for line in requests:
-            answers.write(encode(child.answer(json.loads(line.decode()))).encode() + b"\n")
+            answer = child.answer(decode(line.decode())[0])
+            answers.write(idle if answer == IDLE else encode(answer).encode() + b"\n")
             answers.flush()
 
 

@@ -24,8 +24,11 @@ pub(crate) struct Process {
     /// Leads the child's process group, and kills it when its own input closes. That happens
     /// however this program ends, and also reaches a child that hangs or has children itself.
     guard: Option<Child>,
-    /// The child's standard input and output. Unlike a pipe, a socket has timeouts.
-    stream: BufReader<UnixStream>,
+    /// The child's standard input. Unlike a pipe, a socket has timeouts.
+    requests: UnixStream,
+    /// Its standard output. On a shared socket, Linux would wake a side that waits for a line
+    /// whenever the other side reads one.
+    answers: BufReader<UnixStream>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,7 +49,7 @@ impl Process {
     }
 
     pub(crate) fn write(&mut self, line: &str) -> Result<(), String> {
-        self.stream.get_mut().write_all(line.as_bytes()).map_err(|error| self.explain(&error))
+        self.requests.write_all(line.as_bytes()).map_err(|error| self.explain(&error))
     }
 
     pub(crate) fn read(&mut self) -> Result<String, String> {
@@ -55,7 +58,7 @@ impl Process {
             self.poll_briefly().map_err(|error| self.explain(&error))?;
         }
         let mut line = Vec::new();
-        let result = self.stream.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
+        let result = self.answers.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
         match result {
             Ok(_) if line.ends_with(b"\n") => Ok(String::from_utf8_lossy(&line).into_owned()),
             Ok(length) if length as u64 == LINE_BYTES_MAX => {
@@ -70,24 +73,25 @@ impl Process {
     /// about as long to wake as a step takes, above all in a virtual machine.
     fn poll_briefly(&mut self) -> io::Result<()> {
         let deadline = Instant::now() + POLL_TIME_MAX;
-        self.stream.get_ref().set_nonblocking(true)?;
-        while self.stream.fill_buf().is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
+        self.answers.get_ref().set_nonblocking(true)?;
+        while self.answers.fill_buf().is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
             && Instant::now() < deadline
         {
             // The child may need this core.
             std::thread::yield_now();
         }
-        self.stream.get_ref().set_nonblocking(false)
+        self.answers.get_ref().set_nonblocking(false)
     }
 
     fn spawn(mut command: process::Command) -> io::Result<Self> {
-        let (ours, theirs) = UnixStream::pair()?;
-        command.stdin(OwnedFd::from(theirs.try_clone()?)).stdout(OwnedFd::from(theirs));
+        let (requests, input) = UnixStream::pair()?;
+        let (answers, output) = UnixStream::pair()?;
+        command.stdin(OwnedFd::from(input)).stdout(OwnedFd::from(output));
         let mut guard = None;
         // Only the terminal's own process group may read from it.
         if mode() != Mode::Debug {
-            ours.set_read_timeout(Some(SILENCE_MAX))?;
-            ours.set_write_timeout(Some(SILENCE_MAX))?;
+            answers.set_read_timeout(Some(SILENCE_MAX))?;
+            requests.set_write_timeout(Some(SILENCE_MAX))?;
             let leader = process::Command::new("/bin/sh")
                 .args(["-c", "read line; kill -s KILL 0"])
                 .stdin(Stdio::piped())
@@ -99,7 +103,7 @@ impl Process {
             guard = Some(leader);
         }
         match command.spawn() {
-            Ok(child) => Ok(Self { child, guard, stream: BufReader::new(ours) }),
+            Ok(child) => Ok(Self { child, guard, requests, answers: BufReader::new(answers) }),
             Err(error) => {
                 end_group(&mut guard);
                 Err(error)
