@@ -42,7 +42,7 @@ pub(crate) fn cast(target: &Target, attempt: &Attempt) -> Vec<String> {
         all.push("The twins need no move. Who hears which of them first is chance.".to_owned());
     }
     if target.goal == Goal::Liveness && attempt.moves.iter().any(|step| !step.repeats()) {
-        all.push("The moves that end are accidents, after which commits must go on.".to_owned());
+        all.push("Commits must go on after these moves, despite those that last.".to_owned());
     }
     if target.goal == Goal::Safety && !attempt.moves.is_empty() {
         all.push(
@@ -73,14 +73,14 @@ pub(crate) fn moves(attempt: &Attempt, run: &Run) -> Vec<String> {
     attempt.moves.iter().enumerate().map(tell).collect()
 }
 
-/// When the nodes of a move lead: in its rounds or in the next one.
+/// When the nodes of a move lead: in its rounds, or in the next one if it can hit that.
 fn leading(step: &Move, run: &Run) -> Option<String> {
     let is_own = |round: &RoundStart| round.leader.is_some_and(|it| step.peers.contains(&it));
     if let Some(leader) = step.leader {
         let next = next_leader(run, leader).filter(|it| step.peers.contains(it))?;
         return Some(format!("p{next} is the next leader"));
     }
-    let rounds = step.round..=step.round + step.rounds;
+    let rounds = step.round..step.round + step.rounds + u64::from(!step.by_sender);
     let is_near = |round: &&RoundStart| step.repeats() || rounds.contains(&round.number);
     let near = Vec::from_iter(run.rounds.iter().filter(is_near).filter(|it| it.leader.is_some()));
     let leader = near.iter().find(|round| is_own(round))?.leader?;

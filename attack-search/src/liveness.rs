@@ -52,8 +52,8 @@ pub(crate) fn effects(run: &Run, stall: Stall) -> Vec<String> {
     };
     let height = stall.height;
     let stall = format!(
-        "From {since} on, the network is healed, but no block above height {height} becomes \
-         final in {length}."
+        "From {since} on, all running nodes hear each other, but no block above height {height} \
+         of the ledger becomes final in {length}."
     );
     vec![stall, rounds]
 }

@@ -187,8 +187,7 @@ fn shrink(
     runner.begin(Stage::Shrinking, None);
     let mut seeds = runner.target.seeds("shrink", SHRINK_SEEDS);
     seeds[0] = found.run.seed;
-    let mut count =
-        runner.repeat(&found.attempt, &seeds, length)?.iter().filter(|it| fails(it)).count();
+    let mut count = failing_runs(runner, &found.attempt, &seeds, length, 1, fails)?.len();
     'smaller: while runner.done() < SHRINK_RUNS_MAX {
         let smaller = found.attempt.smaller(runner.target.network.peers).into_iter();
         let plainer = found.attempt.plainer().into_iter();
@@ -199,8 +198,7 @@ fn shrink(
             if runner.done() >= SHRINK_RUNS_MAX || !runner.is_valid(&attempt) {
                 continue;
             }
-            let mut failed = runner.repeat(&attempt, &seeds, length)?;
-            failed.retain(fails);
+            let mut failed = failing_runs(runner, &attempt, &seeds, length, count_min, fails)?;
             if failed.len() >= count_min {
                 count = failed.len();
                 found.attempt = attempt;
@@ -211,6 +209,28 @@ fn shrink(
         break;
     }
     Ok(())
+}
+
+/// The runs of an attempt that fail. It leaves out the last seeds if they cannot bring these runs
+/// up to `count_min`.
+fn failing_runs(
+    runner: &mut Runner<'_>,
+    attempt: &Attempt,
+    seeds: &[u64],
+    length: Length,
+    count_min: usize,
+    fails: &dyn Fn(&Run) -> bool,
+) -> Result<Vec<Run>, Stopped> {
+    let mut failed = Vec::new();
+    let mut left = seeds.len();
+    let mut attempts = seeds.iter().map(|seed| (attempt.clone(), *seed));
+    runner.each(&mut attempts, length, &mut |_, run, _| {
+        left -= 1;
+        failed.extend(Some(run).filter(fails));
+        let is_hopeless = failed.len() + left < count_min;
+        if is_hopeless { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+    })?;
+    Ok(failed)
 }
 
 /// The scenario of a run, which ends soon after that has.

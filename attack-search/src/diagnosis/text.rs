@@ -11,7 +11,7 @@ use super::votes::MessageGroup;
 use super::{Diagnosis, Failure, Note};
 
 /// The text has this many groups of messages for a block. The JSON has all.
-const GROUPS_MAX: usize = 8;
+const GROUPS_MAX: usize = 6;
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -32,13 +32,13 @@ impl fmt::Display for Diagnosis {
 fn fork(fork: &Fork) -> Vec<String> {
     let common = fork.common.as_ref().map(|name| format!(", from their common block {name}"));
     let mut lines = vec![format!("The two branches{}:", common.unwrap_or_default())];
+    lines.push("  A validator also hears itself. Messages still under way are not heard.".into());
     for (branch, number) in fork.branches.iter().zip(1..) {
         lines.push(format!("  Branch {number}:"));
         lines.extend(branch.blocks.iter().flat_map(block));
         lines.push(commit(branch));
         lines.extend(branch.reason.iter().map(|it| format!("    Its engine's reason: {it}.")));
     }
-    lines.push("  What a validator sends to itself, such as its own vote, is not listed.".into());
     lines
 }
 
@@ -73,7 +73,10 @@ fn receivers(group: &MessageGroup) -> String {
     if group.senders.len() == 1 {
         return format!("heard by {}", nodes(group.received.keys()));
     }
-    let counts = group.received.iter().map(|(node, from)| format!("p{node} hears {}", from.len()));
+    let counts = group
+        .received
+        .iter()
+        .map(|(node, from)| format!("p{node} hears {}", counted(from.len(), "other")));
     Vec::from_iter(counts).join(", ")
 }
 
@@ -101,7 +104,7 @@ fn validator(validator: &Validator) -> Vec<String> {
     let faulty = if validator.is_faulty { " (faulty)" } else { "" };
     let state = if validator.is_up { "is running" } else { "went down" };
     let mut title = format!("  p{}{faulty} {state}", validator.node);
-    title.extend(validator.round.map(|round| format!(" in round {round}")));
+    title.extend(validator.round.map(|round| format!(" in its round {round}")));
     title.extend(validator.leader.map(|leader| format!(", led by p{leader}")));
     let mut lines = vec![title];
     lines.extend(validator.state.iter().map(|(name, value)| format!("    {name}: {value}")));

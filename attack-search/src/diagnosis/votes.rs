@@ -62,7 +62,7 @@ fn without_first_signer(contents: &str) -> String {
         && let Some((signers, rest)) = rest.split_once(']')
         && signers.parse::<u8>().is_ok()
     {
-        return format!("{statement} signed by one{rest}");
+        return format!("{statement} signed by 1 validator{rest}");
     }
     contents.to_owned()
 }

@@ -161,7 +161,7 @@ def test_the_replay_of_a_deadlock_tells_what_each_validator_has_saved_and_sent()
     Path("mine.py").write_text(LONER)
     Path("small.toml").write_text(SCENARIO + 'stall-max = "2 s"\nchain.params.commits = false\n')
     replay = synod(f"{MINE} sim replay small.toml --seed 1", 5)
-    assert "p2 is running in round 1, led by p1\n    saved: Led(by=2)\n" in replay
+    assert "p2 is running in its round 1, led by p1\n    saved: Led(by=2)\n" in replay
     assert "last sent `proposal`" in replay
 
 

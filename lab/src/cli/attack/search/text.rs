@@ -69,7 +69,10 @@ pub(super) fn report(
     paragraphs.extend(findings.attack.as_ref().map(|attack| defence(report, attack, plan)));
     if let Some(violation) = &findings.violation {
         paragraphs.push(violation_text(violation, report.violation_file.as_deref()));
-        paragraphs.extend(violation.diagnosis.iter().map(ToString::to_string));
+        // Beside an attack, a failed check mostly shows the same flaw again. Its replay tells it.
+        if violation.is_fork || findings.attack.as_ref().is_none_or(|it| it.diagnosis.is_none()) {
+            paragraphs.extend(violation.diagnosis.iter().map(ToString::to_string));
+        }
         if violation.is_fork {
             paragraphs.push(verdict(findings, &violation.faulty, violation.is_tolerated, plan));
         }
@@ -87,7 +90,7 @@ fn attackers(findings: &Findings) -> String {
     let count = findings.attack.as_ref().map_or(findings.faulty, |it| it.faulty.len() as u32);
     let is_liveness = findings.goal == Goal::Liveness;
     if count == 0 || (is_liveness && findings.lacks_leaders && findings.attack.is_none()) {
-        return "lost messages and restarts".to_owned();
+        return "accidents among honest validators".to_owned();
     }
     if is_liveness {
         let faulty = counted(count, "faulty validator");
