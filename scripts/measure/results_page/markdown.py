@@ -28,6 +28,19 @@ def table(header: list[str], rows: Iterable[list[str]]) -> str:
     return "\n".join([line(header), "|---" * len(header) + "|", *map(line, rows)])
 
 
+def read_rows(text: str) -> list[dict[str, str]]:
+    """The rows of all tables in a text, each with its entries by the titles of their columns."""
+
+    def entries(line: str) -> list[str]:
+        return [entry.strip() for entry in re.split(r"(?<!\\)\|", line)[1:-1]]
+
+    rows = []
+    for lines in re.findall(r"(?:^\|.*\n){2,}", text + "\n", re.MULTILINE):
+        header, _, *body = map(entries, lines.splitlines())
+        rows += [dict(zip(header, row, strict=True)) for row in body]
+    return rows
+
+
 def capitalised(text: str) -> str:
     return text[:1].upper() + text[1:]
 

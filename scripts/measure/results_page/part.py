@@ -33,3 +33,7 @@ class Part:
 
     name: str
     section: Callable[["Program"], Section]
+    # An estimate for two slow cores: of the time on the clock if the part needs an idle machine,
+    # and otherwise of its processor time.
+    minutes: int
+    needs_idle_machine: bool

@@ -26,10 +26,11 @@ def build() -> Path:
 class Program:
     """A build of synod."""
 
-    def __init__(self, path: Path, may_reuse: bool) -> None:
+    def __init__(self, path: Path, *, may_resume: bool, may_reuse: bool) -> None:
         if not path.is_file():
             raise Failure(f"there is no program {path}")
         self.path = path.resolve()
+        self.may_resume = may_resume
         self.may_reuse = may_reuse
         STORE.mkdir(parents=True, exist_ok=True)
 
@@ -37,6 +38,10 @@ class Program:
     def commit(self) -> str:
         """The commit of the sources, or `unknown` in a debug build."""
         return str(self.run("sim run pow-speed --set peers=10 --set stop.blocks=1")["commit"])
+
+    def accepts(self, commit: str) -> bool:
+        """Whether stored results of this commit may stand in for a new run."""
+        return self.may_reuse or (self.may_resume and commit == self.commit)
 
     def require_release(self) -> None:
         if self.commit == "unknown":

@@ -65,6 +65,7 @@ SIMULATED_PART = Comparison(
     """All overlays have the same links and items, and answer the same 500 searches in a simulated
     hour. Requests and answers both count as messages. A figure is the mean of {runs}.""",
     lambda summary: against_nodes(summary, figure),
+    minutes=3,
     options="--only nodes=10,20,40,100,1000",
 ).part()
-REAL_PART = Timing("search-real", measure_real, real_blocks).part()
+REAL_PART = Timing("search-real", measure_real, real_blocks, minutes=7).part()

@@ -9,6 +9,10 @@ from .markdown import MISSING, capitalised, commands, number, paragraph, seconds
 from .part import Json, Part, Section
 from .program import STORE, Program
 
+# What Gervais et al. 2016 found in their simulation of Bitcoin's network, by block time.
+GERVAIS_STALE_PERCENT = {"10 s": 4.77, "1 min": 2.15, "10 min": 1.51}
+GERVAIS_DELAY_SECONDS = {"10 s": 1.0, "1 min": 2.08, "10 min": 14.7}
+
 
 @dataclass(frozen=True)
 class Comparison:
@@ -19,16 +23,17 @@ class Comparison:
     method: str
     # Makes the tables from the experiment's summary.
     tables: Callable[[Json], list[str]]
+    minutes: int
     options: str = ""
     # The name in docs/ and the description of the report's first figure, if the page shows it.
     picture: tuple[str, str] | None = None
 
     def part(self) -> Part:
-        return Part(self.name, self.section)
+        return Part(self.name, self.section, self.minutes, needs_idle_machine=False)
 
     def section(self, program: Program) -> Section:
         folder = STORE / self.name / "latest"
-        summary = self.stored(program, folder) if program.may_reuse else None
+        summary = self.stored(program, folder)
         if summary is None:
             summary = self.measure(program)
         blocks = [
@@ -54,7 +59,7 @@ class Comparison:
 
     def stored(self, program: Program, folder: Path) -> Json | None:
         """The summary of the last run, or `None` if it has to be run anew."""
-        if not folder.exists():
+        if not folder.exists() or not program.accepts(manifest(folder)["commit"]):
             return None
         if manifest(folder)["origin"]["command"] != f"synod {self.command()}":
             return None
@@ -108,7 +113,7 @@ def real_chains(summary: Json) -> list[str]:
             f"`{group['metric']}`",
             number(point["published"]),
             number(point["ours"]),
-            point["verdict"],
+            verdict(group, point),
         ]
         for group in answer["published"]
         for point in group["points"]
@@ -219,9 +224,37 @@ def published_row(summary: Json, group: Json, point: Json) -> list[str]:
     difference = MISSING
     if point["difference"] is not None:
         difference = f"{100 * point['difference']:+.0f} %".replace("-", "−")
-    verdict = point["verdict"].replace("-", " ") + (" (fitted)" if group["fitted"] else "")
     ours = quantity(point["ours"])
-    return [cell["peers"], cell["crashed"], figure, published, ours, difference, verdict]
+    setting = [cell["peers"], cell["crashed"], figure]
+    return [*setting, published, ours, difference, verdict(group, point)]
+
+
+def verdict(group: Json, point: Json) -> str:
+    text: str = point["verdict"].replace("-", " ")
+    if group.get("derived"):
+        return f"{text} (derived)"
+    return f"{text} (fitted)" if group["fitted"] else text
+
+
+def bitcoin_points(summary: Json) -> list[str]:
+    cells = {labels(summary, cell["values"])["block-time"]: cell for cell in summary["cells"]}
+
+    def row(title: str, block_time: str, published: float, ours: Json, unit: str) -> list[str]:
+        scale = 100 if unit == "%" else 1
+        low = scale * ours["low"]
+        high = scale * ours["high"]
+        interval = f"{number(low)} to {number(high, unit)}"
+        outcome = "met" if low <= published <= high else "missed"
+        return [title, block_time, f"{published} {unit}", interval, outcome]
+
+    rows = [
+        row("stale blocks", block_time, percent, cells[block_time]["figures"]["stale_rate"], "%")
+        for block_time, percent in GERVAIS_STALE_PERCENT.items()
+    ]
+    for block_time, delay in GERVAIS_DELAY_SECONDS.items():
+        ours = cells[block_time]["figures"]["block_delay_p50"]
+        rows.append(row("median block delay", block_time, delay, ours, "s"))
+    return [table(["Figure", "Block time", "Published", "Simulated", "Verdict"], rows)]
 
 
 def runs(summary: Json) -> str:
@@ -231,6 +264,7 @@ def runs(summary: Json) -> str:
 
 THROUGHPUT = Comparison(
     name="throughput",
+    minutes=15,
     method="""Ten validators are in five regions of AWS, on machines with 32 cores and 10 Gbit/s.
         Transactions have 512 bytes, and nothing checks or executes them. A search finds the
         capacity, the highest rate that an engine sustains, to within a fifth. The other columns
@@ -240,16 +274,19 @@ THROUGHPUT = Comparison(
 )
 CONSENSUS = Comparison(
     name="consensus",
+    minutes=9,
     method="All engines get the same transactions over the same links.",
     tables=costs,
 )
 CHAINS = Comparison(
     name="chains",
+    minutes=2,
     method="Nothing is fitted. The report names the source of each published figure.",
     tables=real_chains,
 )
 GOSSIP = Comparison(
     name="gossip",
+    minutes=1,
     options="--only nodes=64 --only faults=none,silent-30",
     method="""64 nodes with 15 links each spread a transaction every second, and a block every 10 s.
         Links have a median delay of 50 ms. The block delay is the time until 99 % of the nodes have
@@ -259,6 +296,7 @@ GOSSIP = Comparison(
 )
 BULLSHARK = Comparison(
     name="bullshark-aws",
+    minutes=10,
     method="""The validators are in five regions. A latency is the mean time until the first of them
         commits, and is from {runs}.""",
     tables=published_points,
@@ -266,18 +304,21 @@ BULLSHARK = Comparison(
 )
 JOLTEON = Comparison(
     name="jolteon-aws",
+    minutes=6,
     method="""The validators are in five regions. A latency is the mean time until the first of them
         commits, and is from {runs}.""",
     tables=published_points,
 )
 MYSTICETI = Comparison(
     name="mysticeti-aws",
+    minutes=15,
     method="""The validators are in six regions. A latency is the mean time until the client's own
         validator commits, and is from {runs}.""",
     tables=published_points,
 )
 DISSEMINATION = Comparison(
     name="dissemination",
+    minutes=5,
     method="""This is the experiment of the Narwhal paper (Danezis et al. 2022), with ten validators
         in five regions of AWS. It has the authors' settings for batches and connections, and not
         those of the table above. The capacity is the highest rate at which transactions wait less
@@ -285,6 +326,25 @@ DISSEMINATION = Comparison(
         figure is from {runs}.""",
     tables=capacities,
 )
+BITCOIN = Comparison(
+    name="bitcoin",
+    minutes=18,
+    options="--only 'block-time=10 s,1 min,10 min'",
+    method="""Gervais et al. 2016 simulated Bitcoin's network with 6,000 nodes and sixteen mining
+        pools. Ours has regions and announcements of blocks, which have 535 kB for every ten
+        minutes. A point is met if it lies in the 95 % interval of {runs} of 100 blocks.""",
+    tables=bitcoin_points,
+)
 
-PARTS = [comparison.part() for comparison in (THROUGHPUT, CONSENSUS, CHAINS, GOSSIP, BULLSHARK)]
-MORE_PARTS = [comparison.part() for comparison in (DISSEMINATION, JOLTEON, MYSTICETI)]
+COMPARISONS = [
+    THROUGHPUT,
+    DISSEMINATION,
+    CONSENSUS,
+    CHAINS,
+    GOSSIP,
+    BULLSHARK,
+    JOLTEON,
+    MYSTICETI,
+    BITCOIN,
+]
+PARTS = [comparison.part() for comparison in COMPARISONS]

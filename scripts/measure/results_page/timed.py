@@ -33,6 +33,7 @@ UP = "up --consensus {engine} --nodes 4"
 LIGHT_LOAD = "load --rate 500 --duration 2s"
 FULL_LOAD = "load --rate max --duration 8s"
 MANY_PAYERS = f"{FULL_LOAD} --payers 1000"
+LOTTERIES = {engine: f"bench load --consensus {engine}" for engine in ("pow", "pos")}
 NODE_BENCHMARKS = [
     "bench grind --duration 1s",
     "bench connect",
@@ -46,6 +47,7 @@ SCENARIOS = {
     "kademlia-10k": "10,000 nodes join Kademlia, and look up 10,000 keys",
     "flood-10k": "10,000 nodes flood 1,000 searches",
 }
+LARGE_SIMULATION = "sim run pow-speed --set peers=100000"
 # If other programs use more cores than this, a section says so.
 OTHER_CORES_MAX = 0.25
 
@@ -58,15 +60,17 @@ class Timing:
     measure: Callable[[Program], Json]
     # Makes the commands, the method and the table from what was measured.
     blocks: Callable[[Json], list[str]]
+    minutes: int
 
     def part(self) -> Part:
-        return Part(self.name, self.section)
+        return Part(self.name, self.section, self.minutes, needs_idle_machine=True)
 
     def section(self, program: Program) -> Section:
         file = STORE / f"{self.name}.json"
-        if not (program.may_reuse and file.exists()):
-            page.replace(file, json.dumps(self.record(program), indent=1).encode())
-        record = json.loads(file.read_text(encoding="utf-8"))
+        record = json.loads(file.read_text(encoding="utf-8")) if file.exists() else None
+        if record is None or not program.accepts(record["commit"]):
+            record = self.record(program)
+            page.replace(file, json.dumps(record, indent=1).encode())
         origin = f"Measured at commit {record['commit']}, on {record['machine']}."
         if record["was_busy"]:
             origin += " Other programs were running."
@@ -174,6 +178,30 @@ def benchmarks(program: Program, lines: list[str]) -> Json:
     return {report["name"]: report for report in reports}
 
 
+def measure_lotteries(program: Program) -> Json:
+    return {engine: benchmarks(program, [line]) for engine, line in LOTTERIES.items()}
+
+
+def lottery_blocks(measured: Json) -> list[str]:
+    rows = [
+        [
+            f"`{engine}`",
+            number(reports["load"]["value"], "tx/s"),
+            number(reports["load-singles"]["value"], "tx/s"),
+            number(reports["load-memory"]["value"], "MB"),
+        ]
+        for engine, reports in measured.items()
+    ]
+    method = """Four nodes share the machine with a load of 60 s from five payers, which runs once.
+        Blocks have up to 4 MiB, and come every second, or every two with stake."""
+    header = ["Engine", "Throughput", "With a request for each transaction", "Largest node"]
+    return [
+        commands(*(f"synod {line}" for line in LOTTERIES.values())),
+        paragraph(method),
+        table(header, rows),
+    ]
+
+
 def node_blocks(reports: Json) -> list[str]:
     def value(name: str, unit: str, scale: float = 1) -> str:
         return number(reports[name]["value"] * scale, unit)
@@ -248,10 +276,23 @@ def simulation_blocks(costs: Json) -> list[str]:
     ]
 
 
+def measure_large_simulation(program: Program) -> Json:
+    cost: Json = program.run(LARGE_SIMULATION)["outcome"]["cost"]
+    return cost
+
+
+def large_simulation_blocks(cost: Json) -> list[str]:
+    memory = number(cost["memory_peak_bytes"] / 1e9, "GB", digits=2)
+    result = f"With 100,000 replicas, one run takes {seconds(cost['wall_seconds'])} and {memory}."
+    return [commands(f"synod {LARGE_SIMULATION}"), paragraph(result)]
+
+
 TIMINGS = [
-    Timing("load", measure_loads, load_blocks),
-    Timing("node", lambda program: benchmarks(program, NODE_BENCHMARKS), node_blocks),
-    Timing("lookups", lambda program: benchmarks(program, [LOOKUPS]), lookup_blocks),
-    Timing("simulator", measure_simulations, simulation_blocks),
+    Timing("load", measure_loads, load_blocks, minutes=5),
+    Timing("load-lotteries", measure_lotteries, lottery_blocks, minutes=5),
+    Timing("node", lambda program: benchmarks(program, NODE_BENCHMARKS), node_blocks, minutes=2),
+    Timing("lookups", lambda program: benchmarks(program, [LOOKUPS]), lookup_blocks, minutes=1),
+    Timing("simulator", measure_simulations, simulation_blocks, minutes=1),
+    Timing("simulator-large", measure_large_simulation, large_simulation_blocks, minutes=6),
 ]
 PARTS = [timing.part() for timing in TIMINGS]
