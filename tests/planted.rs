@@ -10,9 +10,12 @@
 //! consensus as often as a line `Switches: N` says, and otherwise never. With a line
 //! `Specification: WHAT`, Ethereum's specification must find that this differs, such as the `head`.
 //!
-//! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
-//! swarm there until a seed fails. `scripts/stress/planted` runs it, and selects patches by
-//! `SYNOD_PLANTED`.
+//! The test copies the crates that the simulator needs, and compiles all bugs into the copy at
+//! once. A variable turns one of them on for a run. `scripts/stress/planted` runs the test, and
+//! selects patches by `SYNOD_PLANTED`.
+
+#[path = "planted/schema.rs"]
+mod schema;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +23,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use synod_scenario::swarm::{Swarm, SwarmTest};
+
+use crate::schema::{BUG_VARIABLE, Hunk};
 
 /// The folders whose crates are copied.
 const FOLDERS: [&str; 10] = [
@@ -34,6 +39,9 @@ const FOLDERS: [&str; 10] = [
     "sim",
     "support",
 ];
+/// The crate that depends on all others. Commands that select it give the libraries the same
+/// features, and so share one build.
+const TOP_CRATE: &str = "synod-attack-search";
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
 /// The number of tries within which the search must find a fork, and the most moves of its attack.
@@ -46,12 +54,10 @@ const PATCHES_MIN: usize = 12;
 /// The minimum number of patches to consensus rules.
 const CONSENSUS_MIN: usize = 6;
 
-/// A patch that adds a bug: lines of a file and their replacement.
+/// A patch that adds a bug.
 struct Patch {
     name: String,
-    file: PathBuf,
-    before: String,
-    after: String,
+    hunks: Vec<Hunk>,
     /// The unit test of `consensus` that must fail. Without one, the swarm must find the bug.
     test: Option<String>,
     /// The engine that the search for attacks must fork.
@@ -75,10 +81,8 @@ fn every_patch_applies_and_changes_its_file() {
         consensus >= CONSENSUS_MIN,
         "expected at least {CONSENSUS_MIN} patches to consensus rules, got {consensus}"
     );
-    for patch in &patches {
-        let text = fs::read_to_string(root().join(&patch.file)).expect("a readable source");
-        assert_ne!(patch.apply(&text), text, "{} changes nothing", patch.name);
-    }
+    // Panics if a patch does not match, changes nothing, or cannot be turned on at run time.
+    assert!(!planted_sources(&patches).is_empty());
 }
 
 #[test]
@@ -87,9 +91,10 @@ fn every_planted_bug_is_found_and_replayed() {
     let all = patches();
     let tried: Vec<&Patch> = all.iter().filter(|patch| is_selected(&patch.name, &wanted)).collect();
     assert!(!tried.is_empty(), "SYNOD_PLANTED={wanted}: no patch has such a name");
+    let tree = write_patched_copy(&all);
     let mut missed = Vec::new();
     for patch in tried {
-        if let Err(reason) = check_bug_is_found(patch) {
+        if let Err(reason) = check_bug_is_found(patch, &tree) {
             missed.push(format!("{}: {reason}", patch.name));
         }
     }
@@ -106,20 +111,19 @@ fn is_selected(name: &str, arguments: &str) -> bool {
     }
 }
 
-/// Applies a patch, checks that the swarm or the patch's test finds the bug, and repeats the run
-/// from the replay line.
-fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
-    let tree = write_patched_copy(patch);
+/// Checks that the swarm or the patch's test finds the bug, and repeats the run from the replay
+/// line.
+fn check_bug_is_found(patch: &Patch, tree: &Path) -> Result<(), String> {
     if let Some(engine) = &patch.search {
-        check_search_forks(patch, &tree, engine)?;
+        check_search_forks(patch, tree, engine)?;
     }
     if let Some(what) = &patch.specification {
-        return check_specification_differs(patch, &tree, what);
+        return check_specification_differs(patch, tree, what);
     }
     if let Some(test) = &patch.test {
-        return check_test_fails(patch, &tree, test);
+        return check_test_fails(patch, tree, test);
     }
-    let program = build_example(patch, &tree, "synod-scenario", "swarm");
+    let program = build_example(tree, "swarm");
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     let engine = patch
         .name
@@ -128,7 +132,7 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
         .filter(|engine| ["pbft", "pos"].contains(engine))
         .unwrap_or("pow");
     let switches = patch.switches;
-    let found = run_swarm(&program, engine, switches, &[0, SEEDS, jobs as u64]);
+    let found = run_swarm(&program, engine, patch, &[0, SEEDS, jobs as u64]);
     let lines =
         first_failure(&found).ok_or_else(|| format!("{SEEDS} seeds did not find the bug"))?;
     let (failed, replay) = lines.split_once('\n').expect("a failure has two lines");
@@ -144,7 +148,7 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
         return Err(format!("unexpected replay line: {replay}"));
     }
     // The `synod` program does not contain the bug, so the patched example runs the same seed.
-    match first_failure(&run_swarm(&program, engine, switches, &[seed])) {
+    match first_failure(&run_swarm(&program, engine, patch, &[seed])) {
         Some(again) if again == lines => {}
         again => return Err(format!("replaying seed {seed}: expected {lines}, got {again:?}")),
     }
@@ -163,8 +167,11 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
 /// Checks that the search finds a small attack whose saved scenario forks the patched engine. The
 /// tests of the crate `attack-search` check that it finds none without the patch.
 fn check_search_forks(patch: &Patch, tree: &Path, engine: &str) -> Result<(), String> {
-    let program = build_example(patch, tree, "synod-attack-search", "search");
-    let ran = Command::new(program).args([engine, "safety", &TRIES.to_string()]).output();
+    let program = build_example(tree, "search");
+    let ran = Command::new(program)
+        .env(BUG_VARIABLE, &patch.name)
+        .args([engine, "safety", &TRIES.to_string()])
+        .output();
     let findings: serde_json::Value =
         serde_json::from_slice(&ran.expect("the search runs").stdout).expect("it prints JSON");
     let attack = &findings["attack"];
@@ -181,6 +188,7 @@ fn check_search_forks(patch: &Patch, tree: &Path, engine: &str) -> Result<(), St
 fn check_specification_differs(patch: &Patch, tree: &Path, what: &str) -> Result<(), String> {
     let ran = Command::new(root().join("scripts/suites/specification"))
         .arg(tree)
+        .env(BUG_VARIABLE, &patch.name)
         .env("CARGO_TARGET_DIR", tree.with_file_name("target"))
         .env("CARGO_NET_OFFLINE", "true")
         .output()
@@ -200,38 +208,44 @@ fn check_specification_differs(patch: &Patch, tree: &Path, what: &str) -> Result
 }
 
 /// Builds an example in the patched copy, and returns its path.
-fn build_example(patch: &Patch, tree: &Path, package: &str, example: &str) -> PathBuf {
+fn build_example(tree: &Path, example: &str) -> PathBuf {
     let target = tree.parent().expect("a parent folder").join("target");
     let cargo = Command::new(env!("CARGO"))
         .args(["build", "--offline", "--quiet", "--profile", "test"])
-        .args(["-p", package, "--example", example])
+        .args(["-p", "synod-scenario", "-p", TOP_CRATE, "--example", example])
         .current_dir(tree)
         .env("CARGO_TARGET_DIR", &target)
         .output();
     let built = cargo.expect("cargo runs");
-    assert!(built.status.success(), "{}: {}", patch.name, String::from_utf8_lossy(&built.stderr));
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
     target.join("debug/examples").join(example)
 }
 
 /// Checks that exactly one test of `consensus`, or of the patched engine, matches the name and that
 /// it fails with the patch applied.
 fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String> {
-    let engine =
-        patch.file.strip_prefix("engines").ok().and_then(|file| file.iter().next()?.to_str());
+    let file = &patch.hunks[0].file;
+    let engine = file.strip_prefix("engines").ok().and_then(|file| file.iter().next()?.to_str());
     // The ordering protocols share their tests.
     let (package, target) = match test.starts_with("faults::") {
         true => ("synod-ordering".to_owned(), "--test=protocols"),
         false => (format!("synod-{}", engine.unwrap_or("consensus")), "--lib"),
     };
-    let arguments = ["test", "--offline", "--quiet", "-p", &package, target, test];
+    let mut arguments = vec!["test", "--offline", "--quiet", "-p", package.as_str(), target, test];
+    // The tests of `consensus` need other features in any case, and no crate above it.
+    if engine.is_some() {
+        arguments.extend(["-p", TOP_CRATE]);
+    }
     let target = tree.parent().expect("a parent folder").join("target");
     let cargo = Command::new(env!("CARGO"))
         .args(arguments)
         .current_dir(tree)
         .env("CARGO_TARGET_DIR", &target)
+        .env(BUG_VARIABLE, &patch.name)
         .env("SYNOD_SEEDS", SEEDS.to_string())
         .output();
-    let ran = String::from_utf8_lossy(&cargo.expect("cargo runs").stdout).into_owned();
+    let output = cargo.expect("cargo runs");
+    let ran = String::from_utf8_lossy(&output.stdout);
     println!(
         "{}: {}",
         patch.name,
@@ -240,14 +254,15 @@ fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String
     if ran.contains("test result: FAILED. 0 passed; 1 failed") {
         return Ok(());
     }
-    Err(format!("expected {test} to fail, got: {ran}"))
+    Err(format!("expected {test} to fail, got: {ran}{}", String::from_utf8_lossy(&output.stderr)))
 }
 
 /// Runs the patched example `swarm`. The numbers are a single seed, or the range of seeds and the
 /// number of threads.
-fn run_swarm(program: &Path, engine: &str, switches: u8, numbers: &[u64]) -> Output {
+fn run_swarm(program: &Path, engine: &str, patch: &Patch, numbers: &[u64]) -> Output {
     Command::new(program)
-        .env("SWARM_SWITCHES", switches.to_string())
+        .env(BUG_VARIABLE, &patch.name)
+        .env("SWARM_SWITCHES", patch.switches.to_string())
         .arg(engine)
         .args(numbers.iter().map(u64::to_string))
         .output()
@@ -263,47 +278,24 @@ fn first_failure(output: &Output) -> Option<String> {
 }
 
 impl Patch {
-    /// Parses a unified diff with one hunk. The text before the diff describes the bug.
+    /// Parses a unified diff with one hunk for each file. The text before it describes the bug.
     fn read(path: &Path) -> Self {
         let name = path.file_stem().expect("a patch has a name").to_string_lossy().into_owned();
         let text = fs::read_to_string(path).expect("a readable patch");
-        let (head, body) = text.split_once("\n@@").unwrap_or_else(|| panic!("{name} has no hunk"));
-        let file = head.lines().find_map(|line| line.strip_prefix("+++ b/"));
-        let file = PathBuf::from(file.unwrap_or_else(|| panic!("{name} has no line `+++ b/FILE`")));
+        let mut sections = text.split("\n--- a/");
+        let head = sections.next().unwrap_or_default();
+        let hunks: Vec<Hunk> = sections.map(|diff| Hunk::parse(&name, diff)).collect();
+        assert!(!hunks.is_empty(), "{name} has no line `--- a/FILE`");
         let field = |name| head.lines().find_map(|it| it.strip_prefix(name)).map(str::to_string);
-        let mut before = String::new();
-        let mut after = String::new();
-        for line in body.lines().skip(1) {
-            let (mark, rest) = line.split_at(line.len().min(1));
-            for (side, is_included) in [(&mut before, mark != "+"), (&mut after, mark != "-")] {
-                if is_included {
-                    side.push_str(rest);
-                    side.push('\n');
-                }
-            }
-        }
         let switches = field("Switches: ").map_or(0, |count| count.parse().expect("a number"));
         Self {
             name,
-            file,
-            before,
-            after,
+            hunks,
             test: field("Test: "),
             search: field("Search: "),
             specification: field("Specification: "),
             switches,
         }
-    }
-
-    fn apply(&self, text: &str) -> String {
-        let times = text.matches(&self.before).count();
-        assert!(
-            times == 1,
-            "{} must match {} once, but matches {times} times: update the patch",
-            self.name,
-            self.file.display()
-        );
-        text.replacen(&self.before, &self.after, 1)
     }
 }
 
@@ -324,9 +316,25 @@ fn patches() -> Vec<Patch> {
     paths.iter().map(|path| Patch::read(path)).collect()
 }
 
-/// Updates the copy of the sources, applies the patch and returns the copy's folder. Unchanged
-/// files are not written, so that cargo compiles only what changed.
-fn write_patched_copy(patch: &Patch) -> PathBuf {
+/// Returns the files that the patches change, with all their bugs.
+fn planted_sources(patches: &[Patch]) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut by_file: BTreeMap<&Path, Vec<&Hunk>> = BTreeMap::new();
+    for hunk in patches.iter().flat_map(|patch| &patch.hunks) {
+        let is_copied = FOLDERS.iter().any(|folder| hunk.file.starts_with(folder));
+        assert!(is_copied, "{} is patched, but not copied", hunk.file.display());
+        by_file.entry(hunk.file.as_path()).or_default().push(hunk);
+    }
+    let mut sources = BTreeMap::new();
+    for (file, hunks) in by_file {
+        let text = fs::read_to_string(root().join(file)).expect("a readable source");
+        sources.insert(file.to_path_buf(), schema::plant(&text, &hunks).into_bytes());
+    }
+    sources
+}
+
+/// Updates the copy of the sources with all bugs, and returns its folder. Unchanged files are not
+/// written, so that cargo compiles only what changed.
+fn write_patched_copy(patches: &[Patch]) -> PathBuf {
     let tree = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted/tree");
     let mut files: BTreeMap<PathBuf, Vec<u8>> = BTreeMap::new();
     for part in FOLDERS.iter().chain(&["tests"]) {
@@ -336,10 +344,7 @@ fn write_patched_copy(patch: &Patch) -> PathBuf {
         .insert("Cargo.lock".into(), fs::read(root().join("Cargo.lock")).expect("a readable file"));
     let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("a readable file");
     files.insert("Cargo.toml".into(), trim_manifest(&manifest).into_bytes());
-    let patched = files
-        .get_mut(&patch.file)
-        .unwrap_or_else(|| panic!("{} patches a file that is not copied", patch.name));
-    *patched = patch.apply(&String::from_utf8_lossy(patched)).into_bytes();
+    files.extend(planted_sources(patches));
     for (path, bytes) in files {
         let path = tree.join(path);
         if fs::read(&path).ok().as_ref() != Some(&bytes) {
@@ -363,13 +368,11 @@ fn collect_files(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
     }
 }
 
-/// Returns the workspace's manifest with only the copied crates as members. They are compiled
-/// incrementally, because a patch changes only a few lines.
+/// Returns the workspace's manifest with only the copied crates as members.
 fn trim_manifest(manifest: &str) -> String {
     let (head, rest) = manifest.split_once("\nmembers = ").expect("it lists its members");
     let (_, tables) = rest.split_once("\n\n").expect("an empty line ends the table");
     // Cargo adds the crates that these depend on.
     let members = r#"members = ["attack-search", "engines/*", "scenario"]"#;
-    let tables = tables.replace(", codegen-units = 1", ", codegen-units = 64, incremental = true");
     format!("{head}\n{members}\n\n{tables}")
 }
