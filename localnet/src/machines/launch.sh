@@ -21,6 +21,7 @@ export SYNOD_MACHINE_DIR="${folder:-${SYNOD_MACHINE_DIR:-/var/tmp}}";
 base="$SYNOD_MACHINE_DIR/synod-$(id -u)";
 mkdir -p "$base" || fail "give the host another folder=";
 [ -L "$base" ] && fail "$base is a link";
+# shellcheck disable=SC3067 # POSIX lacks -O, but dash, bash and BusyBox have it.
 [ -O "$base" ] || fail "$base belongs to another user";
 cd "$base" || exit;
 
