@@ -366,6 +366,9 @@ impl de::Visitor<'_> for PeerRangeVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<PeerRange, E> {
+        if let Ok(peer) = text.parse::<u32>() {
+            return Ok(PeerRange { first: peer, last: peer });
+        }
         let range = text.split_once('-').and_then(|(first, last)| {
             Some(PeerRange { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
         });
@@ -411,7 +414,7 @@ impl JsonSchema for PeerSelection {
                         other nodes that make blocks, as in `3 followers`.",
                     "items": { "oneOf": [
                         { "type": "integer", "minimum": 0 },
-                        { "type": "string", "pattern": "^(\\d+-\\d+|leader|\\d+ followers?)$" }
+                        { "type": "string", "pattern": "^(\\d+(-\\d+)?|leader|\\d+ followers?)$" }
                     ] },
                 },
                 random_selection,

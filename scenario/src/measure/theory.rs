@@ -26,7 +26,7 @@ pub(super) fn measured_messages_to_decide(run: &Run<'_>) -> Figure {
 pub(super) fn messages_to_decide(plan: &ScenarioPlan) -> Figure {
     let votes = plan.chain.rule().votes_per_block();
     if plan.chain.about().is_final() {
-        return votes.ok_or(NO_FORMULA);
+        return votes.ok_or("the engine has no formula per block");
     }
     let gossip = plan.block_messages().ok_or("the gossip has no formula")?;
     Ok(gossip + votes.unwrap_or(0.0))
