@@ -10,7 +10,7 @@ use synod_experiment::protocols;
 use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
 use synod_scenario::measure::{Measurement, Saturation, Stall};
-use synod_scenario::metrics::Figures;
+use synod_scenario::metrics::{ChainMetric, Figures};
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
 use synod_sim::World;
@@ -237,6 +237,7 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     }
     lines.push(String::new());
     lines.extend(run.has_chain.then(|| chain_lines(run, outcome)).into_iter().flatten());
+    lines.extend(run.figures.as_ref().and_then(latency_line));
     lines.extend([
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
         format!("lost       {} messages", outcome.messages_lost),
@@ -364,6 +365,16 @@ fn chain_lines(run: &RunReport, outcome: &Outcome) -> Vec<String> {
             time.unwrap_or_default()
         ),
     ]
+}
+
+/// How long clients have waited for their transactions, if any was confirmed.
+fn latency_line(figures: &Figures) -> Option<String> {
+    let time = |metric: ChainMetric| Some(format_figure(figures.get(metric).ok()?, format_seconds));
+    Some(format!(
+        "latency    median {}, p99 {}, as clients see it",
+        time(ChainMetric::ClientLatencyP50)?,
+        time(ChainMetric::ClientLatencyP99)?
+    ))
 }
 
 /// A load with too few UTXOs spends change that the receiving node does not know yet.
@@ -522,4 +533,18 @@ fn format_counts<T: ToString>(counts: &BTreeMap<T, u64>, none: &str) -> String {
         .map(|(name, count)| format!("{} ({count} times)", name.to_string()))
         .collect::<Vec<_>>()
         .join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latency_is_shown_only_if_it_was_measured() {
+        let metrics = [ChainMetric::ClientLatencyP50, ChainMetric::ClientLatencyP99];
+        let measured = Figures::from_iter(metrics.into_iter().zip([Ok(0.25), Ok(0.5)]));
+        let line = "latency    median 250 ms, p99 500 ms, as clients see it";
+        assert_eq!(latency_line(&measured).as_deref(), Some(line));
+        assert_eq!(latency_line(&Figures::from_iter(metrics.map(|it| (it, Err("idle"))))), None);
+    }
 }
