@@ -25,6 +25,14 @@ pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform)
     warnings
 }
 
+/// A warning if an axis seems to set the load of an experiment that searches for capacities.
+pub fn starting_rate(experiment: &Experiment) -> Option<String> {
+    let is_set = experiment.axes.iter().any(|axis| axis.fields == ["load.rate"]);
+    let warning = "`load.rate` is only where the search for the capacity begins; to measure at a \
+                   given rate, use `synod compare consensus`, or a file without [knee]";
+    (is_set && experiment.knee.is_some()).then(|| warning.to_owned())
+}
+
 /// The fields outside the workload. `--print` writes their defaults, so those count as not set.
 fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
     let Experiment { attacker, blocks, duration, energy, explain, payments_max, .. } = *experiment;

@@ -41,6 +41,9 @@ pub fn put(table: &mut Table, path: &str, value: &Value) -> Result<(), String> {
             .ok_or_else(|| format!("a field in a table, but `{name}` is not a table"))?;
     }
     if !is_optional || parent.keys().any(|name| is_same_field(section, name, last)) {
+        for name in replaced_by(path) {
+            parent.remove(*name);
+        }
         insert(parent, section, last, value);
     }
     Ok(())
@@ -111,6 +114,15 @@ fn insert(table: &mut Table, path: &str, field: &str, value: &Value) {
 /// The parameters of an engine can be written with `-` or `_`.
 fn is_same_field(path: &str, one: &str, other: &str) -> bool {
     one == other || path == ENGINE && one.replace('_', "-") == other.replace('_', "-")
+}
+
+/// The fields that cannot stand beside the one at `path`.
+fn replaced_by(path: &str) -> &'static [&'static str] {
+    match path {
+        "links.delay" => &["latency-is", "locations", "regions", "spread"],
+        "links.regions" => &["delay"],
+        _ => &[],
+    }
 }
 
 fn tag(table: &Table) -> Option<&Value> {

@@ -230,6 +230,12 @@ pub const ALL: [Preset; 19] = [
 pub const OF_ORDERING_ENGINES: [Preset; 4] =
     [BULLSHARK_AWS, DISSEMINATION, JOLTEON_AWS, MYSTICETI_AWS];
 
+/// The built-in experiment with this name.
+pub fn find(name: &str) -> Option<Preset> {
+    let mut all = ALL.into_iter().chain(OF_ORDERING_ENGINES).chain([CHAINS, WITHHOLDING]);
+    all.find(|preset| preset.name == name)
+}
+
 /// Extends a built-in experiment by the engines and overlays that the program has added.
 pub fn add_protocols(experiment: &mut Experiment) {
     chains::add_scenarios(experiment);
@@ -243,6 +249,15 @@ pub fn add_protocols(experiment: &mut Experiment) {
     modes.into_iter().for_each(|axis| {
         axis.values.extend(added::all().map(|overlay| overlay.about().name.into()))
     });
+}
+
+/// Gives [`SEARCH`] the churn of [`SEARCH_REAL`] to choose from, which is not in its full grid.
+pub fn add_real_churn(experiment: &mut Experiment) {
+    let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "churn") else { return };
+    let real = Experiment::parse(SEARCH_REAL.text).expect("built-in experiments are valid");
+    let known = axis.labels();
+    let cases = real.axes.into_iter().filter(|it| it.name == "churn").flat_map(|it| it.cases);
+    axis.cases.extend(cases.filter(|case| !known.contains(&case.name)));
 }
 
 /// Makes all engines of a built-in experiment push whole blocks, if an axis has a gossip that

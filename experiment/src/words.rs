@@ -90,9 +90,9 @@ pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
     if mean - (estimate.high + estimate.low) * factor / 2.0 > half / 4.0 {
         return format!("{mean:.decimals$} (down to {:.decimals$}){unit}", estimate.low * factor);
     }
-    // A share with ± must not seem to reach below 0 or above 100 %.
-    if is_share(metric) && (mean - half < 0.0 || mean + half > factor) {
-        let [low, high] = [estimate.low, estimate.high].map(|end| end * factor);
+    // With ±, a figure must not seem to reach below 0, nor a share above 100 %.
+    if (0.0..half).contains(&mean) || (is_share(metric) && mean + half > factor) {
+        let [low, high] = [estimate.low.max(0.0), estimate.high].map(|end| end * factor);
         return format!("{mean:.decimals$} ({low:.decimals$} to {high:.decimals$}){unit}");
     }
     format!("{mean:.decimals$} ± {half:.decimals$}{unit}")
@@ -328,6 +328,7 @@ mod tests {
         };
         assert_eq!(show("latency", "s", 0.2261, 0.2211, 0.2311), "226 ± 5 ms");
         assert_eq!(show("latency", "s", 29.62, 27.5, 31.74), "29.6 ± 2.1 s");
+        assert_eq!(show("latency", "s", 0.2, -0.1, 0.5), "200 (0 to 500) ms");
         assert_eq!(show("energy", "J", 2.95e9, 2.949e9, 2.951e9), "2.95 ± 0.01 GJ");
         assert_eq!(show("stale_rate", "", 0.0, 0.0, 0.0153), "0.000 (up to 1.530) %");
         assert_eq!(show("success", "", 1.0, 0.964, 1.0), "100 (down to 96) %");

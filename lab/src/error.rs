@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use synod_experiment::ExperimentError;
+use synod_experiment::{ExperimentError, presets};
 use synod_localnet::LocalnetError;
 use synod_node::config::ConfigError;
 use synod_node_startup::StartError;
@@ -135,6 +135,16 @@ impl CommandError {
             && path.extension().is_some_and(|extension| extension == "py")
         {
             return Some(hints::PYTHON_FILE.to_owned());
+        }
+        if let Self::Experiment { file, source } = self
+            && matches!(source, ExperimentError::Cell { .. } | ExperimentError::Field { .. })
+            && let Some(preset) = file.to_str().and_then(presets::find)
+        {
+            let what = preset.name.replace("-real", " --real");
+            return Some(format!(
+                "`synod compare {what} --full --print` shows the axes and fields; see also \
+                 \"Questions about costs\" in docs/how-to/run-experiments.md"
+            ));
         }
         let hint = match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => {

@@ -80,6 +80,15 @@ fn the_answer_about_all_engines_fits_into_80_columns() {
     assert_answers_fit(&[]);
 }
 
+#[test]
+fn a_refused_comparison_names_itself_and_no_line() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let output = synod(folder.path(), &["compare", "gossip", "--only", "load=0"]);
+    let said = text(&output);
+    assert_eq!(output.status.code(), Some(3), "{said}");
+    assert!(said.contains("compare gossip --full --print") && !said.contains("column"), "{said}");
+}
+
 fn assert_answers_fit(engines: &[&str]) {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let compare = |what: &str, only: &[&str]| {
@@ -99,6 +108,7 @@ fn assert_answers_fit(engines: &[&str]) {
         said.contains("pow < 1/2 of work probabilistic")
             && said.contains("pbft < 1/3 Byzantine immediate 2")
             && said.contains("2n(n − 1)")
+            && said.contains("The intervals do not fit here")
             && said.contains("network lan, world"),
         "{said}"
     );

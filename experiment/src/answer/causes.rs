@@ -18,7 +18,7 @@ use crate::summary::{Metric, Platform, Summary};
 pub(super) fn notes(lineup: &Lineup<'_>, cells: &[GridCell], shown: &[&Metric]) -> Vec<String> {
     let summary = lineup.summary;
     let notes = [
-        (ChainMetric::BytesPerPayment, certificates(lineup)),
+        (ChainMetric::BytesPerPayment, certificates(lineup, cells)),
         (ChainMetric::PaymentsPerSecond, short_windows(summary, cells)),
         (ChainMetric::ClientLatencyP50, epochs(summary, cells)),
         (ChainMetric::StaleRate, ties(summary, cells)),
@@ -46,7 +46,7 @@ pub(super) fn announcements(lineup: &Lineup<'_>, runs: &Runs<'_>) -> Option<Stri
     ))
 }
 
-fn certificates(lineup: &Lineup<'_>) -> Option<String> {
+fn certificates(lineup: &Lineup<'_>, cells: &[GridCell]) -> Option<String> {
     let shares = shares(lineup, &|member| {
         let mean = |id: ChainMetric| Some(lineup.summary.cells[member.index].figure(id)?.mean);
         Some(mean(ChainMetric::EndorsementBytes)? / mean(ChainMetric::BytesPerPayment)?)
@@ -55,7 +55,7 @@ fn certificates(lineup: &Lineup<'_>) -> Option<String> {
         "The traffic includes synod's own certificates of blocks (endorsements), which the papers \
          do not have. {shares}"
     );
-    let mut scenarios = lineup.members.iter().filter_map(|member| member.cell.scenario());
+    let mut scenarios = cells.iter().filter_map(GridCell::scenario);
     if scenarios.all(|scenario| scenario.chain.certificates == Certificates::List) {
         note += " Signatures are not aggregated (`chain.certificates`).";
     }

@@ -103,7 +103,14 @@ fn common(
     let Some(first) = cells.first() else { return Vec::new() };
     let mut parts = Vec::from_iter(peers(summary, cells));
     let named = axes.iter().filter(|axis| summary.axes[**axis].name != "peers");
-    parts.extend(named.map(|&axis| words::setting(&summary.axes[axis], &[&first.values[axis]])));
+    parts.extend(named.map(|&axis| {
+        let setting = words::setting(&summary.axes[axis], &[&first.values[axis]]);
+        if experiment.knee.is_some() && summary.axes[axis].unit == words::PAYMENTS_PER_SECOND {
+            format!("a search that begins near {setting}")
+        } else {
+            setting
+        }
+    }));
     let load_of = |cell: &GridCell| load(experiment, cell.scenario()?);
     let load = load_of(first).filter(|load| !parts.contains(load));
     parts.extend(load.filter(|_| cells.iter().all(|cell| load_of(cell) == load_of(first))));

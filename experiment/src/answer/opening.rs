@@ -31,6 +31,9 @@ pub struct Opening {
     /// The competing values in the reference setting. `None` if no values compete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<Table>,
+    /// The notes of that table which say how to run the experiment, and so do not belong on paper.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub advice: Vec<String>,
     /// The order of the competing values in the reference setting, for each headline metric. Empty
     /// if no values compete.
     pub rankings: Vec<Ranking>,
@@ -127,7 +130,10 @@ impl<'a> ContestOpening<'a> {
             table.notes.splice(..0, Capacities::new(self.lineup, self.contest).notes());
             table.notes.extend(costs::routes(self.lineup));
         }
-        table.notes.extend(self.runs_needed(first, &rivals));
+        let lacks_runs = !table.has_letters() && self.contest.has_too_few_runs(self.reference);
+        let more_runs = lacks_runs.then(|| "For more runs, raise --repetitions.".to_owned());
+        let advice = Vec::from_iter(self.runs_needed(first, &rivals).or(more_runs));
+        table.notes.extend_from_slice(&advice);
         if experiment.cost_axis().is_some() {
             let note = "Messages and bytes per transaction are those of all nodes. They include \
                         the fixed cost, so they hold only at this load.";
@@ -138,6 +144,7 @@ impl<'a> ContestOpening<'a> {
             sentences: vec![format!("{setting}, {finding}.")],
             costs: None,
             table: Some(table),
+            advice,
             rankings: metrics.iter().map(|metric| self.ranking(metric)).collect(),
             conditions: conditions::in_full(self.summary, experiment, &cells, Some(axis)),
             cautions: Vec::new(),
@@ -171,13 +178,12 @@ impl<'a> ContestOpening<'a> {
                         are compared seed by seed, so close values can differ.";
             table.notes.push(note.to_owned());
         } else if self.contest.has_too_few_runs(self.reference) {
-            let note = "These runs are too few to test the differences, so no letters mark them. \
-                        Raise --repetitions.";
+            let note = "These runs are too few to test the differences, so no letters mark them.";
             table.notes.push(note.to_owned());
         }
         if has_messages && table.has_families() {
-            let note = "The formulas count only the consensus of n validators, and the measured \
-                        messages all traffic.";
+            let note = "The formulas count only the consensus of n validators. The measured \
+                        messages are all traffic, and per transaction instead of per block.";
             table.notes.push(note.to_owned());
         }
         table.notes.extend(self.membership());

@@ -138,6 +138,7 @@ impl Table {
         // On paper, the table stands without the text around it.
         if let Some(table) = tables.first_mut() {
             table.caption.clone_from(&answer.opening.conditions);
+            table.notes.retain(|note| !answer.opening.advice.contains(note));
         }
         tables.extend_from_slice(answer.opening.cost_tables());
         tables.extend_from_slice(&answer.tables);

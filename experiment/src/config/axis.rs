@@ -14,6 +14,7 @@ use super::size::{CELLS_MAX, check_count};
 use super::{Experiment, Section, check_path, invalid};
 use crate::ExperimentError;
 use crate::overrides::{TAGS, get, put, tagged_table};
+use crate::summary::number_with_unit;
 use crate::words::label_title;
 
 /// An axis of the grid: a factor that is varied.
@@ -72,7 +73,8 @@ impl AxisConfig {
         let is_synonym =
             [("peers", "nodes"), ("engine", "consensus")].contains(&(&self.name, name));
         let is_kind = matches!(&self.fields[..], [only] if tagged_table(only) == Some(name));
-        self.name == name || self.fields == [name] || is_kind || is_synonym
+        let is_field = self.fields == [name] || self.fields == [scenario_field(name)];
+        self.name == name || is_field || is_kind || is_synonym
     }
 
     fn select(&mut self, labels: &[String]) -> Result<(), ExperimentError> {
@@ -89,10 +91,8 @@ impl AxisConfig {
             let known = |text: &String| {
                 self.values.iter().find(|known| is_same(&label(known), text)).cloned()
             };
-            self.values = labels
-                .iter()
-                .map(|text| known(text).unwrap_or_else(|| parse_label(text)))
-                .collect();
+            self.values =
+                labels.iter().map(|text| known(text).unwrap_or_else(|| new_value(text))).collect();
             return Ok(());
         }
         self.cases.retain(|case| labels.contains(&case.name));
@@ -111,7 +111,7 @@ impl AxisConfig {
             }
             let mut set = self.added.clone();
             for field in &self.fields {
-                put(&mut set, field, &parse_label(name))
+                put(&mut set, field, &new_value(name))
                     .or_else(|expected| invalid(self.name.clone(), expected, field))?;
             }
             self.cases.push(Case { name: name.clone(), set });
@@ -133,6 +133,24 @@ pub(crate) fn parse_label(text: &str) -> Value {
         .unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
+/// The value of a label that an axis lacks. Its unit may follow a hyphen, as in the names of cases:
+/// `10-Mbit`.
+fn new_value(label: &str) -> Value {
+    let spaced = label.replace('-', " ");
+    let has_unit = label.starts_with(|first: char| first.is_ascii_digit())
+        && number_with_unit(&spaced).is_some_and(|(_, unit)| !unit.is_empty());
+    parse_label(if has_unit { &spaced } else { label })
+}
+
+/// The field of a scenario that built-in experiments call by this name, or else the name itself.
+fn scenario_field(name: &str) -> &str {
+    match name {
+        "crashed" => "absent.count",
+        "load" | "rate" => "load.rate",
+        _ => name,
+    }
+}
+
 /// Whether the name of an axis can have this character. Beyond ASCII, words also need marks and
 /// joiners, and no character has a meaning in file names or options.
 fn is_in_names(letter: char) -> bool {
@@ -144,8 +162,7 @@ fn is_in_names(letter: char) -> bool {
 }
 
 pub(super) fn is_same(one: &str, other: &str) -> bool {
-    let number = crate::summary::number_with_unit;
-    one == other || number(one).is_some_and(|one| Some(one) == number(other))
+    one == other || number_with_unit(one).is_some_and(|one| Some(one) == number_with_unit(other))
 }
 
 /// Whether a value of a rule in `skip` stands for a label.
@@ -211,6 +228,13 @@ impl Experiment {
     fn add_axis(&mut self, field: &str, labels: &[String]) -> Result<usize, ExperimentError> {
         let field = field.strip_prefix(&format!("{}.", self.section().name())).unwrap_or(field);
         let field = if field == "nodes" { "peers" } else { field };
+        if self.knee.is_some() && matches!(field, "load" | "rate") {
+            let expected = "no rate, because this experiment searches for the highest one \
+                            (`synod compare consensus` measures at given rates)";
+            return Err(ExperimentError::invalid_field(field, expected, labels.join(",")));
+        }
+        let short = field.rsplit('.').next().unwrap_or(field);
+        let field = if self.section() == Section::Scenario { scenario_field(field) } else { field };
         check_path(field)
             .or_else(|expected| invalid("axis", expected, field.split('.').count()))?;
         let is_known = self.common_fields().contains_key(field) || TOP_FIELDS.contains(&field);
@@ -221,7 +245,6 @@ impl Experiment {
                 format!("one of {}, or a field such as chain.block-time", names.join(", "));
             return Err(ExperimentError::invalid_field("axis", expected, field));
         }
-        let short = field.rsplit('.').next().unwrap_or(field);
         let is_taken = RESERVED.contains(&short) || self.axes.iter().any(|axis| axis.name == short);
         let path = if field == short {
             format!("{}.{field}", self.section().name())

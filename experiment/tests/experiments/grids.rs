@@ -209,6 +209,39 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     assert_eq!(grid::cells(&gossip, GOSSIP.text).expect("the cells are valid").len(), 6);
 }
 
+/// The scenario of the first cell, after an axis was given one label.
+fn chosen(text: &str, axis: &str, label: &str) -> Result<synod_scenario::Scenario, String> {
+    let mut experiment = Experiment::parse(text).expect("the experiment is valid");
+    experiment.restrict("peers", &["4".to_owned()]).expect("it has this axis");
+    experiment.restrict(axis, &[label.to_owned()]).map_err(|error| error.to_string())?;
+    Ok(scenario(&cells(&experiment.to_toml())?[0]).clone())
+}
+
+#[test]
+fn the_words_of_one_comparison_work_in_the_others() {
+    for (text, axis, label, field, value) in [
+        (SMALL, "crashed", "1", "absent.count", "1"),
+        (SMALL, "load", "7", "load.rate", "7"),
+        (CONSENSUS.text, "rate", "7", "load", "7"),
+        (presets::LOAD.text, "line", "10-Mbit", "links.upload", "10 Mbit/s"),
+    ] {
+        let expected = chosen(text, field, value).expect(field);
+        assert_eq!(chosen(text, axis, label), Ok(expected), "{axis}");
+    }
+    let error = chosen(presets::LOAD.text, "rate", "7").expect_err("the search sets the rate");
+    assert!(error.contains("searches for the highest"), "{error}");
+    let mut search = Experiment::parse(presets::SEARCH.text).expect("the experiment is valid");
+    presets::add_real_churn(&mut search);
+    assert_eq!(search.axes[2].labels(), ["none", "hourly", "2-min"]);
+}
+
+#[test]
+fn regions_and_a_delay_replace_each_other() {
+    let links = |text, field, value| chosen(text, field, value).expect("valid links").links;
+    assert_eq!(links(SMALL, "links.regions", "aws").delay, None);
+    assert_eq!(links(presets::THROUGHPUT.text, "links.delay", "9 ms").regions, None);
+}
+
 #[test]
 fn a_ramp_reaches_the_rate_within_the_warm_up() {
     let text = "name = 'ramp'\nramp = true\nwarm-up = '10 s'\nduration = '5 s'\n\

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use synod_experiment::answer::Table;
 use synod_experiment::folder::Results;
 use synod_experiment::record::SimulationRunner;
 use synod_experiment::{Summary, grid, summarise};
@@ -52,6 +53,16 @@ fn the_opening_says_what_the_runs_do_not_tell_and_its_table_has_letters() {
     assert_eq!(opening.rankings[0].ahead, 2);
     let table = opening.table.expect("values compete");
     assert!(table.rows.iter().map(|row| &row.entries[1].letters).eq(["a", "a", "b"]));
+}
+
+#[test]
+fn a_table_on_paper_does_not_ask_for_more_runs() {
+    let mut results = results_of("[8]", &["a", "b"], &[2.0, 2.01]);
+    results.records.retain(|record| record.seed > 3);
+    let summary = summarised(&results);
+    let asks = |table: &Table| table.notes.concat().contains("--repetitions");
+    assert!(summary.answer.opening.table.as_ref().is_some_and(asks));
+    assert!(!Table::all(&summary).iter().any(asks));
 }
 
 #[test]

@@ -22,7 +22,7 @@ use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::protocols::{self, Fingerprint};
 use synod_experiment::summary::Platform;
-use synod_experiment::{Experiment, ExperimentError, inputs, memory};
+use synod_experiment::{Experiment, ExperimentError, idle_fields, inputs, memory};
 use synod_localnet::LocalnetError;
 use synod_localnet::machines::Placement;
 use synod_machine::text::decode;
@@ -230,6 +230,7 @@ Example:
   synod compare consensus --only nodes=4,8,16,32,64 --only consensus=pbft
   synod compare consensus --only nodes=10 --only load=5 --precision 5%
   synod compare consensus --only nodes=16 --only gossip=mesh,chord
+  synod compare consensus --only nodes=4 --only load=5 --only crashed=0,1
   synod compare chains --only chain=bitcoin,ethereum
   synod compare gossip --only gossip=chord,kadcast,plumtree
   synod compare gossip --full --jobs 1
@@ -405,6 +406,9 @@ fn choose_grid(
         left_out.push(format!("{} {}", axis.name, others.join(", ")));
     }
     for AxisValues { axis, values } in &args.only {
+        if is_preset && experiment.name == presets::SEARCH.name && axis == "churn" {
+            presets::add_real_churn(experiment);
+        }
         experiment.restrict(axis, values)?;
     }
     if is_preset {
@@ -414,7 +418,7 @@ fn choose_grid(
         if has_default_sizes {
             left_out.extend(presets::thin_out_large_sizes(experiment));
         }
-        if args.only.iter().all(|only| !["load", "load.rate"].contains(&&*only.axis)) {
+        if args.only.iter().all(|only| !["load", "load.rate", "rate"].contains(&&*only.axis)) {
             left_out.extend(presets::thin_out_loads(experiment, has_default_sizes));
         }
     }
@@ -434,9 +438,13 @@ fn start(
     preset: Option<PresetRun>,
     args: GridArgs,
 ) -> Result<Exit, CommandError> {
-    let to_error = |source| CommandError::Experiment { file: file.clone(), source };
-    let mut experiment = Experiment::parse(&text).map_err(to_error)?;
     let is_preset = preset.is_some();
+    let to_error = |source: ExperimentError| {
+        // The user has no file with the lines of a preset.
+        let source = if is_preset { source.unplaced() } else { source };
+        CommandError::Experiment { file: file.clone(), source }
+    };
+    let mut experiment = Experiment::parse(&text).map_err(to_error)?;
     let origin = choose_grid(&mut experiment, preset, &args).map_err(to_error)?;
     let mut cells = cells(&experiment, &text).map_err(to_error)?;
     if args.print {
@@ -448,7 +456,10 @@ fn start(
     let platform = if args.real { Platform::Real } else { Platform::Simulated };
     // A preset has the fields of all its cells, whichever of them the user has chosen.
     if !is_preset {
-        warn_once(synod_experiment::idle_fields::warnings(&experiment, &cells, platform));
+        warn_once(idle_fields::warnings(&experiment, &cells, platform));
+    }
+    if let Some(warning) = idle_fields::starting_rate(&experiment) {
+        write_remark("warning", &warning);
     }
     let args = args.within_memory(&experiment, &cells, platform).map_err(to_error)?;
     let mut execution = Execution::new(args.real, &args)?;

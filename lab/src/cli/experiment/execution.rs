@@ -13,7 +13,7 @@ use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
 use synod_experiment::{Experiment, ExperimentError, protocols};
 use synod_report::write_results;
-use synod_text::escape;
+use synod_text::{counted, escape};
 
 use super::progress::ExperimentProgress;
 use super::recordings::record_runs;
@@ -227,7 +227,10 @@ fn run_stage(
     let remaining = runs.iter().filter(|(cell, seed)| !folder.has_ended(cell, *seed)).count();
     let jobs = execution.jobs.min(execution.runner().jobs_max()).min(remaining);
     if jobs > 0 {
-        shell.print_text(&format!("{remaining} runs, {jobs} at a time"));
+        shell.print_text(&format!("{}, {jobs} at a time", counted(remaining, "run")));
+        if experiment.knee.is_some() {
+            shell.print_text("each run tries several rates, so even the first can take minutes");
+        }
     }
     run_here(shell, experiment, runs, folder, execution, stop).map_err(to_error)
 }

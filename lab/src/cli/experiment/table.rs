@@ -13,10 +13,15 @@ use crate::shell::{Shell, render};
 pub(super) fn table_text(shell: Shell, table: &Table) -> String {
     let full = parts(shell, table, |entry| &entry.text);
     let short = parts(shell, table, |entry| entry.short.as_ref().unwrap_or(&entry.text));
-    let mut blocks = if full.len() > 1 { short } else { full };
-    if !table.notes.is_empty() {
-        blocks
-            .push(Vec::from_iter(table.notes.iter().map(|it| layout::wrap(shell, it))).join("\n"));
+    let mut notes = table.notes.clone();
+    let mut blocks = if full.len() > 1 && short != full {
+        notes.push("The intervals do not fit here; the report has them.".to_owned());
+        short
+    } else {
+        full
+    };
+    if !notes.is_empty() {
+        blocks.push(Vec::from_iter(notes.iter().map(|it| layout::wrap(shell, it))).join("\n"));
     }
     blocks.join("\n\n")
 }
