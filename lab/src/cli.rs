@@ -1,5 +1,6 @@
 //! The commands and global options, and the dispatch to the module of each command.
 
+mod absent;
 mod adversaries;
 mod attack;
 mod bench;

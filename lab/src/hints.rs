@@ -14,6 +14,15 @@ const LOAD_PROTOCOL: &str = "`--protocol FILE` or SYNOD_PROTOCOL loads a protoco
 pub(crate) const PYTHON_FILE: &str =
     "`--protocol FILE` loads a protocol in Python, and `--consensus` takes the `name` of its class";
 
+/// What becomes of a validator whose store is wiped or moved away.
+pub(crate) const LOST_DISK: &str = "a validator that has lost its disk comes back without voting; \
+                                    `synod switch` lets it vote again, and keeps the ledger";
+
+/// The hint for a command that needs blocks on demand.
+const NO_PLAY: &str = "`synod up --mine on-demand` creates one, in a new --dir. In this network, \
+                       pay with `synod tx send`; to save its state, copy its directory after \
+                       `synod down`";
+
 /// The hint for an unknown engine. A loaded protocol need not have the name of its file.
 pub(crate) fn unknown_engine() -> String {
     let loaded = synod_subprocess::loaded().into_iter();
@@ -45,7 +54,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         }
         E::FaultsNeedTcp => "create a network with --transport tcp or --transport both",
         E::Funds { .. } => "`synod wallet balance` shows spendable and pending coins",
-        E::NoPlay => "`synod up --mine on-demand` creates one, in a new --dir",
+        E::NoPlay => NO_PLAY,
         E::SnapshotExists { name } => {
             return Some(format!("`synod snapshot remove {name}` removes it"));
         }
@@ -147,7 +156,7 @@ fn of_contradiction(option: &str, wanted: &str) -> String {
 }
 
 /// The hint for damaged stores at the nodes `names`, beside which `running` nodes run.
-fn of_damage(names: &str, running: usize) -> String {
+pub(crate) fn of_damage(names: &str, running: usize) -> String {
     if running == 0 {
         return "check the disk. If another node has an intact store, move the damaged files \
                 store.* away, and `synod up` fetches the chain from it. Otherwise restore the \
@@ -157,7 +166,7 @@ fn of_damage(names: &str, running: usize) -> String {
     format!(
         "check the disk, and move the files store.* out of each such folder. After `synod fault \
          restart {names}`, the chain is fetched from the other nodes. Never give a validator an \
-         older copy of its store, because it could vote twice"
+         older copy of its store, because it could vote twice. Note that {LOST_DISK}"
     )
 }
 

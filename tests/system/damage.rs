@@ -7,6 +7,7 @@ use serde_json::Value;
 use synod_machine::Rng;
 
 use crate::outside::{NetDir, get, text};
+use crate::states::printed;
 use crate::support::{synod_in, wait};
 
 /// One engine of each kind: work, stake, pBFT, an added engine, a chained one and a DAG.
@@ -43,9 +44,12 @@ async fn up_starts_the_other_peers_and_names_the_damaged_one() {
     let id = net.run("tx send --from alice --to bob --amount 2 --wait 1")["id"].clone();
     assert!(net.refuse("fault restart peer1").contains("store.redb: the store is damaged"));
     assert!(fs::read(&store).expect("a store") == whole[..whole.len() / 2]);
+    assert!(printed(&net, "status").contains("store.redb: the store is damaged"));
 
     fs::rename(&store, net.path.join("damaged.redb")).expect("moved");
-    net.run("fault restart peer1");
+    assert!(printed(&net, "fault restart peer1").contains("peer1: a validator that has lost"));
+    let list = printed(&net, "validator list");
+    assert!(list.contains("Without the votes of peer1, one more crash can end"), "{list}");
     assert!(!net.path.join("peer1/data/damage.txt").exists());
     let path = format!("/v1/transactions/{}", text(&id));
     wait("peer1 to catch up", async || get(&api, &path)["status"] == "confirmed").await;

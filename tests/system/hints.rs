@@ -29,7 +29,14 @@ fn suggestions_in_errors_notes_and_results_repeat_the_directory() {
         ("find anything @", "--search all @`"),
         ("fault partition peer1 @", ""),
         ("status @", "`synod fault heal @`"),
+        ("fault omit peer1 peer2 --sent 1 @", "changed: peer1, peer2"),
+        ("status @", "faults are active: `synod fault show @`"),
+        ("fault show @", "unlimited"),
+        ("logs all @", "*/node.log"),
         ("fault pause peer2 @", ""),
+        ("fault heal @", "`synod fault resume peer2 @`"),
+        ("status @", "`synod fault resume peer2 @`"),
+        ("chain --tree @", "peer2 is paused and left out"),
     ] {
         let output = shell(&format!("synod {}", line.replace('@', dir)));
         assert!(output.contains(&expected.replace('@', dir)), "{line}: {output}");

@@ -105,8 +105,18 @@ fn a_start_waits_for_a_leader_unless_there_is_no_quorum() {
     assert!(!silenced.contains("electing"), "{silenced}");
 }
 
+#[test]
+fn options_that_the_engine_ignores_get_a_warning() {
+    let net = NetDir::new();
+    let options = "--consensus raft --mine payments --block-time 1s --hash-rate 3k";
+    let output = printed(&net, &format!("up --detach --nodes 1 {options}"));
+    assert!(output.contains("`--block-time` does not set the pace of raft"), "{output}");
+    assert!(output.contains("`--hash-rate` has no effect on raft"), "{output}");
+    assert!(!output.contains("synod mine"), "validators make no empty blocks: {output}");
+}
+
 /// Both outputs of a command, which must succeed.
-fn printed(net: &NetDir, command: &str) -> String {
+pub(crate) fn printed(net: &NetDir, command: &str) -> String {
     let output = synod_in(&net.path, &Vec::from_iter(command.split(' ')));
     assert!(output.status.success(), "{command}: {output:?}");
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()

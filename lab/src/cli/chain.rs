@@ -127,7 +127,11 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
 async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandError> {
     let peers = match &args.peer.peer {
         Some(_) => vec![context.reach(&args.peer).await?],
-        None => context.reachable().await?,
+        None => {
+            let peers = context.reachable().await?;
+            super::absent::note_left_out(context);
+            peers
+        }
     };
     let tree = BlockTree::of(&peers, args.depth.or(args.limit).unwrap_or(LIMIT)).await?;
     let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();

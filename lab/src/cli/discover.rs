@@ -27,6 +27,7 @@ use synod_node::api::types::{
 };
 use synod_scenario::input;
 
+use super::absent;
 use super::context::{Context, PeerArg};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -51,7 +52,7 @@ pub(super) struct PutArgs {
     /// Keywords for searches, in addition to the words of the name
     #[arg(long, default_value = "", value_name = "WORDS", conflicts_with = "remove")]
     keywords: String,
-    /// The number of nodes that store a copy
+    /// The number of nodes that store a copy; the file is available while one of them runs
     #[arg(
         long,
         default_value_t = 1,
@@ -298,6 +299,12 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
         });
         Vec::from_iter(traces.chain([table(context, &rows, &peer_names)])).join("\n\n")
     });
+    if rows.iter().any(|row| !row.result.found)
+        && args.peer.address().is_none()
+        && let Ok(network) = context.network()
+    {
+        absent::note(&network, &network.indices(), ", and may have the item or its record");
+    }
     let fetch_failed =
         |row: &ModeResult| row.fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some());
     Ok(if rows.iter().all(|row| row.result.found && !fetch_failed(row)) {

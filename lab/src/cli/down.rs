@@ -1,6 +1,7 @@
 //! `synod down` stops a network.
 
 use synod_localnet::nodes::network::Network;
+use synod_text::counted;
 
 use super::context::{Context, program};
 use super::machines;
@@ -16,9 +17,10 @@ pub(super) async fn run(context: &Context) -> Result<(), CommandError> {
     let mut text = match result.stopped.len() {
         0 if !result.uncollected.is_empty() => "no node could be stopped".to_owned(),
         0 => "no node was running".to_owned(),
-        count if result.killed.is_empty() => format!("stopped {count} nodes"),
+        count if result.killed.is_empty() => format!("stopped {}", counted(count, "node")),
         count => format!(
-            "stopped {count} nodes; these did not react and were killed: {}",
+            "stopped {}; these did not react and were killed: {}",
+            counted(count, "node"),
             result.killed.join(", ")
         ),
     };

@@ -56,7 +56,8 @@ pub(super) struct EngineArgs {
     #[arg(long, value_name = "RATE", value_parser = parse_hash_rate)]
     #[arg(help_heading = "Consensus")]
     pub(super) hash_rate: Option<u64>,
-    /// The average time between blocks [default: 2s]
+    /// The average time between blocks, with pow, pos, gasper and slots; the other engines make a
+    /// block when transactions are pending [default: 2s]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     #[arg(help_heading = "Consensus")]
     pub(super) block_time: Option<Duration>,
@@ -86,6 +87,19 @@ impl EngineArgs {
         }
         Ok(regions)
     }
+}
+
+/// The warning for a `--block-time` that does not decide when the engine makes blocks.
+pub(super) fn pace_warning(engine: Consensus, block_time: Option<Duration>) -> Option<String> {
+    let pause_ms = block_time?.as_millis();
+    engine.about().is_final().then(|| {
+        format!(
+            "`--block-time` does not set the pace of {}. For blocks without transactions, use \
+             tendermint with `--param empty_blocks=true --param commit_pause_ms={pause_ms}`, or \
+             pow, pos, gasper or slots",
+            engine.about().name
+        )
+    })
 }
 
 /// The parameters of `--param`.

@@ -6,19 +6,21 @@ use clap::Subcommand;
 use futures::future::join_all;
 use serde_json::json;
 use synod_localnet::LocalnetError;
-use synod_localnet::control::faults::{PeerFaults, selection};
+use synod_localnet::control::faults::{PeerFaults, indices_in, selection};
 use synod_localnet::nodes::network::{Network, PeerState};
 use synod_localnet::setup::behaviours;
 use synod_localnet::setup::settings::Gossip;
-use synod_node::api::types::{Faults, Shape};
+use synod_node::api::types::{Faults, Shape, WaitingFor};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
 
+use super::absent;
 use super::context::Context;
 use super::machines::warn_of_silent;
 use super::status::clock_lead_line;
 use super::up::wait_for_leader;
 use crate::error::CommandError;
+use crate::hints::LOST_DISK;
 use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
 
@@ -43,9 +45,9 @@ Example:
 A node's time never runs backwards. One whose clock was ahead stays ahead until the clock has caught
 up, or until `synod fault restart`. A warning says so.")]
     Heal {
-        /// A comma-separated list of nodes, or all
+        /// The nodes, separated by commas or spaces, or all
         #[arg(value_name = "NODES", default_value = "all")]
-        peers: String,
+        peers: Vec<String>,
     },
     /// Delay everything that nodes send; 0ms removes the delay
     #[command(after_help = "Example:\n  synod fault delay peer1,peer2 50ms --jitter 10ms")]
@@ -71,12 +73,16 @@ up, or until `synod fault restart`. A warning says so.")]
         share: f64,
     },
     /// Cut the link between two nodes, or make it slow or lossy; without options it is repaired
-    #[command(after_help = "Example:\n  synod fault link peer1,peer2 --cut\n  synod fault link \
-                            peer1,peer2 --delay 200ms")]
+    #[command(after_help = "\
+Example:
+  synod fault link peer1,peer2 --cut
+  synod fault link peer1,peer2 --delay 200ms
+
+It acts on both directions. `synod fault omit` acts on one direction of all links of a node.")]
     Link {
-        /// The two nodes, separated by a comma
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The two nodes, separated by a comma or a space
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
         /// Close the connection, and refuse new ones
         #[arg(long, conflicts_with_all = ["delay", "loss"])]
         cut: bool,
@@ -105,16 +111,16 @@ Example:
 Validators do not mine, so under an engine with validators this changes nothing, and says so.
 `synod fault pause` stops a validator.")]
     Rest {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
     },
     /// Make nodes lose a share of their messages for good; without options they lose none
     #[command(after_help = "Example:\n  synod fault omit peer2 --sent 0.3")]
     Omit {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
         /// The share of sent messages that are lost, from 0 to 1
         #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
         sent: f64,
@@ -125,9 +131,9 @@ Validators do not mine, so under an engine with validators this changes nothing,
     /// Set the clocks of nodes forward or back, or make them drift
     #[command(after_help = "Example:\n  synod fault clock peer2 --ahead 30s --drift-ppm -200")]
     Clock {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
         /// The time by which the clocks are set forward
         #[arg(long, value_name = "TIME", default_value = "0s", value_parser = units::duration)]
         ahead: Duration,
@@ -155,38 +161,38 @@ Validators do not mine, so under an engine with validators this changes nothing,
     /// Pause the processes of nodes (SIGSTOP)
     #[command(after_help = "Example:\n  synod fault pause peer2")]
     Pause {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
     },
     /// Continue paused nodes (SIGCONT)
     #[command(after_help = "Example:\n  synod fault resume peer2")]
     Resume {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
     },
     /// Crash nodes: kill their processes without warning (SIGKILL)
     #[command(name = "crash", alias = "kill")]
     #[command(after_help = "Example:\n  synod fault crash peer1,peer4")]
     Kill {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
     },
     /// Crash nodes and erase their chains; they keep their keys
     #[command(after_help = "Example:\n  synod fault wipe peer4\n  synod fault restart peer4")]
     Wipe {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
     },
     /// Restart nodes, including stopped and killed ones, and wait until they are ready
     #[command(after_help = "Example:\n  synod fault restart peer1,peer4")]
     Restart {
-        /// A comma-separated list of nodes, or all
-        #[arg(value_name = "NODES")]
-        peers: String,
+        /// The nodes, separated by commas or spaces, or all
+        #[arg(value_name = "NODES", required = true)]
+        peers: Vec<String>,
         /// How long to wait until they are ready
         #[arg(long, value_name = "TIME", default_value = "1m", value_parser = units::duration)]
         timeout: Duration,
@@ -228,14 +234,14 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     let (name, need, message) = match &command {
         FaultCommand::Partition { sides } => return partition(context, &mut network, sides).await,
         FaultCommand::Restart { peers, timeout } => {
-            return restart(context, &mut network, peers, *timeout).await;
+            return restart(context, &mut network, &peers.join(","), *timeout).await;
         }
         FaultCommand::Show => return show(context, &network).await,
         other => other.describe(&network),
     };
     let lock = network.lock_for_action().await?;
     let action = command.action(&network)?;
-    let mut indices = synod_localnet::control::faults::indices_in(&action);
+    let mut indices = indices_in(&action);
     match need {
         Need::Nothing => {}
         Need::Process => {
@@ -262,7 +268,29 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     if matches!(action, Action::Clock { .. } | Action::Repair { .. }) {
         warn_of_clock_leads(&network, &indices).await;
     }
+    if matches!(action, Action::Repair { .. }) {
+        absent::note(&network, &indices_in(&action), ", which healing does not change");
+    }
+    let has_validator = indices.iter().any(|index| network.validators().contains(*index));
+    if has_validator && matches!(action, Action::Wipe { .. }) {
+        write_remark("note", LOST_DISK);
+    }
     Ok(())
+}
+
+/// Warns of those of these nodes that do not vote, because they have lost their disks.
+async fn warn_of_lost_disks(network: &Network, indices: &[usize]) {
+    let ready = network.ready(indices);
+    let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
+    let mut names = Vec::new();
+    for peer in answers.into_iter().flatten() {
+        if peer.status.waiting.as_ref().is_some_and(|it| it.reason == WaitingFor::Disk) {
+            names.push(peer.name);
+        }
+    }
+    if !names.is_empty() {
+        write_remark("warning", &format!("{}: {LOST_DISK}", names.join(", ")));
+    }
 }
 
 /// Warns of those of these nodes whose time has not followed their clock backwards.
@@ -323,6 +351,7 @@ impl FaultCommand {
     fn action(&self, network: &Network) -> Result<Action, CommandError> {
         let at = Span::ZERO;
         let named = |list: &str| network.parse_peers(list).map(|indices| selection(&indices));
+        let listed = |words: &[String]| named(&words.join(","));
         let span =
             |time: Duration| Span::from_nanos(time.as_nanos().try_into().unwrap_or(u64::MAX));
         Ok(match *self {
@@ -333,35 +362,36 @@ impl FaultCommand {
             },
             Self::Clock { ref peers, ahead, behind, drift_ppm } => {
                 let [ahead, behind] = [ahead, behind].map(span);
-                let action = Action::Clock { at, peers: named(peers)?, ahead, behind, drift_ppm };
+                let action = Action::Clock { at, peers: listed(peers)?, ahead, behind, drift_ppm };
                 let checked = action.draw(network.nodes().index_end() as u32, 0);
                 checked.map_err(|error| CommandError::usage(error.to_string()))?
             }
             Self::Delay { ref peers, delay, jitter } => {
                 Action::Delay { at, peers: named(peers)?, delay: span(delay), jitter: span(jitter) }
             }
-            Self::Heal { ref peers } => Action::Repair { at, peers: named(peers)? },
+            Self::Heal { ref peers } => Action::Repair { at, peers: listed(peers)? },
             Self::Kill { ref peers } => {
-                Action::Crash { at, peers: named(peers)?, tail: Tail::Kept }
+                Action::Crash { at, peers: listed(peers)?, tail: Tail::Kept }
             }
-            Self::Link { ref peers, .. } if network.parse_peers(peers)?.len() != 2 => {
+            Self::Link { ref peers, .. } if network.parse_peers(&peers.join(","))?.len() != 2 => {
+                let peers = peers.join(" ");
                 let message = format!("`{peers}`: a link has two nodes, such as peer1,peer2");
                 return Err(CommandError::usage(message));
             }
             Self::Link { ref peers, cut, delay, loss } => {
-                Action::Link { at, peers: named(peers)?, cut, delay: span(delay), loss }
+                Action::Link { at, peers: listed(peers)?, cut, delay: span(delay), loss }
             }
             Self::Loss { ref peers, share } => Action::Loss { at, peers: named(peers)?, share },
             Self::Omit { ref peers, sent, received } => {
-                Action::Omit { at, peers: named(peers)?, sent, received }
+                Action::Omit { at, peers: listed(peers)?, sent, received }
             }
-            Self::Pause { ref peers } => Action::Pause { at, peers: named(peers)? },
-            Self::Rest { ref peers } => Action::Rest { at, peers: named(peers)? },
-            Self::Resume { ref peers } => Action::Resume { at, peers: named(peers)? },
+            Self::Pause { ref peers } => Action::Pause { at, peers: listed(peers)? },
+            Self::Rest { ref peers } => Action::Rest { at, peers: listed(peers)? },
+            Self::Resume { ref peers } => Action::Resume { at, peers: listed(peers)? },
             Self::Turn { ref peers, behaviour } => {
                 Action::Turn { at, peers: named(peers)?, behaviour }
             }
-            Self::Wipe { ref peers } => Action::Wipe { at, peers: named(peers)? },
+            Self::Wipe { ref peers } => Action::Wipe { at, peers: listed(peers)? },
             Self::Partition { .. } | Self::Restart { .. } | Self::Show => {
                 unreachable!("{OWN_PATHS}")
             }
@@ -384,6 +414,7 @@ async fn restart(
     super::overlay::wait_formed(network, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
+    warn_of_lost_disks(network, &indices).await;
     Ok(())
 }
 
@@ -436,7 +467,10 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
                 delay_ms.to_string(),
                 jitter_ms.to_string(),
                 loss.to_string(),
-                bandwidth_bytes_per_s.to_string(),
+                match bandwidth_bytes_per_s {
+                    0 => "unlimited".to_owned(),
+                    limit => limit.to_string(),
+                },
                 faults.links.len().to_string(),
                 if faults.resting && !has_validators { "suspended" } else { "-" }.to_owned(),
                 other_faults(faults, *clock_lead_ms),
@@ -444,6 +478,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
         }
         render(&table)
     });
+    absent::note_left_out(context);
     Ok(())
 }
 

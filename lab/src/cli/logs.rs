@@ -27,6 +27,12 @@ pub(super) struct LogsArgs {
 
 pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), CommandError> {
     let mut network = context.network()?;
+    if args.peer == "all" {
+        return Err(CommandError::usage(
+            "`synod logs` shows one node; the logs of all are the files */node.log in the \
+             network's directory",
+        ));
+    }
     let index = network.find(&args.peer)?;
     let print = |lines: Vec<String>| {
         for line in lines {

@@ -190,6 +190,7 @@ pub(super) async fn overlay(context: &Context, args: OverlayArgs) -> Result<(), 
         nodes.push(overlays.clone());
         vertices.insert(peer.name, overlays);
     }
+    super::absent::note_left_out(context);
     let names = peer_names(context);
     let tables = Tables { shell: context.shell, nodes: &nodes, names: &names };
     let ring = Vec::from_iter(tables.ring().iter().map(|(it, _)| peer_name(&names, &it.peer_id)));

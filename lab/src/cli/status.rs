@@ -10,14 +10,15 @@ use synod_localnet::inspect::stakes::NodeStake;
 use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
 use synod_localnet::inspect::waiting;
 use synod_node::api::types::WaitingFor;
-use synod_text::{number, percent};
+use synod_text::{escape, number, percent};
 
 use super::context::Context;
 use super::layout::{self, Screen};
 use super::signals::wait_for_signal;
-use super::{machines, violation};
+use super::{absent, machines, violation};
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::hints;
 use crate::shell::{Shell, short};
 use crate::units::{format_count, format_duration};
 
@@ -27,7 +28,10 @@ use crate::units::{format_count, format_duration};
 Example:
   synod status
   synod status --watch
-  synod status --json | jq '.peers[].status.height'")]
+  synod status --json | jq '.peers[].status.height'
+
+The exit code is 5 after a safety violation. It is 0 if nodes are down or lack a quorum; in the
+JSON, `state` and `status.waiting.for` of each peer tell that.")]
 pub(super) struct StatusArgs {
     /// Update the table every second, until Ctrl-C
     #[arg(long)]
@@ -97,8 +101,13 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         Some(conflict) if network.violation().is_none() => violation::conflict_text(conflict),
         _ => agreement,
     };
+    let paused = network.peers.iter().filter(|peer| peer.state == "paused");
+    let paused = Vec::from_iter(paused.map(|peer| peer.name.as_str()));
     let lines: Vec<String> = std::iter::once(agreement)
         .chain(network.cut.then(|| CUT.to_owned()))
+        .chain(network.has_other_faults.then(|| FAULTS.to_owned()))
+        .chain(absent::paused_line(&paused, ""))
+        .chain(damage_lines(network))
         .chain(network.peers.iter().filter_map(|peer| {
             Some(clock_lead_line(&peer.name, peer.status.as_ref()?.clock_lead_ms?))
         }))
@@ -109,6 +118,21 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         .chain(network.machines.iter().map(machines::status_line))
         .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
+}
+
+/// The damage that has stopped nodes, and what to do about it.
+fn damage_lines(network: &NetworkStatus) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut lines = Vec::new();
+    for peer in network.peers.iter().filter(|peer| peer.pid.is_none()) {
+        let Some(report) = &peer.error else { continue };
+        names.push(peer.name.as_str());
+        lines.push(format!("{} has stopped: {}", peer.name, escape::line(report)));
+    }
+    if !names.is_empty() {
+        lines.push(hints::of_damage(&names.join(","), network.ready_count()));
+    }
+    lines
 }
 
 /// Says that a node's time has not followed its clock backwards.
@@ -162,6 +186,8 @@ fn consensus_line(network: &NetworkStatus) -> Option<String> {
 }
 
 const CUT: &str = "links are cut: `synod fault show` lists them, `synod fault heal` repairs them";
+const FAULTS: &str =
+    "faults are active: `synod fault show` lists them, `synod fault heal` ends them";
 const HEADER: [&str; 10] =
     ["NODE", "STATE", "ADDRESS", "API", "#HEIGHT", "TIP", "#PEERS", "#MEMPOOL", "#HASHES/S", "#UP"];
 /// The columns that a narrow terminal does not get, the least important first.
@@ -265,6 +291,7 @@ mod tests {
             agree: false,
             conflict: None,
             cut: false,
+            has_other_faults: false,
             tip: None,
             height_max: None,
             peers: vec![peer],

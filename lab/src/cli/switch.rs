@@ -12,7 +12,7 @@ use synod_text::{counted, list};
 
 use super::chain::BlockArg;
 use super::context::Context;
-use super::engine_args::{EngineArgs, fields};
+use super::engine_args::{EngineArgs, fields, pace_warning};
 use super::signals::{is_interrupted, unless_interrupted};
 use super::validator::Quorum;
 use super::{choices, up};
@@ -123,6 +123,7 @@ pub(super) async fn execute(
     spinner.finish_and_clear();
     let switched = result.inspect_err(|_| note_era(&network, old_era))?;
     warn_once(&switched.warnings);
+    warn_once(pace_warning(network.description().chain.consensus, request.block_time));
     context.shell.result(&switched, || text(&network, &switched));
     Ok(())
 }

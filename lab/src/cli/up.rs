@@ -79,7 +79,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             prepare(context.dir.clone(), program, placement.clone(), Arc::clone(&args), from_file)?
         }
     };
-    warn_once(args.warnings(network.nodes()));
+    warn_once(args.warnings(network.description(), created));
     if created && real_scenario.is_none() {
         warn_once(network.description().validators_warning());
     }

@@ -5,16 +5,18 @@ use std::fmt;
 use clap::Subcommand;
 use serde::Serialize;
 use serde_json::Value;
+use synod_collections::SharedSort;
 use synod_consensus::Chain;
-use synod_consensus::engine::{ValidatorId, params_of};
+use synod_consensus::engine::{Role, ValidatorId, params_of};
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::stake::draws_by_stake;
 use synod_localnet::switch::{SwitchRequest, ValidatorChange};
-use synod_text::{counted, percent};
+use synod_text::{capitalised, counted, percent};
 
 use super::context::Context;
 use super::switch::{self, TimeoutArg};
 use crate::error::CommandError;
+use crate::hints::LOST_DISK;
 use crate::shell::{Shell, render};
 
 /// `synod validator`.
@@ -156,6 +158,16 @@ struct ListedValidator {
     role: Option<String>,
 }
 
+impl ListedValidator {
+    fn has_lost_disk(&self) -> bool {
+        [Role::Recovering, Role::Retired].iter().any(|it| self.role.as_deref() == Some(it.name()))
+    }
+
+    fn votes(&self) -> bool {
+        self.state == "ready" && !self.has_lost_disk()
+    }
+}
+
 async fn list(shell: Shell, network: &Network) -> Result<(), CommandError> {
     let chain = network.chain()?;
     let mut validators = Vec::new();
@@ -194,5 +206,31 @@ fn list_text(shell: Shell, list: &ValidatorList) -> String {
         let role = role.as_deref().unwrap_or("-");
         table.add_row([name.as_str(), &stake.to_string(), &share, state, role]);
     }
-    format!("{}\n\nEra {era} runs {engine}. {quorum}", render(&table))
+    let mut lines = vec![format!("{}\n\nEra {era} runs {engine}. {quorum}", render(&table))];
+    lines.extend(margin_line(validators, quorum));
+    if validators.iter().any(ListedValidator::has_lost_disk) {
+        lines.push(format!("{}.", capitalised(LOST_DISK)));
+    }
+    lines.join("\n")
+}
+
+/// How many more may crash, if some validators do not vote.
+fn margin_line(validators: &[ListedValidator], quorum: &Quorum) -> Option<String> {
+    let missing = validators.iter().filter(|it| !it.votes());
+    let missing = Vec::from_iter(missing.map(|it| it.name.as_str()));
+    if missing.is_empty() || quorum.has_planned_changes {
+        return None;
+    }
+    let mut stakes = Vec::from_iter(validators.iter().filter(|it| it.votes()).map(|it| it.stake));
+    stakes.shared_sort();
+    // At worst, the heaviest crash first.
+    let is_quorum = |count: &usize| {
+        stakes[..*count].iter().copied().fold(0, u64::saturating_add) >= quorum.stake
+    };
+    let margin = match (1..=stakes.len()).find(is_quorum).map(|needed| stakes.len() - needed) {
+        None => "there is no quorum".to_owned(),
+        Some(0) => "one more crash can end the quorum".to_owned(),
+        Some(count) => format!("any {count} of the others may crash"),
+    };
+    Some(format!("Without the votes of {}, {margin}.", synod_text::list(&missing, "and")))
 }

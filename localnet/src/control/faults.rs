@@ -18,6 +18,7 @@ use synod_collections::{Collect, SharedSort};
 use synod_machine::PeerId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::api::types::Faults;
+use synod_node::damage_report;
 use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
 use synod_node::store::log_paths;
 use synod_scenario::config::{Action, PeerSelection};
@@ -270,7 +271,8 @@ impl Network {
         let files_of = |index: &usize| {
             let [store, history] = [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
             let logs = log_paths(&store);
-            [store, history].into_iter().chain(logs)
+            let report = self.data_path(*index).join(damage_report::FILE);
+            [store, history, report].into_iter().chain(logs)
         };
         indices.iter().flat_map(files_of).try_for_each(|path| {
             synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))

@@ -6,7 +6,7 @@ use futures::future::{join, join_all};
 use serde::Serialize;
 use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
-use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
+use synod_node::api::types::{ConnectedPeer, Faults, Status, ViolationInfo};
 
 use crate::error::LocalnetError;
 use crate::inspect::conflicts;
@@ -39,6 +39,9 @@ pub struct NetworkStatus {
     /// Whether a fault cuts links, as a partition does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
+    /// Whether a node has another fault, such as a delay.
+    #[serde(skip)]
+    pub has_other_faults: bool,
     /// All nodes, running or not.
     pub peers: Vec<PeerStatus>,
     /// The nodes that have joined on their own, such as those of `synod node`.
@@ -95,7 +98,7 @@ pub struct PeerStatus {
     /// The status that the node reported, if it answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Status>,
-    /// Why a running node did not answer.
+    /// Why a running node did not answer, or the damage that has stopped a node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
@@ -119,7 +122,7 @@ impl Network {
         let answering =
             self.indices().into_iter().zip(&peers).filter(|(_, it)| it.status.is_some());
         let answering = Vec::from_iter(answering.map(|(index, _)| index));
-        let (cut, joined) = join(self.is_cut(&answering), self.joined(&answering)).await;
+        let (faults, joined) = join(self.first_faults(&answering), self.joined(&answering)).await;
         let tip = common_tip(&peers);
         let conflict = conflicts::find(reported(&peers));
         NetworkStatus {
@@ -130,7 +133,8 @@ impl Network {
             conflict,
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
-            cut,
+            cut: faults.iter().any(cuts_links),
+            has_other_faults: faults.into_iter().any(|it| self.does_more_than_cut(it)),
             joined,
             machines,
             without_stopped: self.without_stopped(&peers),
@@ -145,13 +149,24 @@ impl Network {
         Some(self.commands_to_go_on_with(&Vec::from_iter(usable.map(|(index, _)| index))))
     }
 
-    /// Whether a fault cuts a link of one of the first of these nodes.
-    async fn is_cut(&self, asked: &[usize]) -> bool {
+    /// The faults of the first of these nodes.
+    async fn first_faults(&self, asked: &[usize]) -> Vec<Faults> {
         let faults =
             asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).faults().await);
-        join_all(faults).await.into_iter().flatten().any(|faults| {
-            [faults.cut, faults.lost_to, faults.lost_from].iter().any(|ids| !ids.is_empty())
-        })
+        join_all(faults).await.into_iter().flatten().collect()
+    }
+
+    fn does_more_than_cut(&self, faults: Faults) -> bool {
+        let others = Faults {
+            cut: Vec::new(),
+            lost_to: Vec::new(),
+            lost_from: Vec::new(),
+            notice_ms: None,
+            // Validators do not mine, so nothing is suspended.
+            resting: faults.resting && !self.description().chain.consensus.has_validators(),
+            ..faults
+        };
+        others != Faults::default()
     }
 
     /// The nodes that have joined on their own, as the first of these peers see them.
@@ -181,6 +196,8 @@ impl Network {
                 Ok(status) => (Some(status), None),
                 Err(error) => (None, Some(error.to_string())),
             },
+            // A request to a machine for each stopped node would hold up the status.
+            PeerState::Stopped if !self.spans_machines() => (None, self.damage_report(index)),
             PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => {
                 (None, None)
             }
@@ -241,6 +258,10 @@ impl SafetyViolation {
             ),
         }
     }
+}
+
+fn cuts_links(faults: &Faults) -> bool {
+    [&faults.cut, &faults.lost_to, &faults.lost_from].iter().any(|ids| !ids.is_empty())
 }
 
 /// The common tip of all nodes that answer; `None` if their tips differ or no node answers.

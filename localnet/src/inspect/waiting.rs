@@ -38,7 +38,7 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     let mut reasons = by_group(&waiting, WaitingFor::Disk);
     // A node does not know whether it belongs to a devnet, so its own advice names no command.
     if let Some(last) = reasons.last_mut() {
-        last.push_str(" (`synod switch` does that, and keeps the ledger)");
+        last.push_str(" (`synod switch` does that at any time; the ledger stays, and all vote)");
     }
     reasons.extend(by_group(&waiting, WaitingFor::Quorum));
     let silent_leader =

@@ -210,7 +210,8 @@ impl ValidatorChange {
                 if let Some(index) = named.iter().find(|it| is_validator(it) && stake.is_none()) {
                     let name = &network.nodes()[*index].name;
                     return Err(invalid(format!(
-                        "{name} is a validator already; `--stake` changes its stake"
+                        "{name} is a validator already; `--stake` changes its stake, and `synod \
+                         switch` lets it vote again if it has lost its disk"
                     )));
                 }
                 next.retain(|index| is_validator(index) || named.contains(index));

@@ -240,9 +240,11 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::Stake) => {
                 (StatusCode::CONFLICT, ErrorCode::NoStake.name(), "ask a node with a stake")
             }
-            MineError::Draft(DraftError::Votes) => {
-                (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")
-            }
+            MineError::Draft(DraftError::Votes) => (
+                StatusCode::CONFLICT,
+                "votes",
+                "submit a transaction and ask for one block, without options; or use pow or pos",
+            ),
             MineError::Draft(DraftError::Parent) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "unknown_block",

@@ -30,9 +30,9 @@ Example:
 
 A running node takes the new values at once, and keeps them when the network is started again.")]
 pub(in crate::cli) struct SetArgs {
-    /// The nodes, separated by commas, or `all`
-    #[arg(value_name = "NODES")]
-    nodes: String,
+    /// The nodes, separated by commas or spaces, or `all`
+    #[arg(value_name = "NODES", required = true)]
+    nodes: Vec<String>,
     /// The hashes per second of each node under proof of work; with 0, it does not mine
     #[arg(long, value_name = "RATE", value_parser = parse_hash_rate, group = "change")]
     hash_rate: Option<u64>,
@@ -57,7 +57,8 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
         mining(context, &network, args.hash_rate, args.miner.as_deref(), &args.passphrase)?;
     let step = if network.is_changing() { "waiting for another command" } else { "changing" };
     let spinner = context.shell.spinner(step);
-    let setting = async { Ok(network.set_nodes(&args.nodes, &change, RESTART_TIMEOUT).await?) };
+    let nodes = args.nodes.join(",");
+    let setting = async { Ok(network.set_nodes(&nodes, &change, RESTART_TIMEOUT).await?) };
     let changed = unless_interrupted(setting).await?;
     spinner.finish_and_clear();
     warn_once(changed.stale.iter().map(ToString::to_string));

@@ -63,6 +63,9 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
             (Inquiry::new(&peer, network.as_ref()).by_id(id).await?, peer)
         }
     };
+    if network.is_some() {
+        crate::cli::absent::note_left_out(context);
+    }
     let eras = peer.eras().await?;
     let era = report.info.height.and_then(|height| eras.iter().rfind(|era| era.height <= height));
     context.shell.result(&to_json(&report, era, &peer.name), || {

@@ -6,14 +6,15 @@ use std::time::Duration;
 use clap::Args;
 use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
-use synod_localnet::description::Nodes;
+use synod_localnet::description::{Description, Nodes};
 use synod_localnet::setup::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
 
 use super::overlay_param::{self, OverlayParam};
 use crate::cli::choices;
-use crate::cli::engine_args::{EngineArgs, fields, read_stakes_in};
+use crate::cli::engine_args::{EngineArgs, fields, pace_warning, read_stakes_in};
 use crate::cli::machines::PlacementArgs;
 use crate::error::CommandError;
 use crate::units;
@@ -63,7 +64,7 @@ pub(in crate::cli) struct UpArgs {
     #[command(flatten)]
     engine: EngineArgs,
     /// Make blocks at once when they are needed, for tests [default: by the engine's own pace, or
-    /// `payments` with --seed]
+    /// `payments` with --seed or --api-port]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
     #[arg(help_heading = "Blocks on demand")]
     mine: Option<MineWhen>,
@@ -71,8 +72,8 @@ pub(in crate::cli) struct UpArgs {
     /// implies --mine
     #[arg(long, value_name = "N", help_heading = "Blocks on demand")]
     seed: Option<u64>,
-    /// With --mine: the first node's API port; the other nodes take the following ports
-    /// [default: random]
+    /// The first node's API port, which those of the others follow; implies --mine. The ports of
+    /// any other network can be changed in its net.toml [default: random]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     #[arg(help_heading = "Blocks on demand")]
     api_port: Option<u16>,
@@ -157,9 +158,14 @@ pub(in crate::cli) struct UpArgs {
 }
 
 impl UpArgs {
+    /// The warnings about the options, for a network that `is_new` or was stored.
+    pub(super) fn warnings(&self, network: &Description, is_new: bool) -> Vec<String> {
+        [self.node_warnings(&network.nodes), self.effect_warnings(network, is_new)].concat()
+    }
+
     /// A warning for each option that does not hold for all nodes, because some were added, removed
     /// or given a hash rate of their own.
-    pub(super) fn warnings(&self, nodes: &Nodes) -> Vec<String> {
+    fn node_warnings(&self, nodes: &Nodes) -> Vec<String> {
         let mut warnings = Vec::new();
         let counts = [
             ("--nodes", self.nodes.map(usize::from), nodes.count()),
@@ -192,6 +198,34 @@ impl UpArgs {
             if self.engine.adversaries.iter().any(|(name, _)| *name == node.name) {
                 warnings.push(format!("`--adversary`: {} was removed", node.name));
             }
+        }
+        warnings
+    }
+
+    /// A warning for each option that does not do in this network what its name says.
+    fn effect_warnings(&self, network: &Description, is_new: bool) -> Vec<String> {
+        let engine = network.chain.consensus;
+        let has_stakers = engine.makers() == Makers::Stakers;
+        let mut warnings = Vec::from_iter(pace_warning(engine, self.engine.block_time));
+        for (option, is_set, has_effect) in [
+            ("--hash-rate", self.engine.hash_rate.is_some(), engine.has_miners()),
+            ("--lottery", self.engine.lottery.is_some(), has_stakers),
+            ("--no-slasher", self.engine.no_slasher, has_stakers),
+            ("--validators", self.validators.is_some(), engine.has_validators()),
+        ] {
+            if is_set && !has_effect {
+                warnings.push(format!("`{option}` has no effect on {}", engine.about().name));
+            }
+        }
+        if self.engine.hash_rate.is_some() && engine.has_miners() && network.is_play() {
+            warnings.push("`--hash-rate` has no effect on blocks that are made on demand".into());
+        }
+        if is_new && self.api_port.is_some() && self.mine.is_none() && self.seed.is_none() {
+            warnings.push(
+                "`--api-port` implies `--mine`. For the engine's own pace, create a network \
+                 without it, and change `api_port` in its net.toml while it is down"
+                    .to_owned(),
+            );
         }
         warnings
     }

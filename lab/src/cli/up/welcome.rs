@@ -1,5 +1,6 @@
 //! The text with which `synod up` introduces a network and suggests commands.
 
+use serde_json::Value;
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::nodes::network::Network;
@@ -54,7 +55,11 @@ pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
         let payee = wallets.get(1).map_or_else(|| first.wallet(), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
         if description.is_play() {
-            text += &format!("  synod fund {payee} {amount}\n  synod mine 6 --to {payee}\n");
+            text += &format!("  synod fund {payee} {amount}\n");
+            // Validators make no empty blocks.
+            if !description.chain.consensus.has_validators() {
+                text += &format!("  synod mine 6 --to {payee}\n");
+            }
             // A network that has run before may have this snapshot.
             if started.created {
                 text += "  synod snapshot save start\n";
@@ -96,7 +101,10 @@ fn describe_consensus(network: &Network) -> String {
     } else {
         describe_miners(network)
     };
-    let when = if description.chain.consensus.about().is_final() {
+    let empty_blocks = description.chain.params.get("empty_blocks");
+    let when = if empty_blocks.and_then(Value::as_bool) == Some(true) {
+        "after each pause, also without transactions".to_owned()
+    } else if description.chain.consensus.about().is_final() {
         "when transactions are pending".to_owned()
     } else {
         format!("every {block_time}")

@@ -18,13 +18,28 @@ pub(super) fn page() -> String {
     for about in engine::all() {
         page.heading(2, &format!("`{}`", about.name));
         let rows = rows(about.name);
+        let mut further = accepted_names(about.name);
+        further.retain(|name| rows.iter().all(|row| row[0] != *name));
         if rows.is_empty() {
             page.paragraph("It has no parameters of its own.");
         } else {
             page.table(["Parameter", "Default", "Meaning"], rows);
         }
+        if !further.is_empty() {
+            let names = synod_text::list(&further, "and");
+            page.paragraph(&format!("It also takes {names}: see the top of this page."));
+        }
     }
     page.finish()
+}
+
+/// All parameters of a plugin as code spans. Only its error for an unknown one lists them.
+fn accepted_names(engine: &str) -> Vec<String> {
+    let Ok(Consensus::Other(engine)) = Consensus::named(engine) else { return Vec::new() };
+    let unknown = EngineFields::from([("x".to_owned(), Value::from(1))]);
+    let error = engine.check(&unknown, 4).expect_err("no engine has `x`").to_string();
+    let (_, names) = error.split_once("; it has ").expect("the error lists the parameters");
+    names.split(", ").filter(|name| *name != "none").map(|name| format!("`{name}`")).collect()
 }
 
 /// The name, the default and the meaning of each parameter of an engine.
