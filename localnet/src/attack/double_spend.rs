@@ -82,12 +82,8 @@ impl Series {
         if description.deployment.transport == Transport::Quic && attack.needs.makes_blocks {
             return Err(LocalnetError::FaultsNeedTcp);
         }
-        let waits = description.mines_on_demand();
-        if waits && attack.target.validators() > 0 {
-            let message = "this network makes blocks only for `synod mine`, so no merchant would \
-                           deliver; attack one that makes them by itself";
-            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
-        }
+        let grows_branch = attack.needs.makes_blocks || attack.params.confirmations > 1;
+        network.check_makes_blocks(grows_branch && attack.target.validators() == 0)?;
         let moves_peers = attack.forks_final_blocks() && !options.is_on_copy(&attack);
         if moves_peers && network.network.spans_machines() {
             let message = "`--in-place` needs a network on one machine; leave it out to attack a \

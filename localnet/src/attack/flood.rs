@@ -164,6 +164,7 @@ async fn pay_in_flood(
     stop: watch::Receiver<bool>,
 ) -> Result<(LoadReport, (u64, u64), Option<FloodAnswers>), LocalnetError> {
     let paying = pay(target, params, honest, stop.clone());
+    let mut stopped = stop.clone();
     Ok(match params.kind {
         FloodKind::Connections => {
             let address = listen_address(target)?;
@@ -171,7 +172,10 @@ async fn pay_in_flood(
             (during?, counts, None)
         }
         FloodKind::Messages => {
-            let requester = HeaderRequester::connect(target).await?;
+            let requester = tokio::select! {
+                requester = HeaderRequester::connect(target) => requester?,
+                _ = stopped.wait_for(|stop| *stop) => return Err(LocalnetError::Interrupted),
+            };
             let (during, counts) =
                 tokio::join!(paying, requester.send_requests(params.rate, params.duration, stop));
             let RequestCounts { sent, unsent, answers: MessageCount { messages, bytes }, hung_up } =
@@ -179,7 +183,6 @@ async fn pay_in_flood(
             (during?, (sent, unsent), Some(FloodAnswers { messages, bytes, hung_up }))
         }
         FloodKind::Transactions => {
-            let mut stopped = stop.clone();
             let node = tokio::select! {
                 node = AttackerNode::start(target, program, 0.0) => node?,
                 _ = stopped.wait_for(|stop| *stop) => return Err(LocalnetError::Interrupted),

@@ -11,7 +11,7 @@ use prometheus_client::registry::Registry;
 use synod_consensus::Message as ReplicaMessage;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{MessageCount, Wire};
-use synod_node::config::NetworkConfig;
+use synod_node::config::{Handshake, NetworkConfig};
 use synod_node::net::{
     self, Identity, MessageAcceptance, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId,
 };
@@ -64,14 +64,17 @@ impl HeaderRequester {
         let mut secret = [0; 32];
         getrandom::fill(&mut secret).map_err(|_| LocalnetError::NoRandomness)?;
         let defaults = NetworkConfig::default();
+        let path = target.network.genesis_path();
+        let handshake = Handshake::of(target.genesis(), &path)
+            .map_err(|error| LocalnetError::io(&path, error))?;
         let config = NetConfig {
             routes: Default::default(),
             faults: Default::default(),
             keypair: Identity::from_secret(secret).keypair(),
             listen: Vec::new(),
             bootstrap: addresses.clone(),
-            chain: target.genesis().chain_id().to_string(),
-            genesis: target.genesis().digest().to_string(),
+            chain: handshake.chain,
+            genesis: handshake.genesis,
             era: synod_node::net::EraTag::of(target.genesis()),
             engine_version: synod_node::net::engine_version(target.genesis()),
             agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),

@@ -33,6 +33,8 @@ pub(crate) struct NodeOptions {
     pub(crate) bootstrap_only: bool,
     /// Whether its API accepts faults.
     pub(crate) faults: bool,
+    /// The genesis file that it shares with other nodes; `None` gives it a copy of its own.
+    pub(crate) genesis_file: Option<PathBuf>,
     /// The gossip protocol.
     pub(crate) gossip: GossipKind,
     /// Its mining parameters; `None` if it does not mine.
@@ -52,15 +54,17 @@ pub(crate) fn write_config(
     options: NodeOptions,
 ) -> Result<PathBuf, LocalnetError> {
     fs::create_dir_all(folder.join("data")).map_err(|error| LocalnetError::io(folder, error))?;
-    let genesis = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
-    crate::setup::files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
+    if options.genesis_file.is_none() {
+        let genesis = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
+        crate::setup::files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
+    }
     let defaults = NetworkConfig::default();
     let config = Config {
         name: folder
             .file_name()
             .map_or_else(|| "bench".into(), |name| name.to_string_lossy().into_owned()),
         data: "data".into(),
-        genesis: "genesis.toml".into(),
+        genesis: options.genesis_file.unwrap_or_else(|| "genesis.toml".into()),
         listen: listen_addresses(options.transport, LOOPBACK, 0),
         bootstrap: options.bootstrap,
         api: ([127, 0, 0, 1], 0).into(),

@@ -4,6 +4,7 @@
 //! Configuration and genesis are TOML, and errors name the line. Relative paths in a configuration
 //! are relative to its folder, so that a network's folder can be moved.
 
+mod handshake;
 mod hash_rate;
 mod overlay_params;
 mod overlays;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
 use synod_ledger::{Address, BlockId};
 
+pub use handshake::Handshake;
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
 pub use overlay_params::OverlayParams;
 pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind, by_name};

@@ -22,7 +22,7 @@ use synod_dht::overlay::ProviderKey;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire};
 use synod_node::config::{
-    Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis,
+    Config, ConfigError, DhtKind, Handshake, MiningConfig, RunFile, SABOTEUR, load_genesis,
 };
 use synod_node::driver::{self, DriverError, Records};
 use synod_node::handle::{NodeHandle, NodeInfo};
@@ -519,12 +519,8 @@ fn net_config(
     routes: net::Routes,
     faults: &net::Faults,
 ) -> Result<NetConfig, StartError> {
-    let mut name = chain.rules().chain.to_string();
-    let mut genesis = chain.genesis().digest().to_string();
-    if chain.genesis().is_play() {
-        genesis = play::instance(config)?;
-        name = format!("{name}-{}", &genesis[..16]);
-    }
+    let Handshake { chain: name, genesis } = Handshake::of(chain.genesis(), &config.genesis)
+        .map_err(|source| StartError::Data { path: config.genesis.clone(), source })?;
     Ok(NetConfig {
         keypair: identity.keypair(),
         listen: config.listen.clone(),

@@ -1,8 +1,6 @@
-//! What is special about a node of a devnet: it listens on this machine only, meets no
-//! copies of its network, and may return from a snapshot.
+//! What is special about a node of a devnet: it listens on this machine only, and may return from a
+//! snapshot.
 
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::time::Instant;
 
 use synod_consensus::Chain;
@@ -33,15 +31,4 @@ pub(super) fn check(config: &Config, chain: &Chain) -> Result<(), StartError> {
         Some(address) => Err(StartError::PlayPublic { address }),
         None => Ok(()),
     }
-}
-
-/// A name for the network to which this node belongs, if its chain is a devnet. Such chains are
-/// copied, and created again from the same seed, and then have the same keys and addresses. The
-/// nodes of one network share a genesis file.
-pub(super) fn instance(config: &Config) -> Result<String, StartError> {
-    let failed = |source| StartError::Data { path: config.genesis.clone(), source };
-    let path = config.genesis.canonicalize().map_err(failed)?;
-    let metadata = path.metadata().map_err(failed)?;
-    let place = (path.as_os_str().as_bytes(), metadata.dev(), metadata.ino());
-    Ok(synod_ledger::digest("play instance", &place).to_string())
 }

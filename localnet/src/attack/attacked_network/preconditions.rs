@@ -85,6 +85,30 @@ impl AttackedNetwork {
         Err(LocalnetError::InvalidRequest { message: message.to_owned() })
     }
 
+    /// Refuses a network that would not make the blocks that an attack waits for.
+    /// `needs_empty_blocks` says that one block for each transaction is not enough.
+    pub(in crate::attack) fn check_makes_blocks(
+        &self,
+        needs_empty_blocks: bool,
+    ) -> Result<(), LocalnetError> {
+        let description = self.network.description();
+        let occasion = if description.mines_on_demand() {
+            "`synod mine`"
+        } else if description.is_play() && needs_empty_blocks {
+            "transactions"
+        } else {
+            return Ok(());
+        };
+        let mut message = format!(
+            "this network makes blocks only for {occasion}, so the attack would wait in vain; \
+             attack one that was created without `--mine`, `--seed` and `--api-port`"
+        );
+        if self.network.validators().is_empty() {
+            message += ", or reverse a payment here with `synod reorg`";
+        }
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
         let mut nodes = self.network.nodes().values();

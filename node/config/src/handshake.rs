@@ -1,0 +1,35 @@
+//! The names by which the nodes of one network recognise each other.
+
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use synod_ledger::VersionedGenesis;
+
+/// What a peer must announce to be accepted by the nodes of a network.
+#[derive(Clone, Debug)]
+pub struct Handshake {
+    /// The chain's name in protocols and topics.
+    pub chain: String,
+    /// The digest of the genesis, or with blocks on demand that of its file's place.
+    pub genesis: String,
+}
+
+impl Handshake {
+    /// The names for a genesis that was read from `path`.
+    ///
+    /// Chains with blocks on demand are copied, and created again from the same seed, and then have
+    /// the same keys and addresses. There, only nodes that share a genesis file belong together.
+    pub fn of(genesis: &VersionedGenesis, path: &Path) -> io::Result<Self> {
+        let chain = genesis.chain_id().to_string();
+        if !genesis.is_play() {
+            return Ok(Self { chain, genesis: genesis.digest().to_string() });
+        }
+        let path = path.canonicalize()?;
+        let metadata = path.metadata()?;
+        let place = (path.as_os_str().as_bytes(), metadata.dev(), metadata.ino());
+        let instance = synod_ledger::digest("play instance", &place).to_string();
+        Ok(Self { chain: format!("{chain}-{}", &instance[..16]), genesis: instance })
+    }
+}
