@@ -31,8 +31,13 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.tell("all of the merchant's connections lead to the attacker").await;
     stage.submit(&[stage.merchant], Spend::Payment).await;
     stage.submit(&others, Spend::Rival).await;
-    let is_completed =
-        stage.wait_for_delivery().await && stage.wait_for_heavier_branch(stage.witness()).await;
+    let is_delivered = stage.wait_for_delivery().await;
+    if is_delivered {
+        // Each further block would defend the payment that the attacker wants to reverse.
+        stage.pause_mining(true).await;
+        stage.tell("the attacker stops mining, and waits until the others are ahead").await;
+    }
+    let is_completed = is_delivered && stage.wait_for_heavier_branch(stage.witness()).await;
     stage.count_blocks().await;
     let branches = stage.compare_branches(stage.witness()).await;
     stage.heal().await;

@@ -14,8 +14,8 @@ pub(super) static STRATEGY: Strategy = Strategy {
     script: Script::DoubleSpend {
         needs: |target, params| {
             target.require_work(STRATEGY.name)?;
-            let text =
-                "An attacker needs a link to each node, and a merchant that waits for no block.";
+            let text = "An attacker needs a link to each node, and a merchant that waits for no \
+                        block. It needs no hash rate, but any that it has improves its chances.";
             Ok(Needs { makes_blocks: params.share > 0.0, ..Needs::blocks(text) })
         },
         steps: |stage| Box::pin(steps(stage)),
