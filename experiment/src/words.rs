@@ -156,6 +156,9 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
         (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
+        ("confirmations" | "peers" | "replicas", _) if labels == "1" => {
+            format!("1 {}", axis_title(&axis.name).trim_end_matches('s'))
+        }
         ("confirmations" | "peers" | "replicas", _) => {
             format!("{labels} {}", axis_title(&axis.name))
         }

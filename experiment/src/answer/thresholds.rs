@@ -52,8 +52,12 @@ fn crossings_of(
         let last_change =
             line_points.windows(2).rfind(|pair| is_above(&pair[0]) != is_above(&pair[1]));
         let range = format!("from {} to {}", line_points.first()?.0, line_points.last()?.0);
+        let is_undecided = line_points
+            .iter()
+            .all(|&(label, _)| figure(label).is_some_and(|estimate| estimate.high > threshold));
         let text = match last_change {
             None if is_above(line_points.first()?) => format!("always {range}"),
+            None if is_undecided => format!("not observed {range}"),
             None => format!("never {range}"),
             Some(pair) => {
                 let near =
