@@ -209,7 +209,13 @@ enum Command {
     )]
     Attack(attack::AttackCommand),
     /// Make blocks on demand, on a devnet (`synod up --mine`)
-    #[command(after_help = "Example:\n  synod mine\n  synod mine 6 --to bob")]
+    #[command(after_help = "\
+Example:
+  synod mine
+  synod mine 6 --to bob
+
+The first node that answers makes the blocks. To mine on another side of a partition, pause the
+nodes of the first side meanwhile, with `synod fault pause`.")]
     Mine(play::MineArgs),
     /// Replace the last blocks by a longer branch (needs `synod up --mine`)
     #[command(

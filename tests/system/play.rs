@@ -10,6 +10,7 @@ use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
 use synod_node::config::MineWhen;
 
+use crate::membership::every_command::walk;
 use crate::outside::{NetDir, events, get};
 use crate::support::Net;
 
@@ -178,6 +179,45 @@ async fn a_payment_can_be_replaced_by_a_double_spend() {
     let new = text(&result, "/double_spend");
     assert_eq!(net.synod_json(&["tx", "show", old])["status"], "conflicted");
     assert_eq!(net.synod_json(&["tx", "show", new])["status"], "confirmed");
+}
+
+#[test]
+fn commands_tell_of_a_reversed_payment_and_of_its_child() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --seed 7");
+    let pay = |name: &str, order: &str| {
+        let file = net.path.with_file_name(name).display().to_string();
+        net.run(&format!("tx sign {order} --out {file}"));
+        let id = text(&net.run(&format!("tx submit {file} --wait 1")), "/id").to_owned();
+        (file, id)
+    };
+    let (file, parent) = pay("pay.tx", "--from alice --to bob --amount 5");
+    let (_, child) =
+        pay("child.tx", &format!("--from bob --to carol --amount 4 --spend {parent}:0"));
+    net.run(&format!("reorg --depth 2 --replace {file}"));
+    assert_eq!(net.run("mempool")["reversed"], json!([child, parent]));
+    assert_eq!(net.run("tx list --wallet carol")["reversed"], json!([child]));
+    assert_eq!(net.run(&format!("tx show {child}"))["conflicted_parent"], json!(parent));
+    let cases = [
+        ("tx send --from dave --to bob --amount 1 --fee 2 --wait 1", "more than the amount"),
+        ("reorg --depth 1", "pending until the next block: 1 transaction"),
+        ("mempool", "1 transaction is pending"),
+    ];
+    walk(&net, &cases);
+}
+
+#[test]
+fn an_attack_joins_a_network_with_blocks_on_demand_or_is_refused_at_once() {
+    const REFUSAL: &str = "error: this network makes blocks only for transactions";
+    let net = NetDir::new();
+    net.up("--nodes 2 --seed 7");
+    let cases = [
+        ("attack double-spend", REFUSAL),
+        ("attack selfish-mining", REFUSAL),
+        ("attack flood --kind messages --rate 20 --for 500ms", "peer2"),
+        ("attack flood --kind transactions --rate 5 --for 500ms", "peer2"),
+    ];
+    walk(&net, &cases);
 }
 
 #[test]

@@ -18,8 +18,10 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, IdBeginning, MempoolInfo, MempoolQuery,
 };
+use synod_text::counted;
 
 use super::context::{Context, PeerArg};
+use super::tx::double_spends::{Reversed, conflicts_text};
 use super::{layout, violation};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -178,7 +180,9 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
     let info = peer.client.mempool(query).await.map_err(|error| peer.error(error))?;
     let mut value = synod_formats::to_json_value(&info).expect("the value can be serialised");
     value["peer"] = json!(peer.name);
-    context.shell.result(&value, || mempool_text(context, &peer.name, &info));
+    let reversed = Reversed::at(&peer, None).await;
+    reversed.add_to(&mut value);
+    context.shell.result(&value, || mempool_text(context, &peer.name, &info) + &reversed.text());
     Ok(())
 }
 
@@ -278,9 +282,12 @@ fn block_text(context: &Context, info: &BlockInfo, eras: &[EraInfo]) -> String {
 }
 
 fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
+    let verb = if info.payments == 1 { "is" } else { "are" };
     let mut text = format!(
-        "{} transactions are pending at {peer}, {} bytes in total; the minimum fee is {}",
-        info.payments, info.bytes, info.fee_min
+        "{} {verb} pending at {peer}, {} bytes in total; the minimum fee is {}",
+        counted(info.payments, "transaction"),
+        info.bytes,
+        info.fee_min
     );
     if !info.entries.is_empty() {
         let mut table = context.shell.table(&[
@@ -307,19 +314,7 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         }
         let _ = write!(text, "\n\n{}", render(&table));
     }
-    if info.conflicts_total > 0 {
-        let _ = write!(text, "\n\n{} double spends detected:", info.conflicts_total);
-    }
-    for conflict in &info.conflicts {
-        let kept = short(conflict.kept);
-        let seen = short(conflict.seen);
-        let _ = write!(
-            text,
-            "\n  UTXO {}:{}: {kept} was accepted first, {seen} was refused",
-            conflict.coin.tx, conflict.coin.index
-        );
-    }
-    text
+    text + &conflicts_text(&info.conflicts, info.conflicts_total)
 }
 
 /// The default number of blocks or heights, which fill one screen.

@@ -17,6 +17,7 @@ use crate::units;
 use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::nodes::witness::CATCH_UP_TIME;
 use synod_localnet::pay::merchant::{Merchant, MerchantEvent, is_peer_away};
+use synod_localnet::setup::settings::Consensus;
 
 /// `synod merchant`.
 #[derive(Debug, Args)]
@@ -35,7 +36,7 @@ pub(super) struct MerchantArgs {
     #[arg(long, value_name = "WALLET|ADDRESS")]
     address: String,
     /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --share
-    /// and --risk
+    /// and --risk, and is 1 where blocks are final at once
     #[arg(long, value_name = "N|auto", default_value = "6", value_parser = parse_confirmations)]
     confirmations: Confirmations,
     /// With --confirmations auto: the attacker's assumed share of the hash rate, from 0 to 1
@@ -71,9 +72,10 @@ fn parse_confirmations(text: &str) -> Result<Confirmations, String> {
 
 impl MerchantArgs {
     /// The number of confirmations. For `auto`, it follows from Rosenfeld 2014, section 4.
-    fn confirmation_count(&self) -> Result<u64, CommandError> {
+    fn confirmation_count(&self, is_final: bool) -> Result<u64, CommandError> {
         match self.confirmations {
             Confirmations::Count(count) => Ok(count),
+            Confirmations::Auto if is_final => Ok(1),
             Confirmations::Auto => {
                 let share = self.share;
                 let risk = self.risk;
@@ -91,13 +93,21 @@ impl MerchantArgs {
 pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), CommandError> {
     let peer = context.reach(&args.peer).await?;
     let address = context.wallets().resolve(&args.address)?.address;
-    let count = args.confirmation_count()?;
+    let engine = &peer.status.chain.engine;
+    let is_final = Consensus::named(engine).is_ok_and(|consensus| consensus.about().is_final());
+    let count = args.confirmation_count(is_final)?;
     let mut merchant = Merchant::open(peer.client.clone(), &peer.name, address, count).await?;
-    let opening_message = format!(
+    let mut opening_message = format!(
         "Watching payments to {address} at {}; delivering after {}. Ctrl-C stops.",
         peer.name,
         counted(count, "confirmation")
     );
+    if is_final && matches!(args.confirmations, Confirmations::Auto | Confirmations::Count(2..)) {
+        opening_message += &format!(
+            "\nThe blocks of {engine} are final at once, so more than 1 confirmation adds no \
+             safety, whatever the attacker's share."
+        );
+    }
     let signal = wait_for_signal();
     context.shell.print_text(&opening_message);
     let closing = async {
@@ -117,9 +127,11 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     match context.shell.json {
         true => context.shell.json_line(&json!({ "event": "closed", "tally": totals })),
         false => context.shell.print(&format!(
-            "{} payments received, {} delivered, {} of them reversed by a double spend ({} coins \
-             lost)",
-            totals.seen, totals.delivered, totals.undone, totals.lost
+            "{} received, {} delivered, {} of them reversed by a double spend ({} lost)",
+            counted(totals.seen, "payment"),
+            totals.delivered,
+            totals.undone,
+            counted(totals.lost, "coin")
         )),
     }
     done
@@ -193,11 +205,11 @@ fn text(event: &MerchantEvent) -> String {
     match event {
         MerchantEvent::Delivered { id, amount, confirmations } => {
             let confirmations = counted(*confirmations, "confirmation");
-            format!("delivered  {}  {amount} coins at {confirmations}", short(id))
+            format!("delivered  {}  {} at {confirmations}", short(id), counted(amount, "coin"))
         }
         MerchantEvent::Seen { id, amount, confirmations } => {
             let confirmations = counted(*confirmations, "confirmation");
-            format!("seen       {}  {amount} coins, {confirmations}", short(id))
+            format!("seen       {}  {}, {confirmations}", short(id), counted(amount, "coin"))
         }
         MerchantEvent::Shaken { id } => {
             format!(
@@ -206,7 +218,8 @@ fn text(event: &MerchantEvent) -> String {
             )
         }
         MerchantEvent::Undone { id, amount } => {
-            format!("UNDONE     {}  {amount} coins lost: a double spend was confirmed", short(id))
+            let amount = counted(amount, "coin");
+            format!("UNDONE     {}  {amount} lost: a double spend was confirmed", short(id))
         }
         MerchantEvent::Warned { id, rival } => {
             format!("warning    {}  transaction {} spends the same UTXO", short(id), short(rival))

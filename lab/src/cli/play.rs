@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::time::Duration;
 
+use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
@@ -11,12 +12,14 @@ use synod_localnet::LocalnetError;
 use synod_localnet::control::play::{self, Reorganised, Side};
 use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::reach::UnreachablePeer;
+use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 use synod_text::counted;
 
 use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
+use super::tx::show::Subject;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{render, short};
@@ -42,8 +45,9 @@ pub(super) struct ReorgArgs {
     depth: u64,
     /// Confirm a double spend of this transaction, which returns its coins to the payer; the payer
     /// must be a test wallet
-    #[arg(long, value_name = "TX")]
-    replace: Option<IdBeginning>,
+    #[arg(long, value_name = "ID|FILE")]
+    #[arg(value_parser = PathBufValueParser::new().try_map(Subject::parse))]
+    replace: Option<Subject>,
 }
 
 /// `synod fund`.
@@ -136,9 +140,18 @@ const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
     let (network, _lock) = locked_network(context).await?;
     let side = network.side().await?;
-    let replaced = args.replace.as_ref();
-    let result = play::reorganise(&side, &context.wallets(), args.depth, replaced).await?;
-    report(context, &side, &result, || reorg_text(&result));
+    let replaced = match args.replace {
+        Some(Subject::File(path)) => {
+            let id = TransactionFile::read(&path)?.on_chain_of(side.first())?.id();
+            Some(id.to_string().parse::<IdBeginning>().expect("an id begins with itself"))
+        }
+        Some(Subject::Id(id)) => Some(id),
+        None => None,
+    };
+    let result = play::reorganise(&side, &context.wallets(), args.depth, replaced.as_ref()).await?;
+    // The blocks are replaced, and must be reported even if the node no longer answers.
+    let pending = side.first().client.status().await.map_or(0, |status| status.mempool.payments);
+    report(context, &side, &result, || reorg_text(&result, pending));
     Ok(())
 }
 
@@ -151,8 +164,12 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
         let height =
             receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));
         format!(
-            "{} coins from {} to {}: {}{height}\n{}",
-            receipt.amount, receipt.from, args.to, receipt.status, receipt.id
+            "{} from {} to {}: {}{height}\n{}",
+            counted(receipt.amount, "coin"),
+            receipt.from,
+            args.to,
+            receipt.status,
+            receipt.id
         )
     });
     Ok(())
@@ -247,12 +264,16 @@ fn block_lines(blocks: &[MinedBlock]) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-fn reorg_text(result: &Reorganised) -> String {
+fn reorg_text(result: &Reorganised, pending: u64) -> String {
     let count = result.replaced.len();
-    let mut text = format!("replaced {}:\n", counted(count, "block"));
+    let mut text =
+        format!("replaced {} by these {}:\n", counted(count, "block"), result.blocks.len());
     text += &block_lines(&result.blocks);
     if let Some(id) = result.double_spend {
         text += &format!("\nthe transaction was replaced by {id}");
+    }
+    if pending > 0 {
+        text += &format!("\npending until the next block: {}", counted(pending, "transaction"));
     }
     text
 }

@@ -236,8 +236,12 @@ fn receipt_text(action: StakeAction, receipt: &StakeReceipt) -> String {
         StakeAction::Unlock => "being unlocked",
     };
     let mut text = format!(
-        "{} coins of {} {change}, fee {}: {} by {}",
-        receipt.amount, receipt.wallet, receipt.fee, receipt.status, receipt.peer
+        "{} of {} {change}, fee {}: {} by {}",
+        counted(receipt.amount, "coin"),
+        receipt.wallet,
+        receipt.fee,
+        receipt.status,
+        receipt.peer
     );
     if let Some(height) = receipt.height {
         let confirmations = counted(receipt.confirmations, "confirmation");

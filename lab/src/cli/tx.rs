@@ -1,7 +1,8 @@
 //! `synod tx`: signs, submits and lists transactions, and shows what became of them.
 
+pub(super) mod double_spends;
 pub(super) mod quantity;
-mod show;
+pub(super) mod show;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -19,8 +20,10 @@ use synod_localnet::pay::payments::{
 };
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::pay::wallets::{Named, UnlockedWallet};
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_text::{counted, escape};
 
+use self::double_spends::Reversed;
 use self::quantity::{QuantityArgs, combining_line, remainder_line};
 use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
@@ -28,7 +31,7 @@ use super::obstacles::explain_while;
 use super::signals::{is_interrupted, unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{render, short};
+use crate::shell::{render, short, write_remark};
 use crate::units;
 
 /// `synod tx`.
@@ -57,7 +60,10 @@ Example:
 
 Signing reserves nothing, so two files can spend the same UTXO, also without --spend. A chain
 confirms at most one of them. What is left of the UTXOs returns to the wallet as change. With
---spend, --all means all of the named UTXOs.")]
+--spend, --all means all of the named UTXOs.
+
+Only unspent outputs can be signed, so sign both halves of a double spend before you submit one.
+There is no replace-by-fee: a node keeps the transaction that it saw first.")]
     Sign(SignArgs),
     /// Submit a transaction that `synod tx sign` has written to a file
     #[command(after_help = "\
@@ -213,6 +219,7 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     let reservations = context.reservations();
     let paying = payments::pay(&peer, &wallet, &reservations, order, wait, interrupt, progress);
     let receipt = await_receipt(context, &peer, paying).await?;
+    warn_of_high_fee(order.fee, receipt.amount);
     context.shell.result(&receipt, || receipt_text(&receipt, &recipient));
     Ok(())
 }
@@ -224,6 +231,7 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
         payments::sign(&peer, &wallet, &context.reservations(), order, &args.spend).await?;
     TransactionFile::create(&args.out, &tx)?;
     let amount = tx.outputs[0].amount;
+    warn_of_high_fee(order.fee, amount);
     let change = tx.outputs.get(1).map_or(Amount::ZERO, |output| output.amount);
     let spends: Vec<_> = tx.inputs.iter().map(|input| input.coin).collect();
     let file = args.out.to_string_lossy();
@@ -247,8 +255,9 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
             several => counted(several.len(), "UTXO"),
         };
         format!(
-            "{amount} coins from {} to {recipient}, fee {fee}: signed, not submitted\n\
+            "{} from {} to {recipient}, fee {fee}: signed, not submitted\n\
              {} spends {spent} and returns {change} as change{}\n{}",
+            counted(amount, "coin"),
             wallet.name,
             escape::line(&file),
             remainder_line(&wallet.name, remainder),
@@ -266,7 +275,7 @@ async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandEr
     let reservations = context.reservations();
     let submitting = payments::submit(&peer, &tx, &reservations, wait, wait_for_signal(), progress);
     let mut receipt = tokio::select! {
-        receipt = await_receipt(context, &peer, submitting) => receipt?,
+        receipt = await_receipt(context, &peer, submitting) => receipt.map_err(hint_at_spender)?,
         // Only the user can restore the quorum, and needs the prompt for that.
         reason = quorum_lost(context, &peer), if wait.is_some() && args.timeout.is_none() => {
             return Err(LocalnetError::UnknownResult { id: tx.id(), reason }.into());
@@ -279,6 +288,24 @@ async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandEr
     let recipient = names.get(&receipt.to).cloned().unwrap_or_else(|| receipt.to.to_string());
     context.shell.result(&receipt, || receipt_text(&receipt, &recipient));
     Ok(())
+}
+
+/// Warns of a chosen fee that is probably a mistake.
+fn warn_of_high_fee(fee: Option<Amount>, amount: Amount) {
+    if let Some(fee) = fee.filter(|fee| *fee > amount) {
+        write_remark("warning", &format!("the fee of {fee} is more than the amount of {amount}"));
+    }
+}
+
+/// A node that refuses a file does not know who has spent its UTXO, but its index does.
+fn hint_at_spender(mut error: LocalnetError) -> LocalnetError {
+    if let LocalnetError::Api { source: ClientError::Api(refusal), .. } = &mut error
+        && refusal.is(ErrorCode::TxMissingCoin)
+    {
+        let hint = "if it is spent, `synod tx show` with this file names the spender";
+        refusal.hint = Some(hint.to_owned());
+    }
+    error
 }
 
 /// How long `tx submit` waits for confirmations: as long as `tx send`.
@@ -371,6 +398,8 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
     let list = list?;
     let mut value = json!(list);
     value["peer"] = json!(peer.name);
+    let reversed = Reversed::at(&peer, address).await;
+    reversed.add_to(&mut value);
     let note = match list.partial {
         Some(Partial::Blocks { height }) => {
             format!("\nthe blocks up to height {height} were not searched; raise --blocks")
@@ -385,7 +414,9 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
         ),
         None => String::new(),
     };
-    context.shell.result(&value, || list_table(context, &list.transactions, address) + &note);
+    context.shell.result(&value, || {
+        list_table(context, &list.transactions, address) + &note + &reversed.text()
+    });
     Ok(())
 }
 
@@ -395,8 +426,11 @@ const BLOCKS_DEFAULT: u64 = 100;
 fn receipt_text(receipt: &PaymentReceipt, recipient: &str) -> String {
     let fee = receipt.fee.map(|fee| format!(", fee {fee}")).unwrap_or_default();
     let mut text = format!(
-        "{} coins from {} to {recipient}{fee}: {} by {}",
-        receipt.amount, receipt.from, receipt.status, receipt.peer
+        "{} from {} to {recipient}{fee}: {} by {}",
+        counted(receipt.amount, "coin"),
+        receipt.from,
+        receipt.status,
+        receipt.peer
     );
     match receipt.height {
         Some(height) if !receipt.validators.is_empty() => {

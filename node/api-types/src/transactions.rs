@@ -369,7 +369,7 @@ pub struct MempoolInfo {
     pub entries: Vec<MempoolEntry>,
     /// Observed double spends, up to the limit.
     pub conflicts: Vec<ConflictInfo>,
-    /// The total number of observed double spends.
+    /// The total number of records. A double spend has two if the refused half is confirmed.
     pub conflicts_total: u64,
 }
 
@@ -400,10 +400,10 @@ pub struct MempoolEntry {
 pub struct ConflictInfo {
     /// The UTXO.
     pub coin: CoinRef,
-    /// The earlier transaction, which stays in the mempool.
+    /// The transaction that came first, or that a block has confirmed.
     #[schema(value_type = String)]
     pub kept: TxId,
-    /// The transaction that was refused.
+    /// The transaction that was refused, or removed from the mempool.
     #[schema(value_type = String)]
     pub seen: TxId,
 }

@@ -147,7 +147,10 @@ impl From<TxError> for Failure {
             ),
             TxError::Conflict { .. } => (
                 StatusCode::CONFLICT,
-                Some("an earlier transaction spends the UTXO; spend another one"),
+                Some(
+                    "a node keeps the transaction that it saw first, and has no replace-by-fee; \
+                     one with other UTXOs would be a second payment",
+                ),
             ),
             TxError::Full { .. } => {
                 (StatusCode::CONFLICT, Some("the mempool is full; pay a higher fee or wait"))

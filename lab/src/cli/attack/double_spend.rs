@@ -34,7 +34,7 @@ Example:
   synod attack double-spend --colluders 1    # too few validators: the defence holds
   synod attack double-spend --view           # watch both branches in the browser
   synod attack double-spend --strategy majority --share 0.6 --confirmations 2
-  synod attack double-spend --strategy race --confirmations 0 --runs 20 --html report.html
+  synod attack double-spend --strategy race --share 0 -z 0 --runs 20 --html report.html
   synod attack double-spend --sim --consensus pbft --nodes 7
   synod attack double-spend --sim --share 0.1,0.3 -z 1,3,6 --svg success.svg --depth-svg depth.svg
   synod attack double-spend --sim --strategy pre-mining --share 0.1 --gamma 0,1
@@ -45,7 +45,10 @@ With proof of work, the attacker is an additional node. With stake or validators
 nodes. A network with validators is copied for each attack, because a fork of final blocks halts it.
 Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
 code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
-theory. docs/how-to/mount-attacks.md describes the strategies.")]
+theory. docs/how-to/mount-attacks.md describes the strategies.
+
+The amount of the payment cannot be set, and no profit is computed. For a table in CSV, use
+`synod compare double-spend --only engine=pow`.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack [default: majority against pow and pos, twins where blocks are
     /// final at once, and else partition]

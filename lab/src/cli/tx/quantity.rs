@@ -2,6 +2,7 @@
 
 use synod_ledger::Amount;
 use synod_localnet::pay::sweep::{Quantity, Remainder};
+use synod_text::counted;
 
 /// The options that say how much a transaction moves.
 #[derive(Debug, clap::Args)]
@@ -37,6 +38,7 @@ pub(in crate::cli) fn remainder_line(wallet: &str, remainder: Option<Remainder>)
         (reserved, "reserved for other transactions"),
     ];
     let parts = parts.into_iter().filter(|(amount, _)| *amount > Amount::ZERO);
-    let parts = Vec::from_iter(parts.map(|(amount, state)| format!("{amount} coins {state}")));
+    let parts =
+        Vec::from_iter(parts.map(|(amount, state)| format!("{} {state}", counted(amount, "coin"))));
     if parts.is_empty() { String::new() } else { format!("\n{wallet} keeps {}", parts.join(", ")) }
 }

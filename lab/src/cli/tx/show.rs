@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
-use synod_collections::SharedSort;
-use synod_ledger::Address;
+use synod_collections::{Collect, SharedSort};
+use synod_ledger::{Address, TxId};
 use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
+use synod_localnet::nodes::reach::ReachablePeer;
 use synod_node::api::types::{
     AbandonedBlock, EraInfo, IdBeginning, TransactionInfo, TransactionStatus,
 };
@@ -31,14 +32,14 @@ pub(in crate::cli) struct ShowArgs {
 
 /// How the user names the transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Subject {
+pub(in crate::cli) enum Subject {
     File(PathBuf),
     Id(IdBeginning),
 }
 
 impl Subject {
     /// What can be an id is one, so that a file in the current folder never changes its meaning.
-    fn parse(path: PathBuf) -> Result<Self, &'static str> {
+    pub(in crate::cli) fn parse(path: PathBuf) -> Result<Self, &'static str> {
         let text = path.to_string_lossy();
         if let Ok(id) = text.parse() {
             return Ok(Self::Id(id));
@@ -68,13 +69,38 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     }
     let eras = peer.eras().await?;
     let era = report.info.height.and_then(|height| eras.iter().rfind(|era| era.height <= height));
-    context.shell.result(&to_json(&report, era, &peer.name), || {
+    let parent = conflicted_parent(&peer, &report).await;
+    let mut value = to_json(&report, era, &peer.name);
+    if let Some(parent) = parent {
+        value["conflicted_parent"] = json!(parent);
+    }
+    context.shell.result(&value, || {
         let mut lines = outcome_lines(&report, era, &peer.name);
+        if let Some(parent) = parent {
+            let text = format!("it spends an output of {}, which is conflicted", short(parent));
+            lines.push(("cause", text));
+        }
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
         let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
         lines.collect::<Vec<_>>().join("\n")
     });
     Ok(())
+}
+
+/// Finds the parent with which a transaction has lost, if it has no rival of its own.
+async fn conflicted_parent(peer: &ReachablePeer, report: &TransactionReport) -> Option<TxId> {
+    let has_lost = matches!(report.outcome, Outcome::Conflicted | Outcome::Reversed);
+    if !has_lost || report.conflict.is_some() {
+        return None;
+    }
+    let inputs = &report.info.payment.as_ref()?.inputs;
+    for parent in inputs.iter().map(|input| input.coin.tx).collect_set() {
+        let info = peer.client.transaction(parent).await;
+        if info.is_ok_and(|info| info.status == TransactionStatus::Conflicted) {
+            return Some(parent);
+        }
+    }
+    None
 }
 
 fn to_json(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Value {

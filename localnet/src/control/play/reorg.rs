@@ -101,8 +101,10 @@ async fn replaceable(
     let id = peer.transaction_id(beginning).await?;
     let info = find(id).await?;
     if let Some(height) = info.height.filter(|height| *height <= fork) {
-        let what =
-            format!("transaction {id} is in block {height}, below the blocks that are replaced");
+        let what = format!(
+            "transaction {id} is in block {height}, below the blocks that are replaced; choose a \
+             higher --depth"
+        );
         return Err(LocalnetError::Check { what });
     }
     for input in info.payment.iter().flat_map(|payment| &payment.inputs) {

@@ -43,6 +43,12 @@ pub(super) fn run(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandE
         ("--stake", args.stake && model.makers != Makers::Stakers),
     ];
     refuse_given(strategy, &unread)?;
+    if std::ptr::eq(strategy, Strategy::MAJORITY) && args.confirmations.contains(&0) {
+        return Err(CommandError::usage(
+            "`--confirmations 0`: this model needs at least 1; against a merchant that waits for \
+             no block, use `--strategy race`",
+        ));
+    }
     let choices = Choices {
         axes: scripted_axes(args).into_iter().chain(modelled_axes(args)).collect(),
         runs: args.runs,
