@@ -91,6 +91,31 @@ fn two_validators_of_four_stall_a_chain_and_the_saved_scenario_does_so_again() {
     assert!(reason.starts_with("no progress: "), "{reason}");
 }
 
+/// In each turn of p2, a round's last timeout reaches it at the very time of its own timer.
+#[test]
+fn a_timer_that_fires_as_its_round_ends_does_not_stall_the_next_round() {
+    synod_engines::register_all();
+    let text = "name = 'late-timer'
+        seed = 148286354
+        peers = 4
+        topology.kind = 'complete'
+        links.delay = { kind = 'log-normal', median = '50 ms', sigma = 0.4 }
+        chain = { block-time = '2 s', coins = 8, engine = { kind = 'jolteon', validators = 4 } }
+        load.rate = 5.0
+        stall-max = '30 s'
+        stop.time = '45 s'
+        schedule = [
+            { do = 'mute', peers = [2], others = [1, 3], round = 2 },
+            { do = 'deafen', peers = [3], round = 5, rounds = 2 },
+            { do = 'mute', peers = [3], round = 7 },
+            { do = 'crash', peers = [1], round = 7, every = 1 },
+        ]";
+    let scenario = Scenario::parse(text).expect("it is valid");
+    let plan = scenario.draw_in(scenario.seed, ".".as_ref()).expect("it is valid");
+    let broken = examine(plan, &RunOptions::default(), |_| Watch::GoOn).broken;
+    assert_eq!(broken.map(|it| it.reason), None);
+}
+
 fn check_nothing_found(goal: Goal, tries: u64) {
     for about in engines().filter(|about| !about.profile().is_probabilistic) {
         let findings = run(&search(goal, about.name, tries));

@@ -257,14 +257,19 @@ impl<P: Ordering> Validator<'_, '_, P> {
             }
             Timer::Repeat => self.repeat(),
             Timer::Rest => self.core.pacemaker.on_rested(),
-            Timer::Round => {
-                self.host.count("timeouts");
-                self.core.pacemaker.on_timer();
-                self.core.has_news = true;
-                protocol.on_timeout(self);
-            }
+            // An earlier message of this step may have ended the round. The timer must not make the
+            // protocol give up the next one.
+            Timer::Round if self.core.has_news => self.core.pacemaker.is_due = true,
+            Timer::Round => self.time_out(protocol),
             Timer::Tick => self.step().on_tick(),
         }
+    }
+
+    fn time_out(&mut self, protocol: &mut P) {
+        self.host.count("timeouts");
+        self.core.pacemaker.on_timer();
+        self.core.has_news = true;
+        protocol.on_timeout(self);
     }
 
     /// Whether a round of a chain depends on a validator that is not waited for.
@@ -288,6 +293,8 @@ impl<P: Ordering> Validator<'_, '_, P> {
             } else if let Some(message) = self.typed.own_messages.pop_front() {
                 let result = self.on_message(protocol, self.me, Message::Protocol(message));
                 assert_eq!(result, Ok(()), "a validator must accept its own messages");
+            } else if core::mem::take(&mut self.core.pacemaker.is_due) {
+                self.time_out(protocol);
             } else if self.is_round_hopeless() {
                 self.host.count("skipped leaders");
                 self.core.pacemaker.skip(self.host);

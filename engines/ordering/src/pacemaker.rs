@@ -66,6 +66,8 @@ pub(crate) struct Pacemaker {
     pub(crate) leader: Option<ValidatorId>,
     /// Another validator without which this round cannot end.
     pub(crate) needed: Option<ValidatorId>,
+    /// Whether this round's timer has fired, and the protocol has yet to hear of it.
+    pub(crate) is_due: bool,
     /// The timeouts of this round.
     pub(crate) timeouts: u32,
     /// The number of rounds that have timed out. A commit halves it.
@@ -109,6 +111,7 @@ impl Pacemaker {
         }
         self.round = round;
         self.needed = None;
+        self.is_due = false;
         self.timeouts = 0;
         let since = *self.fruitless_since.get_or_insert(cx.now);
         if self.fruitless_rounds == self.fruitless_rounds_max {
