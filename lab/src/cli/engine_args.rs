@@ -91,12 +91,11 @@ impl EngineArgs {
 
 /// The warning for a `--block-time` that does not decide when the engine makes blocks.
 pub(super) fn pace_warning(engine: Consensus, block_time: Option<Duration>) -> Option<String> {
-    let pause_ms = block_time?.as_millis();
-    engine.about().is_final().then(|| {
+    (block_time.is_some() && engine.about().is_final()).then(|| {
         format!(
-            "`--block-time` does not set the pace of {}. For blocks without transactions, use \
-             tendermint with `--param empty_blocks=true --param commit_pause_ms={pause_ms}`, or \
-             pow, pos, gasper or slots",
+            "`--block-time` does not set the pace of {}. For blocks at a pace, use pow, pos, \
+             gasper or slots, or see `empty_blocks` and `commit_pause_ms` in \
+             docs/reference/parameters.md",
             engine.about().name
         )
     })

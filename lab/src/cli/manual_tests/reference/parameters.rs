@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use serde_json::Value;
-use synod_consensus::engine;
+use synod_consensus::engine::{self, EngineType};
 use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::setup::settings::{Consensus, Settings};
 
@@ -35,7 +35,7 @@ pub(super) fn page() -> String {
 
 /// All parameters of a plugin as code spans. Only its error for an unknown one lists them.
 fn accepted_names(engine: &str) -> Vec<String> {
-    let Ok(Consensus::Other(engine)) = Consensus::named(engine) else { return Vec::new() };
+    let Ok(engine) = EngineType::named(engine) else { return Vec::new() };
     let unknown = EngineFields::from([("x".to_owned(), Value::from(1))]);
     let error = engine.check(&unknown, 4).expect_err("no engine has `x`").to_string();
     let (_, names) = error.split_once("; it has ").expect("the error lists the parameters");
