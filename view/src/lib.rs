@@ -4,7 +4,8 @@
 //! [`Recorder`] observes the simulator, and [`recording::read`] reads a file. The [`Server`]
 //! streams the feed to the page, and passes the page's commands back. The page, in `page/`, knows
 //! only the records, and the answers of [`synod_localnet::explorer`] about a real network's ledger.
-//! `docs/how-to/watch-a-network.md` describes the page and the records.
+//! `docs/how-to/watch-a-network.md` describes the page, and `docs/reference/recordings.md` the
+//! records.
 
 mod command;
 mod error;

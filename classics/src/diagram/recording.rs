@@ -1,4 +1,4 @@
-//! A diagram as a recording for the live page. `docs/how-to/watch-a-network.md` describes the
+//! A diagram as a recording for the live page. `docs/reference/recordings.md` describes the
 //! records.
 
 use std::collections::BTreeSet;
