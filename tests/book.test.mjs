@@ -1,11 +1,14 @@
-// Checks the links and the search of the built book in the folder BOOK.
+// Checks the links, the search and the tour of the built book in the folder BOOK.
 // `scripts/test-long book` builds the book and runs this file.
 
 import assert from "node:assert/strict";
 import { readFileSync, readdirSync } from "node:fs";
 import { join, posix } from "node:path";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 import { createContext, runInContext } from "node:vm";
+import { Bench } from "../view/tests/harness.js";
+import { PROJECTOR, walk } from "../view/tests/slides.js";
 
 const { BOOK } = process.env;
 assert.ok(BOOK, "set BOOK to the folder that scripts/book wrote");
@@ -18,7 +21,7 @@ const SEARCHES = {
   Byzantine: CONSENSUS,
   DHT: ["concepts/overlays.html"],
   devnet: ["how-to/run-a-devnet.html"],
-  Ethereum: CONSENSUS,
+  Ethereum: ["concepts/gasper.html"],
   finality: CONSENSUS,
   "light client": ["how-to/run-a-devnet.html"],
   liveness: CONSENSUS,
@@ -30,8 +33,9 @@ const files = readdirSync(BOOK, { recursive: true });
 const read = (file) => readFileSync(join(BOOK, file), "utf8");
 
 test("every link leads to a file of the book, and to an anchor in it", () => {
-  // The page for unknown addresses links to the root of a server.
-  const pages = files.filter((file) => file.endsWith(".html") && file !== "404.html");
+  // The page for unknown addresses links to the root of a server. The lessons have their own test.
+  const skipped = ["404.html", "lessons.html"];
+  const pages = files.filter((file) => file.endsWith(".html") && !skipped.includes(file));
   const anchors = new Map(pages.map((page) => [page, attributes(page, "id")]));
   const broken = [];
   let checked = 0;
@@ -48,6 +52,21 @@ test("every link leads to a file of the book, and to an anchor in it", () => {
   }
   assert.deepEqual(broken, []);
   assert.ok(checked > 500, `found only ${checked} links`);
+});
+
+test("the tour links to lessons that play without a server", async (t) => {
+  const link = attributes("tour.html", "href").find((it) => it.endsWith("lessons.html"));
+  assert.ok(link, "the tour has no link to its lessons");
+  const bench = new Bench();
+  t.after(() => bench.close());
+  const page = await bench.open(pathToFileURL(join(BOOK, link)).href, PROJECTOR);
+  assert.equal(await page.textContent("#refusal"), "");
+  const slides = await walk(page);
+  assert.ok(slides.length > 3, `the first lesson has only ${slides.length} steps`);
+  assert.match(slides.at(-1).picture, /synod /, "a lesson ends with a command to try");
+  await page.keyboard.press("Escape");
+  await page.waitForSelector("#nodes > *");
+  assert.equal(await page.locator('a[href^="v1/"]:visible').count(), 0, "a link needs a server");
 });
 
 const search = loadSearch();

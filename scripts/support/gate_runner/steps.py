@@ -28,12 +28,13 @@ class Step:
         return name in (self.name, self.part) or self.part.startswith(f"{name}-")
 
 
-# The parts that write to the same files below target/.
+# The parts that write to the same files.
 SHARED = {
     "book": ["book", "dist"],
     "clients": ["ci", "clients", "libp2p", "protocols"],
     "planted": ["planted-chain", "planted-votes", "specification"],
     "release": ["git", "month"],
+    "view": ["book", "ci"],
 }
 
 
@@ -71,7 +72,7 @@ PROGRAMS = {
     "c++": ["fuzz"],
     "cargo-deny": ["deny"],
     "node": ["book", "ci", "gate", "protocols"],
-    "npm": ["ci", "libp2p"],
+    "npm": ["book", "ci", "libp2p"],
     "readelf": ["dist"],
     "shellcheck": ["shellcheck"],
 }
@@ -87,7 +88,7 @@ class Need:
 # As root on Debian, the scripts install what they lack.
 CAN_INSTALL = '{ [ "$(id -u)" = 0 ] && grep ^ID=debian /etc/os-release; }'
 NEEDS = [
-    Need("Chromium", ["ci", "reports"], f"{CAN_INSTALL} || scripts/support/chromium"),
+    Need("Chromium", ["book", "ci", "reports"], f"{CAN_INSTALL} || scripts/support/chromium"),
     Need(
         "Python 3.11",
         ["libp2p", "specification"],
