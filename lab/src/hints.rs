@@ -75,7 +75,8 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "attacks only run on networks that synod created, at the addresses that it chose"
         }
         E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
-            "`synod up` or `synod fault restart NODE` starts nodes"
+            "`synod up` or `synod fault restart NODE` starts nodes, and `synod fault resume NODE` \
+             continues a paused one"
         }
         E::NotShared { .. } => "`synod find HASH` shows which nodes share it",
         E::TooFewPeers { .. } => "`synod fault restart NODE` starts a node again",

@@ -221,6 +221,16 @@ fn an_attack_joins_a_network_with_blocks_on_demand_or_is_refused_at_once() {
 }
 
 #[test]
+fn a_staker_attacks_a_network_with_blocks_on_demand_unless_a_node_is_paused() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --consensus pos --seed 7");
+    net.run("attack nothing-at-stake --for 500ms");
+    net.run("fault pause peer2");
+    walk(&net, &[("attack nothing-at-stake", "error: peer2 is not running")]);
+    net.run("fault resume peer2");
+}
+
+#[test]
 fn a_payment_of_a_whole_coin_to_its_owner_is_replaced_by_another_payment() {
     let net = NetDir::new();
     net.up("--nodes 1 --seed 7");

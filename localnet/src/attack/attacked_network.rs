@@ -90,7 +90,6 @@ impl AttackedNetwork {
         for number in target.full_peers.clone() {
             let peer = target.name(number).to_owned();
             target.network.check_machine(target.index(number))?;
-            target.network.check_not_paused(target.index(number))?;
             if !matches!(target.network.state(target.index(number)), PeerState::Ready(_)) {
                 return Err(LocalnetError::NotRunning { peer });
             }

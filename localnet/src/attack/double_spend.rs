@@ -82,8 +82,8 @@ impl Series {
         if description.deployment.transport == Transport::Quic && attack.needs.makes_blocks {
             return Err(LocalnetError::FaultsNeedTcp);
         }
-        let grows_branch = attack.needs.makes_blocks || attack.params.confirmations > 1;
-        network.check_makes_blocks(grows_branch && attack.target.validators() == 0)?;
+        let has_miners = description.chain.consensus.makers() == Makers::Miners;
+        network.check_makes_blocks(has_miners && attack.needs.makes_blocks)?;
         let moves_peers = attack.forks_final_blocks() && !options.is_on_copy(&attack);
         if moves_peers && network.network.spans_machines() {
             let message = "`--in-place` needs a network on one machine; leave it out to attack a \

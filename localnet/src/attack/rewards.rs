@@ -55,7 +55,7 @@ pub async fn attack_rewards(
     params.duration = options.duration;
     params.limit = SYNC_TIMEOUT;
     let attack = Attack::new(strategy, target, params).map_err(invalid)?;
-    network.check_makes_blocks(true)?;
+    network.check_makes_blocks(!has_stakers)?;
 
     let _lock = network.lock()?;
     let _restarts = has_stakers.then(|| network.lock_against_up()).transpose()?;

@@ -85,16 +85,17 @@ impl AttackedNetwork {
         Err(LocalnetError::InvalidRequest { message: message.to_owned() })
     }
 
-    /// Refuses a network that would not make the blocks that an attack waits for.
-    /// `needs_empty_blocks` says that one block for each transaction is not enough.
+    /// Refuses blocks on demand where they rule an attack out: if it `adds_miner`, or waits for
+    /// validators. Other attacks go on with the blocks of their stakers, or of `synod mine`.
     pub(in crate::attack) fn check_makes_blocks(
         &self,
-        needs_empty_blocks: bool,
+        adds_miner: bool,
     ) -> Result<(), LocalnetError> {
         let description = self.network.description();
-        let occasion = if description.mines_on_demand() {
+        let has_validators = !self.network.validators().is_empty();
+        let occasion = if description.mines_on_demand() && (adds_miner || has_validators) {
             "`synod mine`"
-        } else if description.is_play() && needs_empty_blocks {
+        } else if description.is_play() && adds_miner {
             "transactions"
         } else {
             return Ok(());
@@ -103,7 +104,7 @@ impl AttackedNetwork {
             "this network makes blocks only for {occasion}, so the attack would wait in vain; \
              attack one that was created without `--mine`, `--seed` and `--api-port`"
         );
-        if self.network.validators().is_empty() {
+        if !has_validators {
             message += ", or reverse a payment here with `synod reorg`";
         }
         Err(LocalnetError::InvalidRequest { message })
