@@ -72,10 +72,9 @@ fn parse_confirmations(text: &str) -> Result<Confirmations, String> {
 
 impl MerchantArgs {
     /// The number of confirmations. For `auto`, it follows from Rosenfeld 2014, section 4.
-    fn confirmation_count(&self, is_final: bool) -> Result<u64, CommandError> {
+    fn confirmation_count(&self) -> Result<u64, CommandError> {
         match self.confirmations {
             Confirmations::Count(count) => Ok(count),
-            Confirmations::Auto if is_final => Ok(1),
             Confirmations::Auto => {
                 let share = self.share;
                 let risk = self.risk;
@@ -95,8 +94,13 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     let address = context.wallets().resolve(&args.address)?.address;
     let engine = &peer.status.chain.engine;
     let is_final = Consensus::named(engine).is_ok_and(|consensus| consensus.about().is_final());
-    let count = args.confirmation_count(is_final)?;
+    let mut count = args.confirmation_count()?;
     let mut merchant = Merchant::open(peer.client.clone(), &peer.name, address, count).await?;
+    // The merchant keeps the computed number, for a switch to an engine without finality.
+    if is_final && matches!(args.confirmations, Confirmations::Auto) {
+        merchant.trust_finality();
+        count = count.min(1);
+    }
     let mut opening_message = format!(
         "Watching payments to {address} at {}; delivering after {}. Ctrl-C stops.",
         peer.name,

@@ -34,6 +34,8 @@ pub struct Merchant {
     peer: String,
     address: Address,
     confirmations_min: u64,
+    /// Whether a final payment needs no further confirmations, even before a switch.
+    trusts_finality: bool,
     /// Payments from before the merchant opened, which are ignored.
     ignored: BTreeSet<TxId>,
     /// When the node last failed to answer.
@@ -55,12 +57,18 @@ impl Merchant {
             peer: peer.to_owned(),
             address,
             confirmations_min: confirmations,
+            trusts_finality: false,
             ignored: BTreeSet::new(),
             away_at: None,
             book: DeliveryBook::new(confirmations),
         };
         merchant.ignored = merchant.paid().await?.into_keys().collect_set();
         Ok(merchant)
+    }
+
+    /// Delivers for final payments at once. Others still need their confirmations.
+    pub const fn trust_finality(&mut self) {
+        self.trusts_finality = true;
     }
 
     /// Uses another node from now on. It gets the time to hear of unconfirmed payments.
@@ -108,7 +116,8 @@ impl Merchant {
         for id in self.book.ids() {
             paid.entry(id).or_default();
         }
-        let is_switched = !paid.is_empty() && self.status().await?.era.is_some();
+        let trusts_finality =
+            self.trusts_finality || (!paid.is_empty() && self.status().await?.era.is_some());
         for (id, amount) in paid {
             let info = match self.client.transaction(id).await {
                 Ok(info) => Some(info),
@@ -124,7 +133,7 @@ impl Merchant {
             };
             let is_lost =
                 info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
-            let is_final = is_switched && info.as_ref().is_some_and(|info| info.is_final);
+            let is_final = trusts_finality && info.as_ref().is_some_and(|info| info.is_final);
             let confirmations = info.map_or(0, |info| info.confirmations);
             let seen = PaymentObservation { id, amount, confirmations, is_lost };
             events.extend(if is_final {

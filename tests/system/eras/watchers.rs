@@ -1,7 +1,6 @@
 //! Commands that keep running while the era changes.
 
 use super::switch;
-use crate::membership::every_command::walk;
 use crate::membership::watchers::Watcher;
 use crate::outside::{NetDir, events, list, text};
 use crate::support::wait;
@@ -10,11 +9,13 @@ use crate::support::wait;
 async fn a_merchant_delivers_a_final_payment_early_only_after_a_switch() {
     let net = NetDir::new();
     net.up("--nodes 1 --consensus raft --mine on-demand");
-    walk(&net, &[("merchant --address bob --confirmations auto --for 1ms", "after 1 confirm")]);
+    let automatic = Watcher::start_text(&net, "merchant --address bob --confirmations auto");
+    automatic.prints("after 1 confirmation").await;
     let merchant = Watcher::start_text(&net, "merchant --address bob --confirmations 6");
     merchant.prints("Watching").await;
     net.run("fund bob 1");
     merchant.prints("seen ").await;
+    automatic.prints("1 coin at 1 confirmation").await;
     switch(&net, "tendermint");
     merchant.prints("1 coin at 2 confirmations").await;
 }
