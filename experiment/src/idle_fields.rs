@@ -10,18 +10,19 @@ use synod_scenario::energy::EnergyModel;
 use synod_sim::model::{Span, Topology};
 use synod_sim::trace::TRACED_PEERS_MAX;
 
-use crate::Experiment;
 use crate::config::{Attacker, AxisConfig};
 use crate::grid::{GridCell, Workload};
 use crate::overrides::get;
 use crate::summary::Platform;
+use crate::{Experiment, presets};
 
 /// A warning for each such field. One that some cells use is not idle, because a grid over kinds
 /// has the fields of all.
 pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
     let mut warnings = of_experiment(experiment, cells, platform);
     warnings.extend(of_workload(experiment, cells));
-    warnings.extend(cells.iter().filter_map(of_degree).collect_set());
+    let built_in = built_in_degree(&experiment.name);
+    warnings.extend(cells.iter().filter_map(|cell| of_degree(cell, built_in)).collect_set());
     warnings
 }
 
@@ -114,8 +115,14 @@ fn ignoring_kind(cell: &GridCell, field: &str) -> Option<String> {
     }
 }
 
+/// The degree that a saved copy of a built-in experiment has, without its user's doing.
+fn built_in_degree(name: &str) -> Option<i64> {
+    let preset = Experiment::parse(presets::find(name)?.text).ok()?;
+    get(&preset.scenario, "topology.degree")?.as_integer()
+}
+
 /// The grid fits the degree of a regular topology to each number of nodes.
-fn of_degree(cell: &GridCell) -> Option<String> {
+fn of_degree(cell: &GridCell, built_in: Option<i64>) -> Option<String> {
     let Scenario { peers, topology, .. } = cell.scenario()?;
     let asked = get(&cell.given, "topology.degree")?.as_integer()?;
     let degree = if let Topology::RandomRegular { degree } = topology {
@@ -123,7 +130,7 @@ fn of_degree(cell: &GridCell) -> Option<String> {
     } else {
         matches!(topology, Topology::Complete {}).then(|| peers - 1)?
     };
-    (i64::from(degree) != asked).then(|| {
+    (i64::from(degree) != asked && built_in != Some(asked)).then(|| {
         format!("`topology.degree = {asked}` does not fit {peers} nodes; each gets {degree} links")
     })
 }

@@ -112,6 +112,8 @@ fn a_number_that_is_capped_or_rounded_gets_a_warning() {
         warnings(&file("peers = 4")),
         ["`topology.degree = 4` does not fit 4 nodes; each gets 3 links"]
     );
+    let saved = file("peers = 4").replace("'a'", "'censorship'");
+    assert_eq!(warnings(&saved), [""; 0]);
     assert_eq!(
         warnings("name = 'a'\nattack = { kind = 'validators', share = 0.35 }"),
         ["`attack.share = 0.35` gives the attacker 3 of 10 validators, which is 30 %"]
