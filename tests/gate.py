@@ -1,5 +1,8 @@
 """Tests scripts/gate in a small repository, whose long tests do what the variable DO says."""
 
+# These rules ask for pytest, which the gate does not need.
+# ruff: noqa: PT009, PT027
+
 import os
 import shutil
 import signal

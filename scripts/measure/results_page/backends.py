@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from .markdown import commands, paragraph, read_rows
-from .part import ROOT, Failure, Json
+from .part import ROOT, Json, PartError
 from .program import STORE, Program
 from .timed import Timing
 
@@ -32,7 +32,7 @@ def measure(program: Program) -> Json:
     # It also fails if a figure does not agree, which the page must show.
     rows = read_rows(output)
     if len(rows) != ROWS:
-        raise Failure(f"{SCRIPT} printed {len(rows)} of {ROWS} rows; see its logs in {folder}")
+        raise PartError(f"{SCRIPT} printed {len(rows)} of {ROWS} rows; see its logs in {folder}")
     return {"table": output.strip()}
 
 

@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Iterable
 
 COLUMNS_MAX = 100
-MISSING = "–"
+MISSING = "\N{EN DASH}"
 
 
 def paragraph(text: str) -> str:

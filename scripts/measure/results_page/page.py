@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from .part import ROOT, Failure, Section
+from .part import ROOT, PartError, Section
 
 RESULTS = ROOT / "docs" / "results.md"
 
@@ -33,7 +33,7 @@ def split(name: str, page: Path) -> tuple[str, str, str]:
     first = f"<!-- scripts/results writes the part `{name}` from here. -->"
     second = f"<!-- End of the part `{name}`. -->"
     if text.count(first) != 1 or text.count(second) != 1 or text.find(second) < text.find(first):
-        raise Failure(f"{page} must have these two lines, once each:\n{first}\n{second}")
+        raise PartError(f"{page} must have these two lines, once each:\n{first}\n{second}")
     start = text.find(first) + len(first)
     end = text.find(second)
     return text[:start], text[start:end], text[end:]

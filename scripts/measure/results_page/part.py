@@ -13,7 +13,7 @@ ROOT = Path(__file__).resolve().parents[3]
 Json = dict[str, Any]
 
 
-class Failure(Exception):
+class PartError(Exception):
     """A part cannot be measured or written. The text says why."""
 
 

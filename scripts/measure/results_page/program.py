@@ -10,7 +10,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from .part import ROOT, Failure
+from .part import ROOT, PartError
 
 STORE = ROOT / "target" / "results"
 # The exit code of a check that has failed, such as the bound of a benchmark.
@@ -19,7 +19,7 @@ CHECK_FAILED = 5
 
 def build() -> Path:
     if subprocess.run(["cargo", "build", "--release", "-p", "synod"], cwd=ROOT).returncode != 0:
-        raise Failure("the program could not be built")
+        raise PartError("the program could not be built")
     return ROOT / "target" / "release" / "synod"
 
 
@@ -28,7 +28,7 @@ class Program:
 
     def __init__(self, path: Path, *, may_resume: bool, may_reuse: bool) -> None:
         if not path.is_file():
-            raise Failure(f"there is no program {path}")
+            raise PartError(f"there is no program {path}")
         self.path = path.resolve()
         self.may_resume = may_resume
         self.may_reuse = may_reuse
@@ -45,14 +45,14 @@ class Program:
 
     def require_release(self) -> None:
         if self.commit == "unknown":
-            raise Failure(f"{self.path} does not know its commit; use a release build")
+            raise PartError(f"{self.path} does not know its commit; use a release build")
 
     def run(self, command: str, tolerated_code: int = 0) -> Any:
         """Runs a command to its end, and returns its JSON."""
         with self.started(command) as process:
             output, _ = process.communicate()
         if process.returncode not in (0, tolerated_code):
-            raise Failure(f"`synod {command}` exited with {process.returncode}: {reason(output)}")
+            raise PartError(f"`synod {command}` exited with {process.returncode}: {reason(output)}")
         return json.loads(output)
 
     @contextmanager

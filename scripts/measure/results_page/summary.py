@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from . import page
 from .markdown import paragraph, read_rows, table
-from .part import ROOT, Failure, Section
+from .part import ROOT, PartError, Section
 
 README = ROOT / "README.md"
 # The pages with published points, by their addresses as seen from the results.
@@ -47,7 +47,7 @@ def count(text: str) -> Count:
             continue
         found = VERDICT.fullmatch(row["Verdict"])
         if found is None:
-            raise Failure(f"unknown verdict `{row['Verdict']}`; expected {VERDICT.pattern}")
+            raise PartError(f"unknown verdict `{row['Verdict']}`; expected {VERDICT.pattern}")
         verdict, remark = found.groups()
         if remark == "derived":
             continue

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from . import page
 from .markdown import commands, megabytes, number, paragraph, seconds, table
-from .part import Failure, Json, Part, Section
+from .part import Json, Part, PartError, Section
 from .program import CHECK_FAILED, STORE, Program, reason
 
 # The engines that make a block as soon as transactions wait. The others need minutes, in which
@@ -136,14 +136,14 @@ def devnet(program: Program, engine: str) -> Iterator[tuple[str, list[int]]]:
             assert process.stdout is not None
             ready = process.stdout.readline()
             if '"peers"' not in ready:
-                raise Failure(f"`synod {up}` failed: {reason(ready + process.stdout.read())}")
+                raise PartError(f"`synod {up}` failed: {reason(ready + process.stdout.read())}")
             yield directory, [peer["pid"] for peer in json.loads(ready)["peers"]]
 
 
 def peak_memory_bytes(pid: int) -> int:
     peak = re.search(r"VmHWM:\s*(\d+) kB", Path(f"/proc/{pid}/status").read_text())
     if peak is None:
-        raise Failure("a node has stopped under the load")
+        raise PartError("a node has stopped under the load")
     return int(peak[1]) * 1024
 
 

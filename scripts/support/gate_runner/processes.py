@@ -6,13 +6,14 @@ import os
 import signal
 import subprocess
 import time
+from typing import TextIO
 
 PR_SET_CHILD_SUBREAPER = 36
 # The time that an interrupted command gets to remove its networks and folders.
 CLEANUP_SECONDS = 20
 
 
-def run(command, log):
+def run(command: str, log: TextIO) -> bool:
     """Returns whether the command has succeeded."""
     # Detached nodes leave the process group. This makes them our children when their parent ends.
     ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -38,7 +39,7 @@ def run(command, log):
         kill_children()
 
 
-def interrupt(group):
+def interrupt(group: int) -> None:
     deadline = time.monotonic() + CLEANUP_SECONDS
     with contextlib.suppress(ChildProcessError, ProcessLookupError):
         os.killpg(group, signal.SIGINT)
@@ -48,7 +49,7 @@ def interrupt(group):
             time.sleep(0.01)
 
 
-def kill_children():
+def kill_children() -> None:
     listing = ["pgrep", "-P", str(os.getpid())]
     while children := subprocess.run(listing, capture_output=True).stdout.split():
         for pid in map(int, children):

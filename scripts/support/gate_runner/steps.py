@@ -12,19 +12,19 @@ class Step:
     command: str
 
     @property
-    def part(self):
+    def part(self) -> str:
         return self.name.split("/")[0]
 
     @property
-    def needs_idle_machine(self):
+    def needs_idle_machine(self) -> bool:
         return self.part == "bench"
 
     @property
-    def locks(self):
+    def locks(self) -> list[str]:
         """Two steps with a lock in common do not run at once."""
         return [self.name] + [f"{name} files" for name in SHARED if self.part in SHARED[name]]
 
-    def is_selected_by(self, name):
+    def is_selected_by(self, name: str) -> bool:
         return name in (self.name, self.part) or self.part.startswith(f"{name}-")
 
 
@@ -38,7 +38,7 @@ SHARED = {
 }
 
 
-def all_steps():
+def all_steps() -> list[Step]:
     """The steps in the order of a run. `ci` makes the build that most long tests use."""
     long = subprocess.check_output(["scripts/test-long", "--steps"], text=True).split()
     return [
@@ -54,7 +54,7 @@ def all_steps():
 
 
 @functools.cache
-def obstacle(part):
+def obstacle(part: str) -> str | None:
     """Why this machine cannot run a part, or None."""
     for program, parts in PROGRAMS.items():
         if part in parts and not shutil.which(program):
