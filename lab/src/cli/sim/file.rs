@@ -25,6 +25,8 @@ use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::shell::{warn_once, write_remark};
 
+const SWARM_HEADING: &str = "A run of the swarm";
+
 /// The options that select a scenario and a seed. The scenario is part of the program, read from a
 /// file, or generated as by `synod swarm`.
 #[derive(Clone, Debug, Args)]
@@ -35,27 +37,34 @@ pub(super) struct SeededScenario {
     /// Use the scenario that `synod swarm` generates from the seed for this consensus engine,
     /// instead of a file
     #[arg(long, value_name = "ENGINE", conflicts_with = "file", value_parser = choices::swarm())]
+    #[arg(help_heading = SWARM_HEADING)]
     swarm: Option<Swarm>,
     /// With --swarm: the gossip that `synod swarm` was given
     #[arg(long, value_name = "KIND", requires = "swarm", value_parser = choices::simulated_gossip())]
+    #[arg(help_heading = SWARM_HEADING)]
     gossip: Option<String>,
     /// With --swarm: the number of twins that `synod swarm` was given
     #[arg(long, value_name = "N", requires = "swarm", conflicts_with = "gossip")]
+    #[arg(help_heading = SWARM_HEADING)]
     twins: Option<u32>,
     /// With --swarm: the number of switches that `synod swarm` was given
     #[arg(long, value_name = "N", requires = "swarm")]
     #[arg(conflicts_with_all = ["file", "overlay", "twins"])]
+    #[arg(help_heading = SWARM_HEADING)]
     switches: Option<u8>,
     /// With --swarm: the number of nodes that `synod swarm` was given for this seed
     #[arg(long, value_name = "N", requires = "swarm")]
     #[arg(conflicts_with_all = ["file", "overlay", "peers"])]
+    #[arg(help_heading = SWARM_HEADING)]
     swarm_nodes: Option<u32>,
     /// With --swarm: a parameter that `synod swarm` was given; can be repeated
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = crate::units::assignment)]
     #[arg(requires = "swarm", conflicts_with_all = ["file", "overlay"])]
+    #[arg(help_heading = SWARM_HEADING)]
     params: Vec<(String, String)>,
     /// Use the scenario that `synod swarm` generates from the seed for this overlay
     #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
+    #[arg(help_heading = SWARM_HEADING)]
     overlay: Option<Overlay>,
     /// The seed of the run
     #[arg(long, value_name = "N")]
