@@ -1,5 +1,6 @@
 //! The switches of a run.
 
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use synod_consensus::Chain;
@@ -26,6 +27,10 @@ pub struct ObservedEra {
     /// The number of blocks that the switch dropped from the chains of honest nodes.
     pub dropped: usize,
 }
+
+// `Observed` is promised to keep these traits. All that can change in a chain is a cache.
+impl UnwindSafe for ObservedEra {}
+impl RefUnwindSafe for ObservedEra {}
 
 impl Observed {
     /// The eras after the first. Empty without a switch.
