@@ -7,7 +7,7 @@ use synod_scenario::{Trial, Watch};
 use synod_sim::NetEvent;
 use synod_subprocess::load;
 
-use crate::{edited, first_failure, plan};
+use crate::common::{edited, first_failure, plan};
 
 #[test]
 fn the_examples_pass_a_few_seeds() {

@@ -8,7 +8,7 @@ use synod_scenario::{Scenario, Trial};
 use synod_sim::NetEvent;
 use synod_subprocess::Example;
 
-use crate::{load_source, plan};
+use crate::common::{load_source, plan};
 
 /// Jolteon, whose validator 1 also sends a message in each round that the others print.
 const PROBE: &str = "

@@ -9,7 +9,7 @@ use synod_scenario::Watch;
 use synod_scenario::swarm::EVENT_BUDGET;
 use synod_subprocess::{Example, load};
 
-use crate::{edited, first_failure, load_source, plan};
+use crate::common::{edited, first_failure, load_source, plan};
 
 /// The first line of the template's `advance`.
 const ADVANCE: &str = "self.set_round(self.round)";
