@@ -106,7 +106,7 @@ pub(crate) struct Failure {
 }
 
 /// The number of events after which a run looks whether it is over.
-const EVENTS_PER_LOOK: u64 = 100;
+const EVENTS_PER_LOOK: u64 = 20;
 
 impl Run {
     /// Runs a plan whose moves end with `last_round`. `None` if it is stopped.

@@ -220,9 +220,11 @@ class Validator:
 
     def commit(self, ref: Ref) -> None:
         """Commits a vertex with its ancestors. If it is not available, call this again later."""
+        if ref == self.last_committed and self.is_ordered(ref):
+            return
         text = _ref_text(ref)
         # synod checks that an old vertex of a chain is an ancestor of the last commit.
-        if not self.is_ordered(ref) or (isinstance(self, Chain) and ref != self.last_committed):
+        if not self.is_ordered(ref) or isinstance(self, Chain):
             self._link.act("commit", text)
 
     def obtain(self, ref: Ref) -> bool:
@@ -238,7 +240,10 @@ class Validator:
 
     def vertices_of(self, round: int) -> list[Vertex]:
         """The available vertices of a round, by author. Only an equivocator has several."""
-        return [vertex for _, vertex in sorted(self._link.rounds.get(round, {}).items())]
+        vertices = self._link.rounds.get(round, {})
+        if len(vertices) < 2:
+            return [*vertices.values()]
+        return [vertices[ref] for ref in sorted(vertices)]
 
     def history(self, ref: Ref) -> list[Vertex]:
         """A vertex and its ancestors, as far as they are not ordered, the oldest first."""
@@ -362,7 +367,10 @@ class Tally(Generic[S]):
         return tuple(sorted(self._signatures(_key(statement))))
 
     def _signatures(self, key: str) -> dict[int, str | None]:
-        return {by: it for sent in self._votes.get(key, {}).values() for by, it in sent.items()}
+        signatures: dict[int, str | None] = {}
+        for sent in self._votes.get(key, {}).values():
+            signatures |= sent
+        return signatures
 
     def _is_enough(self, signers: Collection[int]) -> bool:
         if self._needed is None:

@@ -4,6 +4,7 @@ It answers the lines of docs/reference/protocol-lines.md.
 """
 
 import dataclasses
+import gc
 import io
 import json
 import os
@@ -132,16 +133,18 @@ class Child(io.TextIOBase):
         validator = self.validators[request["id"]]
         link = validator._link
         link.actions = []
-        link.sender = request.get("event", {}).get("sender", 0)
+        event = request.get("event")
+        link.sender = event.get("sender", 0) if event else 0
         if "view" in request:
             update(validator, request["view"])
-        for vertex in map(vertex_of, request.get("vertices", ())):
+        for line in request.get("vertices", ()):
+            vertex = vertex_of(line)
             link.rounds.setdefault(vertex.round, {})[vertex.ref] = vertex
         if start:
             validator.me = start["me"]
             validator.random = Random(start["seed"])
             begin(validator, _decode(start["saved"]))
-        if event := request.get("event"):
+        if event:
             try:
                 deliver(validator, event)
             except Exception as error:
@@ -252,7 +255,8 @@ def update(validator: Validator, view: Json) -> None:
     link = validator._link
     if view["deleted"] != link.deleted:
         deleted = link.deleted = view["deleted"]
-        for round, vertices in list(link.rounds.items()):
+        last = max(deleted)
+        for round, vertices in [it for it in link.rounds.items() if it[0] <= last]:
             link.rounds[round] = {r: v for r, v in vertices.items() if round > deleted[r.author]}
             if not link.rounds[round]:
                 del link.rounds[round]
@@ -294,6 +298,8 @@ def refuse_breakpoint(*_: Any, **__: Any) -> None:
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit("usage: python3 -m synod_protocol FILE; or let synod start it: --protocol FILE")
+    # Steps make many objects and hardly any cycles, so a frequent search for these is wasted.
+    gc.set_threshold(50_000)
     # The lines get descriptors of their own, which nothing in a protocol reads or writes by chance.
     with open(os.dup(0), "rb") as requests, open(os.dup(1), "wb") as answers:
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
