@@ -241,7 +241,12 @@ impl Jolteon {
         if self.must_propose(round, cx)
             && let Some(oldest) = cx.history(qc.statement).first()
         {
-            self.propose(round, Certificates { qc: oldest.data.qc.clone(), tc: tc.clone() }, cx);
+            let old = &oldest.data.qc;
+            // Who overlooks what the TC reports would also vote for a block that drops commits.
+            let is_given_away = tc.iter().any(|(_, it)| it.statement.high_qc_round > old.round());
+            let is_odd_turn = round / cx.count() as u64 % 2 == 1;
+            let qc = if is_given_away && is_odd_turn { Quorum::default() } else { old.clone() };
+            self.propose(round, Certificates { qc, tc: tc.clone() }, cx);
         }
     }
 }
