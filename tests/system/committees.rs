@@ -1,11 +1,14 @@
 //! What the replica does for every engine with validators, in the simulator.
 
-use std::process::Command;
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::thread;
 
 use serde_json::Value;
 use synod_lab::check::{measured, twins};
 
-use crate::support::{json, program};
+use crate::support::{PATIENCE, Running, json, program};
 
 const FINAL_AT_ONCE: [&str; 3] = ["pbft", "raft", "tendermint"];
 const WITH_VALIDATORS: [&str; 5] = ["pbft", "raft", "tendermint", "slots", "gasper"];
@@ -189,7 +192,7 @@ fn tolerated_twins_fork_nothing_in_two_thousand_seeds() {
 
 fn tolerated_twins_never_fork(seeds: u64) {
     synod_engines::register_all();
-    std::thread::scope(|scope| {
+    thread::scope(|scope| {
         for engine in BYZANTINE.into_iter().chain(["gasper"]) {
             scope.spawn(move || {
                 assert_eq!(twins(engine, 4, 1, 0..seeds), None, "{engine}");
@@ -197,6 +200,19 @@ fn tolerated_twins_never_fork(seeds: u64) {
             });
         }
     });
+}
+
+#[test]
+fn a_redirected_swarm_writes_its_progress_as_lines() {
+    let mut command = Command::new(program());
+    command.args("swarm --consensus raft --nodes 3 --jobs 1 --seeds 1000000".split(' '));
+    command.stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut swarm = Running(command.spawn().expect("the program starts"));
+    let errors = BufReader::new(swarm.0.stderr.take().expect("it is piped"));
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || sender.send(errors.lines().map_while(Result::ok).next()));
+    let line = receiver.recv_timeout(PATIENCE).expect("it writes").expect("it still runs");
+    assert!(line.starts_with("progress: ") && line.contains(" of 1000000 seeds in "), "{line}");
 }
 
 #[test]
