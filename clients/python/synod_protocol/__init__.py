@@ -77,6 +77,8 @@ class Signed(Generic[S]):
     statement: S
     signers: tuple[int, ...] = ()
     _signatures: tuple[str | None, ...] = field(default=(), compare=False, repr=False)
+    # It is no field, so that `dataclasses.replace` does not pass it on to another statement.
+    _known: ClassVar["_Statement | None"] = None
 
 
 class Invalid(Exception):  # noqa: N818
@@ -167,7 +169,10 @@ class Validator:
 
     def is_quorum(self, validators: Iterable[int]) -> bool:
         """Whether these are enough to decide: by default 2f + 1 of 3f + 1."""
-        return sum(map(self.stakes.__getitem__, set(validators))) >= self.quorum
+        stake = 0
+        for validator in set(validators):
+            stake += self.stakes[validator]
+        return stake >= self.quorum
 
     def is_blocking(self, validators: Iterable[int]) -> bool:
         """Whether every quorum has one of these: f + 1 of 3f + 1."""
@@ -204,11 +209,12 @@ class Validator:
         """Says which round this validator is in. A new round starts the timer again."""
         link = self._link
         leader = self.leader(round) if leader is None else leader
+        if link.round == (round, leader):
+            return
         if link.round is None or link.round[0] != round:
             self.timeouts = 0
-        if link.round != (round, leader):
-            link.round = (round, leader)
-            link.act("round", {"number": round, "leader": leader})
+        link.round = (round, leader)
+        link.act("round", {"number": round, "leader": leader})
 
     # Vertices. One is available once its transactions and ancestors are on this validator's disk.
 
@@ -343,24 +349,23 @@ class Tally(Generic[S]):
         # push out only what it has sent itself.
         self._votes: dict[str, dict[int, dict[int, str | None]]] = {}
         self._latest: dict[int, deque[str]] = {}
+        self._certified: set[str] = set()
 
     def add(self, vote: Signed[S]) -> Signed[S] | None:
         """Returns the certificate if this is its last vote. Later votes are ignored."""
-        known = _known(vote)
-        key = known.key if known else _key(vote.statement)
-        signatures = self._signatures(key)
-        if not vote.signers or self._is_enough(signatures):
+        key = vote._known.key if vote._known else _key(vote.statement)
+        if key in self._certified or not vote.signers:
             return None
-        new = dict(zip(vote.signers, vote._signatures, strict=True))
         sender = self._validator._link.sender
         if sender not in self._votes.get(key, ()):
             self._make_room(sender, key)
-        self._votes.setdefault(key, {}).setdefault(sender, {}).update(new)
-        signatures.update(new)
+        sent = self._votes.setdefault(key, {}).setdefault(sender, {})
+        sent.update(zip(vote.signers, vote._signatures, strict=True))
+        signatures = self._signatures(key)
         if not self._is_enough(signatures):
             return None
-        signers = tuple(sorted(signatures))
-        return Signed(vote.statement, signers, tuple(signatures[each] for each in signers))
+        self._certified.add(key)
+        return _signed(vote.statement, sorted(signatures.items()), vote._known)
 
     def voters(self, statement: S) -> tuple[int, ...]:
         """The validators that have voted for a statement."""
@@ -383,6 +388,8 @@ class Tally(Generic[S]):
         if len(latest) > _VOTES_KEPT:
             oldest = latest.popleft()
             del self._votes[oldest][sender]
+            if oldest in self._certified and not self._is_enough(self._signatures(oldest)):
+                self._certified.remove(oldest)
             if not self._votes[oldest]:
                 del self._votes[oldest]
 
@@ -440,12 +447,11 @@ def _encode(value: Any) -> Any:
     if kind is Ref:
         return _ref_text(value)
     if kind is tuple:
-        return [_encode(item) for item in value]
+        return list(map(_encode, value))
     if kind is Signed:
-        if known := _known(value):
-            return known.json
-        by = [list(pair) for pair in zip(value.signers, value._signatures, strict=True)]
-        return {"signed": _encode(value.statement), "by": by}
+        statement = value._known.json if value._known else _encode(value.statement)
+        by = list(map(list, zip(value.signers, value._signatures, strict=True)))
+        return {"signed": statement, "by": by}
     if _CLASSES.get(kind.__name__) is kind:
         names = _field_names(kind.__name__)
         return {kind.__name__: [_encode(getattr(value, name)) for name in names]}
@@ -470,7 +476,7 @@ def _decode(json: Any) -> Any:
     if kind is str:
         return _parse_ref(json) if json.startswith("@") else json
     if kind is list:
-        return tuple([_decode(item) for item in json])
+        return tuple(map(_decode, json))
     if kind is not dict:
         return json
     if "signed" in json:
@@ -486,40 +492,39 @@ def _decode(json: Any) -> Any:
     return value
 
 
-class _Decoded(NamedTuple):
-    """A signed value that cannot change, so that all its receivers can share it."""
+class _Statement(NamedTuple):
+    """A statement that cannot change, so that all its votes and certificates can share it."""
 
-    signed: Signed[Any]
+    value: Any
     json: Any
     key: str
 
 
-_DECODED: dict[tuple[str | None, ...], _Decoded] = {}
-"""The latest ones by their signatures. A vote reaches many validators, and a certificate often."""
-_DECODED_MAX = 1024
-
-
-def _known(signed: Signed[Any]) -> _Decoded | None:
-    known = _DECODED.get(tuple(signed._signatures))
-    return known if known and known.signed is signed else None
+_STATEMENTS: dict[str, _Statement] = {}
+"""The latest ones, by the text of their JSON."""
+_STATEMENTS_MAX = 1024
 
 
 def _decode_signed(json: Any) -> Signed[Any]:
-    signatures = tuple([signature for _, signature in json["by"]])
-    known = _DECODED.get(signatures)
-    if known and known.json == json:
-        return known.signed
+    text = repr(json["signed"])
+    if known := _STATEMENTS.get(text):
+        return _signed(known.value, json["by"], known)
     statement = _decode(json["signed"])
     encoded = _encode(statement)
     if encoded != json["signed"]:
         raise ValueError("the signatures would not fit the statement when it is passed on")
-    signed = Signed(statement, tuple([signer for signer, _ in json["by"]]), signatures)
-    if signatures and _is_frozen(statement):
-        if len(_DECODED) == _DECODED_MAX:
-            _DECODED.clear()
-        _DECODED[signatures] = _Decoded(
-            signed, {"signed": encoded, "by": json["by"]}, repr(encoded)
-        )
+    if _is_frozen(statement):
+        if len(_STATEMENTS) == _STATEMENTS_MAX:
+            _STATEMENTS.clear()
+        known = _STATEMENTS[text] = _Statement(statement, encoded, repr(encoded))
+    return _signed(statement, json["by"], known)
+
+
+def _signed(statement: S, by: Sequence[Any], known: _Statement | None) -> Signed[S]:
+    """`by` has pairs of a signer and its signature."""
+    signed: Signed[S] = object.__new__(Signed)
+    signers, signatures = zip(*by, strict=True) if by else ((), ())
+    vars(signed).update(statement=statement, signers=signers, _signatures=signatures, _known=known)
     return signed
 
 
@@ -527,6 +532,8 @@ def _is_frozen(value: Any) -> bool:
     """Whether no validator can change a value, or tell it from an equal one."""
     kind = type(value)
     if value is None or kind in (Ref, int, str, bool):
+        return True
+    if kind is Signed and value._known:
         return True
     if kind is tuple:
         return all(map(_is_frozen, value))

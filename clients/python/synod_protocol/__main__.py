@@ -8,10 +8,12 @@ import gc
 import io
 import json
 import os
+import re
 import sys
 import time
 import traceback
 from collections.abc import Callable, Sequence
+from functools import lru_cache
 from random import Random
 from types import ModuleType
 from typing import Any
@@ -25,6 +27,7 @@ from synod_protocol import (
     Vertex,
     _decode,
     _field_names,
+    _is_frozen,
     _Link,
     _parse_ref,
 )
@@ -276,19 +279,45 @@ def deliver(validator: Validator, event: Json) -> None:
         validator.on_timer()
         return
     try:
-        try:
-            vertices = [vertex_of(event["vertex"])] if event["vertex"] else []
-            values = [*vertices, *_decode(event["body"])]
-        except MALFORMED as error:
-            raise Invalid("it is malformed") from error
+        values = event.get("values") or values_of(event)
         getattr(validator, "on_" + event["kind"])(event["sender"], *values)
     except Invalid as error:
         validator._link.act("reject", str(error))
 
 
+def values_of(message: Json) -> tuple[Any, ...]:
+    """The arguments of its handler. If they cannot change, it keeps them for the next receiver."""
+    try:
+        vertex = vertex_of(message["vertex"]) if message["vertex"] else None
+        body = tuple(_decode(message["body"]))
+    except MALFORMED as error:
+        raise Invalid("it is malformed") from error
+    values = (vertex, *body) if vertex else body
+    if _is_frozen(body) and (not vertex or _is_frozen(vertex.data)):
+        message["values"] = values
+    return values
+
+
 def vertex_of(line: Json) -> Vertex:
     parents = tuple(map(_parse_ref, line["parents"]))
     return Vertex(_parse_ref(line["ref"]), parents, _decode(line["data"]))
+
+
+def parse(line: str) -> Any:
+    """Most steps bring only a message, which other validators have just received too."""
+    if found := ONLY_EVENT.match(line):
+        return {"call": "step", "id": int(found[1]), "event": parse_event(line[found.end() :])}
+    return DECODER.raw_decode(line)[0]
+
+
+@lru_cache(maxsize=64)
+def parse_event(text: str) -> Any:
+    return DECODER.raw_decode(text)[0]
+
+
+DECODER = json.JSONDecoder()
+# synod writes the event last.
+ONLY_EVENT = re.compile(r'\{"call":"step","id":(\d+),"event":')
 
 
 def refuse_breakpoint(*_: Any, **__: Any) -> None:
@@ -306,10 +335,9 @@ def main() -> None:
         os.dup2(2, 1)
         child = Child(sys.argv[1])
         encode = json.JSONEncoder(separators=(",", ":"), check_circular=False, default=repr).encode
-        decode = json.JSONDecoder().raw_decode
         idle = encode(IDLE).encode() + b"\n"
         for line in requests:
-            answer = child.answer(decode(line.decode())[0])
+            answer = child.answer(parse(line.decode()))
             answers.write(idle if answer == IDLE else encode(answer).encode() + b"\n")
             answers.flush()
 

@@ -8,13 +8,15 @@ import subprocess
 import time
 import venv
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from synod_client.program import find_program
-from synod_protocol import Chain, Ref, Signed, Tally, _decode, _Link
+from synod_protocol import Chain, Ref, Signed, Tally, _decode, _encode, _Link
+from synod_protocol.__main__ import deliver, parse
 
 CLIENTS = Path(__file__).resolve().parents[2]
 EXAMPLES = CLIENTS / "python/examples/protocols"
@@ -206,17 +208,35 @@ def test_a_byzantine_voter_cannot_spoil_a_tally() -> None:
         add(0, 1, Ref(old_round, 0, "a"))
     assert add(2, 2, block) is None
     assert add(3, 3, block).signers == (1, 2, 3)
+    assert add(0, 0, block) is None
     with pytest.raises(ValueError, match="would not fit"):
         _decode({"signed": "@ 99/0/a", "by": []})
 
 
 def test_receivers_share_only_signed_values_that_cannot_change() -> None:
     vote = {"signed": [1, 2], "by": [[0, "a"]]}
-    assert _decode(vote) is _decode(vote)
+    assert _decode(vote).statement is _decode({**vote, "by": [[1, "b"]]}).statement
+    assert _encode(replace(_decode(vote), statement=3))["signed"] == 3
     assert _decode({**vote, "signed": [1, 3]}).statement == (1, 3)
     mutable = {"signed": [{"list": [1]}], "by": [[0, "b"]]}
     _decode(mutable).statement[0].append(2)
     assert _decode(mutable).statement == ([1],)
+
+
+def test_a_receiver_that_changes_a_message_does_not_change_it_for_the_next() -> None:
+    class Appender(Chain):
+        def on_note(self, sender, items):
+            self.items = items
+            items.append(2)
+
+    event = dict(type="message", sender=0, kind="note", vertex=None, body=[{"list": [1]}])
+    for id in (1, 2):
+        step = {"call": "step", "id": id, "event": event}
+        request = parse(json.dumps(step, separators=(",", ":")))
+        assert request == step
+        receiver = Appender()
+        deliver(receiver, request["event"])
+        assert receiver.items == [1, 2]
 
 
 def test_a_protocol_runs_in_the_environment_of_the_program(tmp_path: Path) -> None:
