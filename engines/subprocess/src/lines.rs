@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::de::{self, DeserializeOwned};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use synod_collections::Collect;
 use synod_consensus::engine::EngineFields;
 use synod_ordering::{Ref, ValidatorId};
@@ -52,6 +53,7 @@ pub(crate) struct Step<'a> {
     pub(crate) view: Option<&'a View>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) vertices: Vec<VertexLine>,
+    /// It must be the last field, where the library for Python looks for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) event: Option<Event>,
 }
@@ -82,7 +84,12 @@ pub(crate) struct View {
 #[derive(Debug, Serialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
 pub(crate) enum Event {
-    Message { sender: ValidatorId, kind: &'static str, vertex: Option<VertexLine>, body: Json },
+    Message {
+        sender: ValidatorId,
+        kind: &'static str,
+        vertex: Option<VertexLine>,
+        body: Box<RawValue>,
+    },
     Timer,
 }
 
@@ -91,7 +98,7 @@ pub(crate) struct VertexLine {
     #[serde(rename = "ref")]
     pub(crate) reference: RefText,
     pub(crate) parents: Vec<RefText>,
-    pub(crate) data: Json,
+    pub(crate) data: Box<RawValue>,
 }
 
 /// The answer to `hello`.

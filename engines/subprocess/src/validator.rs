@@ -143,7 +143,7 @@ impl<const IS_DAG: bool> Ordering for Remote<IS_DAG> {
             self.memory.learn(&message, cx.me());
         }
         let vertex = message.vertex.as_ref().map(line_of);
-        let event = Event::Message { sender, kind, vertex, body: message.body.json() };
+        let event = Event::Message { sender, kind, vertex, body: message.body.text() };
         match self.step(Some(event), cx) {
             Some(_) if !is_own => Err(Reject::Malformed),
             Some(reason) if self.adversary.is_none() && !lies => {
@@ -345,6 +345,6 @@ fn line_of(vertex: &Vertex<Value>) -> VertexLine {
     VertexLine {
         reference: RefText(vertex.reference()),
         parents: vertex.parents.iter().copied().map(RefText).collect(),
-        data: vertex.data.json(),
+        data: vertex.data.text(),
     }
 }

@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 
 use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value as Json, json};
 use synod_collections::SharedSort;
 use synod_consensus::engine::{
@@ -29,6 +30,11 @@ pub(crate) struct Value(Arc<Content>);
 #[derive(Serialize, Deserialize)]
 struct Content {
     tokens: Vec<Token>,
+    /// Whether this process has made the tokens, which are then canonical.
+    #[serde(skip)]
+    is_local: bool,
+    #[serde(skip)]
+    text: OnceLock<Box<RawValue>>,
     /// Simulated receivers share a value, so only the first checks it.
     #[serde(skip)]
     verified: Verified,
@@ -67,6 +73,8 @@ impl Value {
         })?;
         Ok(Self(Arc::new(Content {
             tokens,
+            is_local: true,
+            text: OnceLock::new(),
             verified: Verified::default(),
             verdict: OnceLock::new(),
         })))
@@ -76,7 +84,7 @@ impl Value {
     pub(crate) fn verify(&self, cx: &mut Context<'_>) -> Result<(), Reject> {
         let tokens = &self.0.tokens;
         cx.verify_once(&self.0.verified, (), |cx| {
-            if !is_canonical(tokens) {
+            if !self.0.is_local && !is_canonical(tokens) {
                 return Err(Reject::Malformed);
             }
             for (index, token) in tokens.iter().enumerate() {
@@ -98,6 +106,12 @@ impl Value {
     /// The value as the child reads it. It is null if it is malformed.
     pub(crate) fn json(&self) -> Json {
         build(&mut self.0.tokens.iter(), DEPTH_MAX).unwrap_or_default()
+    }
+
+    /// The text of [`json`](Self::json). It is written once for all simulated receivers.
+    pub(crate) fn text(&self) -> Box<RawValue> {
+        let write = || to_raw_value(&self.json()).expect("the keys of all maps are strings");
+        self.0.text.get_or_init(write).clone()
     }
 
     /// Whether the vertex with this data is valid. Of its simulated receivers, only the first asks.
