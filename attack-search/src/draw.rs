@@ -198,8 +198,10 @@ impl<'a> Draw<'a> {
         self.attempt.moves.push(step);
     }
 
+    /// Mostly an early one. The rounds before it only cost time, since any node can be the victim.
     fn first_round(&mut self) -> u64 {
-        2 + self.rng.below(self.cycle() + 2)
+        let choices = if self.chance(80) { 2 } else { self.cycle() + 2 };
+        2 + self.rng.below(choices)
     }
 
     /// The number of rounds in which all validators lead, or enough of a large network.
