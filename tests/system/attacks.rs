@@ -100,6 +100,13 @@ async fn an_attack_reports_the_share_that_it_had_and_warns_if_that_is_not_the_wi
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_attack_with_too_little_time_still_has_an_outcome() {
+    let net = Net::up(3, configure_fast_blocks).await;
+    let report = net.synod_json(&["attack", "double-spend", "-z", "50", "--timeout", "10ms"]);
+    assert_eq!(report["runs"][0]["outcome"], "undelivered", "{report:#}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_share_of_no_hash_rate_is_refused() {
     let net = Net::up(2, |settings| settings.hash_rate = 0).await;
     let output = net.synod(&["attack", "double-spend", "--share", "0.3", "--timeout", "1s"]);

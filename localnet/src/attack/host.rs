@@ -128,7 +128,7 @@ impl<'a> Host<'a> {
     }
 
     fn timed_out(&self, timeout: Timeout) -> LocalnetError {
-        let limit = self.attack.params.limit;
+        let limit = self.attack.params.wait_max();
         LocalnetError::TimedOut { what: timeout.to_string(), limit, log: Vec::new() }
     }
 
@@ -235,7 +235,7 @@ impl<'a> Host<'a> {
     }
 
     async fn begin(&mut self) -> Result<Payments, LocalnetError> {
-        let pair = self.network.conflicting_payments(self.attack.params.limit).await?;
+        let pair = self.network.conflicting_payments(self.attack.params.wait_max()).await?;
         let payments = Payments::new([pair.payment.id(), pair.rival.id()], PRICE);
         if let Some(journal) = &mut self.journal {
             journal.step.set_payments(payments);

@@ -26,7 +26,7 @@ pub(super) static MODEL: Model = Model {
     name: "majority",
     about: "The attacker mines a secret branch, and publishes it when it is longer. THEORY is \
             Rosenfeld's model for this attacker, who may give up. With blocks at fixed times it is \
-            Nakamoto's, which understates the risk.",
+            Nakamoto's, which understates the risk after many confirmations.",
     makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[

@@ -130,7 +130,7 @@ pub struct Params {
     /// The number of confirmations after which the merchant delivers. Against twins, it waits for a
     /// final block instead.
     pub confirmations: u64,
-    /// The attacker gives up when its branch is this many blocks behind.
+    /// After delivery, the attacker gives up when its branch is this many blocks behind.
     pub give_up: u64,
     /// The number of validators that run twice. By default, as many as it takes.
     pub colluders: Option<usize>,
@@ -139,8 +139,7 @@ pub struct Params {
     /// The least time for which twins wait for their final blocks, within the `limit`. They wait
     /// longer if the engine's timeouts call for it.
     pub finality_wait_min: Duration,
-    /// The time limit of a double spend. The preparations of any attack, and the wait until the
-    /// nodes agree afterwards, may each take as long.
+    /// The time limit of a double spend.
     pub limit: Duration,
     /// How long an attack on the rewards lasts at most.
     pub duration: Duration,
@@ -165,6 +164,12 @@ impl Params {
             duration: Duration::from_secs(600),
             blocks: 100,
         }
+    }
+
+    /// How long the preparations of any attack may take, and the wait until the nodes agree
+    /// afterwards: the [`limit`](Self::limit), but at least a minute.
+    pub fn wait_max(&self) -> Duration {
+        self.limit.max(Duration::from_secs(60))
     }
 }
 

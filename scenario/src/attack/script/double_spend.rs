@@ -15,7 +15,7 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         stage.begin().await;
         match steps(&mut stage).await? {
             End::NotStarted if stage.is_called_off() => break End::GaveUp,
-            End::NotStarted if stage.now() > stage.attack.params.limit => {
+            End::NotStarted if stage.now() > stage.attack.params.wait_max() => {
                 return Err(Timeout { awaited: "a secret branch that the others do not overtake" });
             }
             End::NotStarted => {
@@ -97,7 +97,7 @@ pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
         Some(chance) if !is_twins => (
             "",
             format!(
-                " If it really has that share, {} of such attempts succeed by theory.",
+                " With that share and enough time, {} of such attempts succeed by theory.",
                 percent(chance)
             ),
         ),
@@ -112,7 +112,10 @@ pub(super) fn setting(attack: &Attack, gives_up: &str) -> String {
 /// When an attacker gives up whose branch races another.
 pub(super) fn when_behind(attack: &Attack) -> String {
     let blocks = counted(attack.params.give_up, "block");
-    format!("when its branch is {blocks} behind, or {}", at_limit(attack))
+    format!(
+        "when its branch is {blocks} behind once the merchant has delivered, or {}",
+        at_limit(attack)
+    )
 }
 
 /// When any attacker gives up.

@@ -31,7 +31,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.tell("all of the merchant's connections lead to the attacker").await;
     stage.submit(&[stage.merchant], Spend::Payment).await;
     stage.submit(&others, Spend::Rival).await;
-    let is_delivered = stage.wait_for_delivery().await;
+    let is_delivered = stage.wait_for_delivery(stage.witness()).await;
     if is_delivered {
         // Each further block would defend the payment that the attacker wants to reverse.
         stage.pause_mining(true).await;

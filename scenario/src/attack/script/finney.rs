@@ -41,7 +41,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         stage.wait().await;
     }
     stage.pay_merchant().await;
-    if !stage.wait_for_delivery().await {
+    if !stage.wait_for_delivery(stage.attackers[0]).await {
         stage.count_blocks().await;
         return Ok(End::GaveUp);
     }

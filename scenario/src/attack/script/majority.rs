@@ -49,7 +49,8 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
 /// Pays the merchant, and publishes the secret branch after the delivery, once it is heavier.
 pub(super) async fn pay_and_race(stage: &mut Stage) -> End {
     stage.pay_merchant().await;
-    if stage.wait_for_delivery().await && stage.wait_for_heavier_branch(stage.attackers[0]).await {
+    let attacker = stage.attackers[0];
+    if stage.wait_for_delivery(attacker).await && stage.wait_for_heavier_branch(attacker).await {
         stage.publish_branch().await;
         return End::Completed;
     }

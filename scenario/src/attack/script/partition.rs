@@ -97,7 +97,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         let is_lead_enough = !has_validators || other.height >= merchant.height + LEAD_MIN;
         wins_by_votes || (other.weight > merchant.weight && is_lead_enough)
     };
-    let is_delivered = stage.wait_for_delivery().await;
+    let is_delivered = stage.wait_for_delivery(far[0]).await;
     if is_delivered && wins_by_votes {
         wait_for_votes(stage, since).await;
     }

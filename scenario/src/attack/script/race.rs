@@ -40,7 +40,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         stage.tell("the merchant's node already has the conflicting transaction").await;
         return Ok(End::GaveUp);
     }
-    let is_delivered = stage.wait_for_delivery().await;
+    let is_delivered = stage.wait_for_delivery(stage.witness()).await;
     stage.count_blocks().await;
     Ok(End::completed_if(is_delivered))
 }

@@ -80,7 +80,7 @@ impl Stage {
             honest: peers.filter(|peer| !attackers.contains(peer)).collect(),
             merchant: attack.target.merchant,
             book: DeliveryBook::new(attack.params.confirmations),
-            wait_max: attack.params.limit,
+            wait_max: attack.params.wait_max(),
             attack,
             attackers,
             watched,
@@ -332,8 +332,8 @@ impl Stage {
     }
 
     /// Returns false if the merchant's node confirms the conflicting transaction first, or after
-    /// the time limit.
-    pub(super) async fn wait_for_delivery(&mut self) -> bool {
+    /// the time limit. The node `other` is on the side of the conflicting transaction.
+    pub(super) async fn wait_for_delivery(&mut self, other: usize) -> bool {
         loop {
             let NodeState { payment, rival, .. } = self.poll_merchant().await;
             if self.merchant_wait.is_some() {
@@ -352,6 +352,7 @@ impl Stage {
                     payment.confirmations
                 );
                 self.give_up_after(limit, &lack).await;
+                self.abandoned_depth = Some(self.depth_to(other).await).filter(|depth| *depth > 0);
                 return false;
             }
             self.wait().await;

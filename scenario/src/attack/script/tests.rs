@@ -48,6 +48,19 @@ fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u6
     }
 }
 
+#[test]
+fn a_branch_that_wins_after_the_time_limit_has_its_depth() {
+    let scenario = Scenario::parse(MINERS).expect("the scenario is valid");
+    let target = simulated::target(&scenario, 0).expect("the chain is valid");
+    let limit = Duration::from_secs(3_000);
+    let params = Params { confirmations: 100, limit, ..Params::of(&target.chain) };
+    let attack = Attack::new(Strategy::named("majority").expect("it exists"), target, params);
+    let news = play(&scenario, &attack.expect("it applies"), (2..10).collect(), 1);
+    let News::Ended(Ok(ended)) = news else { panic!("{news:?}") };
+    assert_eq!(ended.outcome, Outcome::Undelivered);
+    assert!(ended.reorganisation > 0, "{ended:#?}");
+}
+
 /// Plays an attack to its end, and returns the last news.
 fn play(scenario: &Scenario, attack: &Attack, attackers: Vec<usize>, seed: u64) -> News {
     let mut play = SimulatedTry::new(attack, attackers, vec![0, 1], Time::ZERO);

@@ -99,7 +99,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         abandon(stage).await?;
         return Ok(End::GaveUp);
     }
-    let is_delivered = stage.wait_for_delivery().await;
+    let is_delivered = stage.wait_for_delivery(stage.witness()).await;
     let depth = stage.depth_to(stage.witness()).await;
     stage.hide_attacker().await;
     stage

@@ -77,7 +77,7 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
         (2.., _) => conclusion += &format!(" {}.", page::summary(report)),
         (1, Some(chance)) if !report.forks_final_blocks && report.undone == 0 && chance > 0.5 => {
             conclusion += " The attacker had bad luck, or too little time; try again, or with a \
-                           larger `--share`.";
+                           larger `--share` or `--timeout`.";
         }
         (1, Some(chance)) if report.undone == 1 && chance < 0.5 => {
             conclusion += " The attacker was lucky; `--runs 20` shows how often it is.";
