@@ -33,6 +33,7 @@ fn fork(fork: &Fork) -> Vec<String> {
     let common = fork.common.as_ref().map(|name| format!(", from their common block {name}"));
     let mut lines = vec![format!("The two branches{}:", common.unwrap_or_default())];
     lines.push("  A validator also hears itself. Messages still under way are not heard.".into());
+    lines.push("  A lost message counts as heard if it arrives when it is sent again.".into());
     for (branch, number) in fork.branches.iter().zip(1..) {
         lines.push(format!("  Branch {number}:"));
         lines.extend(branch.blocks.iter().flat_map(block));

@@ -68,7 +68,7 @@ pub(super) fn report(
     paragraphs.push(network_text(network, plan));
     paragraphs.extend(findings.attack.as_ref().map(|attack| defence(report, attack, plan)));
     if let Some(violation) = &findings.violation {
-        paragraphs.push(violation_text(violation, report.violation_file.as_deref()));
+        paragraphs.push(violation_text(violation, findings, report.violation_file.as_deref()));
         // Beside an attack, a failed check mostly shows the same flaw again. Its replay tells it.
         if violation.is_fork || findings.attack.as_ref().is_none_or(|it| it.diagnosis.is_none()) {
             paragraphs.extend(violation.diagnosis.iter().map(ToString::to_string));
@@ -325,7 +325,7 @@ fn verdict(findings: &Findings, faulty: &[u32], is_tolerated: bool, plan: &Scena
     )
 }
 
-fn violation_text(violation: &Violation, file: Option<&str>) -> String {
+fn violation_text(violation: &Violation, findings: &Findings, file: Option<&str>) -> String {
     let Violation { found_at, reason, .. } = violation;
     let what = if violation.is_assertion { "an assertion" } else { "a check of the engine" };
     let run = match found_at {
@@ -334,6 +334,8 @@ fn violation_text(violation: &Violation, file: Option<&str>) -> String {
     };
     let heading = if violation.is_fork {
         format!("{run}, the engine forked:\n{reason}")
+    } else if *found_at > 0 && findings.attack.as_ref().is_some_and(|it| it.found_at == *found_at) {
+        format!("In the same run, before it was shrunk, {what} failed too:\n{reason}")
     } else {
         format!("{run}, {what} failed, which need not mean a fork:\n{reason}")
     };
