@@ -22,7 +22,7 @@ use super::signals::{unless_interrupted, wait_for_signal};
 use super::tx::show::Subject;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{render, short};
+use crate::shell::{render, short, write_remark};
 use crate::units;
 
 /// `synod mine`.
@@ -159,7 +159,15 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
     let to = context.wallets().resolve(&args.to)?.address;
     let (network, _lock) = locked_network(context).await?;
     let side = network.side().await?;
-    let receipt = play::fund(&network, &side, to, args.amount).await?;
+    let paid = play::fund(&network, &side, to, args.amount).await;
+    if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
+        write_remark(
+            "note",
+            "one test wallet pays the whole amount; fund in several steps, or create the network \
+             with richer `[[wallets]]` in `up --config`",
+        );
+    }
+    let receipt = paid?;
     report(context, &side, &receipt, || {
         let height =
             receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));

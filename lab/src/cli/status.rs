@@ -91,6 +91,9 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     }
     let table = layout::table(shell, &header, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
+        (Some(_), Some(height)) if network.peers.iter().any(|peer| peer.status.is_none()) => {
+            format!("the nodes that answer agree on the tip at height {height}")
+        }
         (Some(_), Some(height)) => format!("all nodes agree on the tip at height {height}"),
         (None, Some(_)) => {
             "the nodes have different tips; `synod chain --tree` shows the branches".to_owned()

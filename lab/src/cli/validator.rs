@@ -126,7 +126,7 @@ impl fmt::Display for Quorum {
             write!(out, " until the first of the planned `changes`")?;
         }
         match crashes_max {
-            0 => write!(out, ", so one crash can end it."),
+            0 => write!(out, ", so the chain can stall while one is down."),
             count => write!(out, ", so any {count} may crash."),
         }
     }

@@ -246,7 +246,7 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::Votes) => (
                 StatusCode::CONFLICT,
                 "votes",
-                "submit a transaction and ask for one block, without options; or use pow or pos",
+                "ask without a count or options, while a transaction waits; or use pow or pos",
             ),
             MineError::Draft(DraftError::Parent) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
@@ -274,7 +274,7 @@ impl From<MineError> for Failure {
             MineError::NoPayments => (
                 StatusCode::CONFLICT,
                 ErrorCode::NoPayments.name(),
-                "submit a transaction to this node first",
+                "submit a transaction first, here or at a node that reaches this one",
             ),
             MineError::Past => (
                 StatusCode::UNPROCESSABLE_ENTITY,

@@ -23,7 +23,7 @@ pub struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
     /// When this node makes blocks. `None` if the chain is not a devnet.
-    mine: Option<MineWhen>,
+    pub(super) mine: Option<MineWhen>,
     /// The transactions that get a block because they have arrived. Those that a reorganisation
     /// returns get none.
     arrived: BTreeSet<TxId>,

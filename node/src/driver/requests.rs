@@ -54,6 +54,7 @@ impl Driver {
                             },
                             mining_paused: self.parts.info.mining_paused
                                 || self.parts.minting_hold.is_some(),
+                            mine: self.parts.play.mine,
                             clock_wait: self.parts.info.clock_wait,
                         },
                     ),

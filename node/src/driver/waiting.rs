@@ -7,6 +7,7 @@ use synod_machine::Time;
 
 use super::clock;
 use crate::api::types::{ClockWait, WaitingFor, WaitingInfo};
+use crate::config::MineWhen;
 use crate::handle::NodeInfo;
 
 /// What a replica's host knows of its timers, its clock and its miner.
@@ -14,6 +15,7 @@ pub(super) struct HostState<'a> {
     pub(super) now: Time,
     pub(super) deadline: &'a dyn Fn(Timer) -> Option<Time>,
     pub(super) mining_paused: bool,
+    pub(super) mine: Option<MineWhen>,
     pub(super) clock_wait: Option<ClockWait>,
 }
 
@@ -37,6 +39,10 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
     if is_drawing && host.mining_paused {
         let message = "mining is paused at this node, so it waits for blocks from its peers";
         return Some(WaitingInfo::new(WaitingFor::Others, message.to_owned()));
+    }
+    if waiting.reason == Reason::Request && host.mine == Some(MineWhen::Payments) {
+        let message = "a block is made for each transaction, and on demand; run `synod mine`";
+        return Some(WaitingInfo::new(WaitingFor::Request, message.to_owned()));
     }
     let reason = match waiting.reason {
         Reason::Disk => WaitingFor::Disk,

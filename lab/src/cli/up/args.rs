@@ -138,7 +138,7 @@ pub(in crate::cli) struct UpArgs {
     /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
     #[arg(long, value_name = "FIELD=VALUE", requires = "scenario", value_parser = units::assignment)]
     pub(super) set: Vec<(String, String)>,
-    /// A TOML file with settings; options override it
+    /// A TOML file with settings, such as `[[wallets]]` with their first coins; options override it
     #[arg(long, value_name = "FILE")]
     pub(super) config: Option<PathBuf>,
     /// Return when the network is ready and leave it running in the background
@@ -222,8 +222,9 @@ impl UpArgs {
         }
         if is_new && self.api_port.is_some() && self.mine.is_none() && self.seed.is_none() {
             warnings.push(
-                "`--api-port` implies `--mine`. For the engine's own pace, create a network \
-                 without it, and change `api_port` in its net.toml while it is down"
+                "`--api-port` implies `--mine`, so blocks come for transactions, and not by the \
+                 block time. For the engine's own pace, create a network without it, and change \
+                 `api_port` in its net.toml while it is down"
                     .to_owned(),
             );
         }

@@ -59,9 +59,11 @@ pub async fn reorganise(
         Ok::<_, LocalnetError>(MinedBlock { id: block.id, height: block.height })
     };
     let Some(fork) = height.0.checked_sub(depth).filter(|_| depth > 0) else {
-        return Err(LocalnetError::Check {
-            what: format!("`--depth` must be 1 to {height}, the chain's height"),
-        });
+        let what = match height.0 {
+            0 => "the chain has no block to replace yet; `synod mine` makes some".to_owned(),
+            _ => format!("`--depth` must be 1 to {height}, the chain's height"),
+        };
+        return Err(LocalnetError::Check { what });
     };
     let mut old = Vec::new();
     for height in fork + 1..=height.0 {
