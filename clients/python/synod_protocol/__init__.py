@@ -9,7 +9,7 @@ import dataclasses
 from collections import deque
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from random import Random
 from typing import Any, ClassVar, Generic, NamedTuple, TypeVar
 
@@ -77,8 +77,6 @@ class Signed(Generic[S]):
     statement: S
     signers: tuple[int, ...] = ()
     _signatures: tuple[str | None, ...] = field(default=(), compare=False, repr=False)
-    # It is no field, so that `dataclasses.replace` does not pass it on to another statement.
-    _known: ClassVar["_Statement | None"] = None
 
 
 class Invalid(Exception):  # noqa: N818
@@ -349,23 +347,22 @@ class Tally(Generic[S]):
         # push out only what it has sent itself.
         self._votes: dict[str, dict[int, dict[int, str | None]]] = {}
         self._latest: dict[int, deque[str]] = {}
-        self._certified: set[str] = set()
 
     def add(self, vote: Signed[S]) -> Signed[S] | None:
         """Returns the certificate if this is its last vote. Later votes are ignored."""
-        key = vote._known.key if vote._known else _key(vote.statement)
-        if key in self._certified or not vote.signers:
+        key = _key(vote.statement)
+        signatures = self._signatures(key)
+        if not vote.signers or self._is_enough(signatures):
             return None
+        new = dict(zip(vote.signers, vote._signatures, strict=True))
         sender = self._validator._link.sender
         if sender not in self._votes.get(key, ()):
             self._make_room(sender, key)
-        sent = self._votes.setdefault(key, {}).setdefault(sender, {})
-        sent.update(zip(vote.signers, vote._signatures, strict=True))
-        signatures = self._signatures(key)
+        self._votes.setdefault(key, {}).setdefault(sender, {}).update(new)
+        signatures.update(new)
         if not self._is_enough(signatures):
             return None
-        self._certified.add(key)
-        return _signed(vote.statement, sorted(signatures.items()), vote._known)
+        return _signed(vote.statement, sorted(signatures.items()))
 
     def voters(self, statement: S) -> tuple[int, ...]:
         """The validators that have voted for a statement."""
@@ -388,15 +385,14 @@ class Tally(Generic[S]):
         if len(latest) > _VOTES_KEPT:
             oldest = latest.popleft()
             del self._votes[oldest][sender]
-            if oldest in self._certified and not self._is_enough(self._signatures(oldest)):
-                self._certified.remove(oldest)
             if not self._votes[oldest]:
                 del self._votes[oldest]
 
 
 def _key(statement: Any) -> str:
     """What was signed. Statements that Python finds equal may differ in it, as 1 and True do."""
-    return repr(_encode(statement))
+    known = _STATEMENTS_BY_ID.get(id(statement))
+    return known.key if known else repr(_encode(statement))
 
 
 _VOTES_KEPT = 32
@@ -449,7 +445,8 @@ def _encode(value: Any) -> Any:
     if kind is tuple:
         return list(map(_encode, value))
     if kind is Signed:
-        statement = value._known.json if value._known else _encode(value.statement)
+        known = _STATEMENTS_BY_ID.get(id(value.statement))
+        statement = known.json if known else _encode(value.statement)
         by = list(map(list, zip(value.signers, value._signatures, strict=True)))
         return {"signed": statement, "by": by}
     if _CLASSES.get(kind.__name__) is kind:
@@ -502,13 +499,15 @@ class _Statement(NamedTuple):
 
 _STATEMENTS: dict[str, _Statement] = {}
 """The latest ones, by the text of their JSON."""
+_STATEMENTS_BY_ID: dict[int, _Statement] = {}
+"""The same by the identity of their values, which these entries keep alive."""
 _STATEMENTS_MAX = 1024
 
 
 def _decode_signed(json: Any) -> Signed[Any]:
     text = repr(json["signed"])
     if known := _STATEMENTS.get(text):
-        return _signed(known.value, json["by"], known)
+        return _signed(known.value, json["by"])
     statement = _decode(json["signed"])
     encoded = _encode(statement)
     if encoded != json["signed"]:
@@ -516,16 +515,15 @@ def _decode_signed(json: Any) -> Signed[Any]:
     if _is_frozen(statement):
         if len(_STATEMENTS) == _STATEMENTS_MAX:
             _STATEMENTS.clear()
-        known = _STATEMENTS[text] = _Statement(statement, encoded, repr(encoded))
-    return _signed(statement, json["by"], known)
+            _STATEMENTS_BY_ID.clear()
+        _STATEMENTS[text] = _Statement(statement, encoded, repr(encoded))
+        _STATEMENTS_BY_ID[id(statement)] = _STATEMENTS[text]
+    return _signed(statement, json["by"])
 
 
-def _signed(statement: S, by: Sequence[Any], known: _Statement | None) -> Signed[S]:
+def _signed(statement: S, by: Sequence[Any]) -> Signed[S]:
     """`by` has pairs of a signer and its signature."""
-    signed: Signed[S] = object.__new__(Signed)
-    signers, signatures = zip(*by, strict=True) if by else ((), ())
-    vars(signed).update(statement=statement, signers=signers, _signatures=signatures, _known=known)
-    return signed
+    return Signed(statement, *zip(*by, strict=True))
 
 
 def _is_frozen(value: Any) -> bool:
@@ -533,14 +531,21 @@ def _is_frozen(value: Any) -> bool:
     kind = type(value)
     if value is None or kind in (Ref, int, str, bool):
         return True
-    if kind is Signed and value._known:
-        return True
+    if kind is Signed:
+        return id(value.statement) in _STATEMENTS_BY_ID
     if kind is tuple:
         return all(map(_is_frozen, value))
-    options = getattr(kind, "__dataclass_params__", None)
-    if not (options and options.frozen and options.eq):
+    if kind.__name__ not in _CLASSES or not _is_frozen_class(kind.__name__):
         return False
-    return all(_is_frozen(getattr(value, each.name)) for each in dataclasses.fields(value))
+    return all(_is_frozen(getattr(value, name)) for name in _field_names(kind.__name__))
+
+
+@lru_cache(maxsize=256)
+def _is_frozen_class(class_name: str) -> bool:
+    kind: Any = _CLASSES[class_name]
+    members = (member for base in kind.__mro__ for member in vars(base).values())
+    has_cache = any(isinstance(member, cached_property) for member in members)
+    return kind.__dataclass_params__.frozen and kind.__dataclass_params__.eq and not has_cache
 
 
 _CONTAINERS: dict[str, type] = {"dict": dict, "frozenset": frozenset, "list": list, "set": set}

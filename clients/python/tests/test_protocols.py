@@ -8,14 +8,15 @@ import subprocess
 import time
 import venv
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from synod_client.program import find_program
-from synod_protocol import Chain, Ref, Signed, Tally, _decode, _encode, _Link
+from synod_protocol import _CLASSES, Chain, Ref, Signed, Tally, _decode, _encode, _Link
 from synod_protocol.__main__ import deliver, parse
 
 CLIENTS = Path(__file__).resolve().parents[2]
@@ -221,6 +222,17 @@ def test_receivers_share_only_signed_values_that_cannot_change() -> None:
     mutable = {"signed": [{"list": [1]}], "by": [[0, "b"]]}
     _decode(mutable).statement[0].append(2)
     assert _decode(mutable).statement == ([1],)
+
+
+def test_a_frozen_statement_with_a_cached_property_is_not_shared(monkeypatch) -> None:
+    @dataclass(frozen=True)
+    class Note:
+        seen = cached_property(lambda self: set())
+
+    monkeypatch.setitem(_CLASSES, "Note", Note)
+    vote = {"signed": {"Note": []}, "by": [[0, "a"]]}
+    _decode(vote).statement.seen.add(1)
+    assert _decode(vote).statement.seen == set()
 
 
 def test_a_receiver_that_changes_a_message_does_not_change_it_for_the_next() -> None:
