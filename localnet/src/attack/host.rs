@@ -128,7 +128,7 @@ impl<'a> Host<'a> {
     }
 
     fn timed_out(&self, timeout: Timeout) -> LocalnetError {
-        let limit = self.attack.params.wait_max();
+        let limit = timeout.limit(&self.attack.params);
         LocalnetError::TimedOut { what: timeout.to_string(), limit, log: Vec::new() }
     }
 

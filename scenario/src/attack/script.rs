@@ -350,13 +350,22 @@ impl TimelineEntry {
     }
 }
 
-/// The network did not reach a state within [`Params::limit`].
+/// The network did not reach a state within its [limit](Self::limit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("waiting for {awaited}")]
 #[non_exhaustive]
 pub struct Timeout {
     /// The state.
     pub awaited: &'static str,
+}
+
+impl Timeout {
+    const NO_LEAD: Self = Self { awaited: "a secret branch that the others do not overtake" };
+
+    /// The time limit that has passed.
+    pub fn limit(&self, params: &Params) -> Duration {
+        if *self == Self::NO_LEAD { params.limit } else { params.wait_max() }
+    }
 }
 
 /// An amount with its unit, such as `1 coin`.

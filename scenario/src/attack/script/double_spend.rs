@@ -15,8 +15,8 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         stage.begin().await;
         match steps(&mut stage).await? {
             End::NotStarted if stage.is_called_off() => break End::GaveUp,
-            End::NotStarted if stage.now() > stage.attack.params.wait_max() => {
-                return Err(Timeout { awaited: "a secret branch that the others do not overtake" });
+            End::NotStarted if stage.now() > stage.attack.params.limit => {
+                return Err(Timeout::NO_LEAD);
             }
             End::NotStarted => {
                 if !stage.timeline.is_empty() {
