@@ -434,7 +434,12 @@ fn cautions(
     ];
     let approximations =
         approximations.iter().map(|it| format!("Real nodes only approximate {it}."));
-    notes.into_iter().flatten().chain(approximations).collect()
+    notes
+        .into_iter()
+        .flatten()
+        .chain(opening::skip_cautions(summary))
+        .chain(approximations)
+        .collect()
 }
 
 /// The affected cells in words, after a space. Empty if all are affected, and `None` if none is.

@@ -1,6 +1,7 @@
 //! What every report opens with: one sentence, and the table on which it rests.
 
 use serde::{Deserialize, Serialize};
+use synod_collections::Collect;
 use synod_consensus::engine::Makers;
 use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
 use synod_text::list;
@@ -84,13 +85,17 @@ pub(super) fn of_findings(
     let measured = cells.iter().zip(&summary.cells).filter(|(_, results)| results.runs > 0);
     let cells: Vec<&GridCell> = measured.map(|(cell, _)| cell).collect();
     let peers = conditions::peers(summary, &cells);
-    let axes = summary.varied_axes().into_iter().map(|axis| &summary.axes[axis]);
+    let is_whole = |axis: &usize| skipped_values(summary, *axis).is_empty();
+    let axes = summary.varied_axes().into_iter().filter(is_whole).map(|axis| &summary.axes[axis]);
     let spans = axes.filter(|axis| peers.is_none() || axis.name != "peers").map(words::span);
     let covered: Vec<String> = peers.iter().cloned().chain(spans).collect();
     let scope = match (cells.len(), summary.cells.len()) {
         (0, _) => Some("No run has a result.".to_owned()),
         (measured, all) if measured < all => {
             Some(format!("There are results for only {measured} of the {all} cells."))
+        }
+        _ if findings.is_empty() && !experiment.headline.is_empty() => {
+            Some("No run could measure any of the headline metrics.".to_owned())
         }
         _ if covered.is_empty() => None,
         _ => Some(format!("This was measured with {}.", list(&covered, "and"))),
@@ -100,6 +105,27 @@ pub(super) fn of_findings(
         conditions: conditions::in_full(summary, experiment, &cells, None),
         ..Opening::default()
     }
+}
+
+/// A sentence for each axis of which `skip` has taken some values out of every cell.
+pub(super) fn skip_cautions(summary: &Summary) -> Vec<String> {
+    let mut cautions = Vec::new();
+    for (index, axis) in summary.axes.iter().enumerate() {
+        let skipped = skipped_values(summary, index);
+        if !skipped.is_empty() {
+            cautions.push(format!(
+                "Not run, because the experiment's `skip` excludes it in this setting: {} {}.",
+                axis.name,
+                list(&skipped, "and")
+            ));
+        }
+    }
+    cautions
+}
+
+fn skipped_values(summary: &Summary, axis: usize) -> Vec<String> {
+    let present = summary.cells.iter().map(|cell| &cell.values[axis]).collect_set();
+    summary.axes[axis].values.iter().filter(|value| !present.contains(value)).cloned().collect()
 }
 
 /// Tells the result of a contest from the reference setting.

@@ -142,3 +142,14 @@ fn without_rivals_the_opening_has_the_findings_and_the_peers() {
     assert_eq!(opening.sentences[1], "This was measured with 8 to 16 simulated nodes.");
     assert!(opening.rankings.is_empty());
 }
+
+#[test]
+fn a_value_that_is_skipped_everywhere_is_not_called_measured() {
+    let text = "name = 'x'
+        search = { mode = 'chord', peers = 8 }
+        axes = [{ name = 'queries', fields = ['queries'], values = [9, 10] }]
+        skip = [{ queries = [10] }]";
+    let opening = summarised(&made_up(text, |_, _| vec![("time", 1.0)])).answer.opening;
+    assert_eq!(opening.sentences[1], "This was measured with 8 simulated nodes.");
+    assert!(opening.cautions.iter().any(|it| it.ends_with(": queries 10.")), "{opening:?}");
+}

@@ -57,7 +57,7 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
         M::UpkeepMessagesPerPeerSecond => Ok(figures.upkeep_messages_per_peer_s),
         M::UpkeepBytesPerPeerSecond => Ok(figures.upkeep_bytes_per_peer_s),
         M::PublishMessagesPerCopy => {
-            figures.publish_messages_per_copy.ok_or("no provider record was published")
+            figures.publish_messages_per_copy.ok_or("no publishing of a record was counted")
         }
         M::BusiestPerQuestion => per_search(searches.busiest),
         M::MessagesPerQuestionTheory => Ok(theory?.messages),
