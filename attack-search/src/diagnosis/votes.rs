@@ -21,7 +21,7 @@ pub(super) struct MessageGroup {
     pub(super) received: BTreeMap<u32, BTreeSet<u32>>,
 }
 
-/// The messages about the block `name` until `end`, the oldest first. `names` has all blocks.
+/// The messages about the block `name` until `end`, the oldest first. `names` has known blocks.
 pub(super) fn about_block(
     log: &Log,
     name: &str,
@@ -29,8 +29,7 @@ pub(super) fn about_block(
     end: Time,
 ) -> Vec<MessageGroup> {
     let mut messages = Vec::from_iter(log.protocol_messages().filter(|(sent, delivery)| {
-        let mut words = sent.traced.split(|it: char| !it.is_ascii_alphanumeric() && it != '/');
-        delivery.first_sent <= end && words.find(|word| names.contains(*word)) == Some(name)
+        delivery.first_sent <= end && first_block(&sent.traced, names) == Some(name)
     }));
     messages.shared_sort_by_key(|(_, delivery)| delivery.first_sent);
     let mut groups: Vec<MessageGroup> = Vec::new();
@@ -56,6 +55,23 @@ pub(super) fn about_block(
     groups
 }
 
+/// The first block in the text of a message. One that no node has stored yet is not among the
+/// `names`, but follows the name of its type.
+fn first_block<'a>(traced: &'a str, names: &BTreeSet<String>) -> Option<&'a str> {
+    let mut previous = "";
+    for word in traced.split(|it: char| !it.is_ascii_alphanumeric() && it != '/') {
+        let is_id = word.len() == ID_DIGITS && word.chars().all(|it| it.is_ascii_hexdigit());
+        if names.contains(word) || (is_id && matches!(previous, "Block" | "BlockId")) {
+            return Some(word);
+        }
+        previous = word;
+    }
+    None
+}
+
+/// The length of a ledger block's id in traces.
+const ID_DIGITS: usize = 8;
+
 /// The votes of a protocol in a subprocess name their signers, and are otherwise equal.
 fn without_first_signer(contents: &str) -> String {
     if let Some((statement, rest)) = contents.split_once(" signed by [")
@@ -65,4 +81,15 @@ fn without_first_signer(contents: &str) -> String {
         return format!("{statement} signed by 1 validator{rest}");
     }
     contents.to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_vote_for_a_block_that_nobody_has_stored_is_not_one_for_its_parent() {
+        let vote = "Prepare(Order { id: BlockId(db08bf14…), parent: BlockId(862214a5…) })";
+        assert_eq!(first_block(vote, &["862214a5".to_owned()].into()), Some("db08bf14"));
+    }
 }
