@@ -205,14 +205,15 @@ fn tolerated_twins_never_fork(seeds: u64) {
 #[test]
 fn a_redirected_swarm_writes_its_progress_as_lines() {
     let mut command = Command::new(program());
-    command.args("swarm --consensus raft --nodes 3 --jobs 1 --seeds 1000000".split(' '));
+    command.args("swarm --consensus raft --nodes 4 --jobs 1 --seeds 1000000".split(' '));
     command.stdout(Stdio::null()).stderr(Stdio::piped());
     let mut swarm = Running(command.spawn().expect("the program starts"));
     let errors = BufReader::new(swarm.0.stderr.take().expect("it is piped"));
     let (sender, receiver) = mpsc::channel();
-    thread::spawn(move || sender.send(errors.lines().map_while(Result::ok).next()));
+    let mut lines = errors.lines().map_while(Result::ok);
+    thread::spawn(move || sender.send(lines.find(|line| line.starts_with("progress: "))));
     let line = receiver.recv_timeout(PATIENCE).expect("it writes").expect("it still runs");
-    assert!(line.starts_with("progress: ") && line.contains(" of 1000000 seeds in "), "{line}");
+    assert!(line.contains(" of 1000000 seeds in "), "{line}");
 }
 
 #[test]
