@@ -635,6 +635,13 @@ impl Experiment for Trial {
         }
     }
 
+    #[inline]
+    fn on_persist(&mut self, net: &NetOf<Self>, peer: PeerId, record: &Record) {
+        if let Record::Replica(synod_consensus::Record::Body(block)) = record {
+            self.observed.stored(net.now(), peer, &block.id());
+        }
+    }
+
     fn lost_to(&self, net: &NetOf<Self>, peer: PeerId, message: &Message) -> Vec<PeerId> {
         let round = self.sending_round(net, peer);
         round.map_or_else(Vec::new, |round| self.deaf_to(net, peer, Wire::kind(message), round))

@@ -39,15 +39,20 @@ pub struct Found {
     pub payments: usize,
     /// The number of nodes that have, or once had, the block on their chain.
     pub reached: u32,
-    /// The sum of the delays from finding the block until a node had it, over all nodes that have
-    /// had it. Once all nodes have had it, this sum divided by their number is the integral over
-    /// time of the share of nodes without it.
+    /// The sum of the delays from finding the block until a node had it on its chain. Once all
+    /// nodes have had it, this sum divided by their number is the integral over time of the share
+    /// of nodes without it.
     pub waited: Duration,
-    /// When 50, 90, 99 and 100 per cent of the nodes had the block; `None` if that many never did.
+    /// When 50, 90, 99 and 100 per cent of the nodes had received the block, even if they followed
+    /// a rival. `None` if that many never did.
     pub reached_at: [Option<Time>; 4],
-    /// A bitmap of the nodes that have had it.
-    has_block: Vec<u64>,
-    /// When each node first had it, or [`Time::MAX`]. Empty unless arrivals are kept.
+    /// When half of the nodes had had it on their chain.
+    pub(crate) adopted_by_half: Option<Time>,
+    /// The nodes that have stored it, on any branch.
+    receivers: Nodes,
+    /// The nodes that have had it on their chain.
+    adopters: Nodes,
+    /// When each node first had it on its chain, or [`Time::MAX`]. Empty unless arrivals are kept.
     arrivals: Vec<Time>,
     /// The time in its header. With pBFT, this is when it was proposed.
     pub(crate) stamp: Time,
@@ -60,6 +65,33 @@ impl Found {
     /// [`Trial::keep_arrivals`](crate::Trial::keep_arrivals).
     pub fn arrival(&self, peer: PeerId) -> Option<Time> {
         self.arrivals.get(peer.0 as usize).copied().filter(|at| *at != Time::MAX)
+    }
+}
+
+/// A set of nodes that only grows.
+#[derive(Clone, Debug)]
+struct Nodes {
+    bits: Vec<u64>,
+    len: u32,
+}
+
+impl Nodes {
+    fn none_of(peers: u32) -> Self {
+        Self { bits: vec![0; peers.div_ceil(64) as usize], len: 0 }
+    }
+
+    fn all_of(peers: u32) -> Self {
+        Self { bits: vec![u64::MAX; peers.div_ceil(64) as usize], len: peers }
+    }
+
+    /// Returns whether the node is new.
+    fn insert(&mut self, peer: PeerId) -> bool {
+        let word = &mut self.bits[peer.0 as usize / 64];
+        let bit = 1 << (peer.0 % 64);
+        let is_new = *word & bit == 0;
+        *word |= bit;
+        self.len += u32::from(is_new);
+        is_new
     }
 }
 
@@ -128,7 +160,9 @@ impl Observed {
             reached: plan.full_count(),
             waited: Duration::ZERO,
             reached_at: [Some(Time::ZERO); 4],
-            has_block: vec![u64::MAX; peers.div_ceil(64) as usize],
+            adopted_by_half: Some(Time::ZERO),
+            receivers: Nodes::all_of(peers),
+            adopters: Nodes::all_of(peers),
             arrivals: Vec::new(),
             stamp: Time::ZERO,
             is_minted: false,
@@ -246,7 +280,7 @@ impl Observed {
             self.on_tip[previous as usize] -= 1;
         }
         self.on_tip[position] += 1;
-        self.mark(now, peer, position);
+        self.adopted(now, peer, position);
         self.finality.on_tip(now, peer, replica, tip, self.keeps_arrivals);
     }
 
@@ -277,7 +311,9 @@ impl Observed {
             reached: 0,
             waited: Duration::ZERO,
             reached_at: [None; 4],
-            has_block: vec![0; self.peers.div_ceil(64) as usize],
+            adopted_by_half: None,
+            receivers: Nodes::none_of(self.peers),
+            adopters: Nodes::none_of(self.peers),
             arrivals: vec![Time::MAX; if self.keeps_arrivals { self.peers as usize } else { 0 }],
             stamp,
             is_minted: header.seal.staker().is_some(),
@@ -287,32 +323,39 @@ impl Observed {
         self.found.len() - 1
     }
 
-    /// Records that a node has a block and all its ancestors.
-    fn mark(&mut self, now: Time, peer: PeerId, mut index: usize) {
-        let word = peer.0 as usize / 64;
-        let bit = 1 << (peer.0 % 64);
-        loop {
-            let block = &mut self.found[index];
-            if block.has_block[word] & bit != 0 {
-                return;
+    /// Records that a node has stored a block, which may never become its tip.
+    pub(crate) fn stored(&mut self, now: Time, peer: PeerId, block: &BlockId) {
+        if let Some(index) = self.index.get(block) {
+            self.received(now, peer, *index);
+        }
+    }
+
+    fn received(&mut self, now: Time, peer: PeerId, index: usize) {
+        let block = &mut self.found[index];
+        if !block.receivers.insert(peer) {
+            return;
+        }
+        let delay = now.since(block.at).as_micros() as u64;
+        self.delays.record(delay).expect("the histogram resizes automatically");
+        for (at, share) in block.reached_at.iter_mut().zip(REACHES) {
+            if u64::from(block.receivers.len) * 100 >= u64::from(self.full) * share {
+                at.get_or_insert(now);
             }
-            block.has_block[word] |= bit;
-            block.reached += 1;
+        }
+    }
+
+    /// Records that a node has a block and all its ancestors on its chain.
+    fn adopted(&mut self, now: Time, peer: PeerId, mut index: usize) {
+        while self.found[index].adopters.insert(peer) {
+            self.received(now, peer, index);
+            let block = &mut self.found[index];
+            block.reached = block.adopters.len;
+            block.waited += now.since(block.at);
             if let Some(arrival) = block.arrivals.get_mut(peer.0 as usize) {
                 *arrival = now;
             }
-            let delay = now.since(block.at);
-            block.waited += delay;
-            self.delays
-                .record(delay.as_micros() as u64)
-                .expect("the histogram resizes automatically");
-            let is_new = block.reached_at[0].is_none();
-            for (at, share) in block.reached_at.iter_mut().zip(REACHES) {
-                if at.is_none() && u64::from(block.reached) * 100 >= u64::from(self.full) * share {
-                    *at = Some(now);
-                }
-            }
-            if is_new && block.reached_at[0].is_some() {
+            if block.adopted_by_half.is_none() && 2 * block.reached >= self.full {
+                block.adopted_by_half = Some(now);
                 self.reached_half.push(index);
             }
             let Some(parent) = block.parent else { return };

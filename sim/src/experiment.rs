@@ -69,6 +69,16 @@ pub trait Experiment: Sized {
     ) {
     }
 
+    /// Called for each record that `peer` writes to its disk.
+    #[doc(hidden)]
+    fn on_persist(
+        &mut self,
+        _net: &NetOf<Self>,
+        _peer: PeerId,
+        _record: &<Self::Protocol as Protocol>::Record,
+    ) {
+    }
+
     /// The nodes that do not get a message which `peer` sends now. Unlike a cut, this spares what
     /// is under way. It is asked only [once faults are expected](Net::expect_faults).
     #[doc(hidden)]

@@ -509,6 +509,8 @@ impl<E: Experiment> World<E> {
             Effect::Forget(_) => state.write(effect),
             Effect::Persist { key, record } => {
                 let record = if self.net.codec { encode_and_decode(&record) } else { record };
+                self.experiment.on_persist(&self.net, PeerId(peer), &record);
+                let state = &mut self.net.peer_states[peer as usize];
                 if E::is_common_key(&key) {
                     self.common_writes.write(&mut state.disk, key, Some(record), E::is_same_record);
                 } else {

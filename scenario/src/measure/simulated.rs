@@ -109,7 +109,7 @@ impl<'a> SimulatedRun<'a> {
         let rule = CommitRule::at(trial, height);
         let (at_half, at_first) = match self.main.get(height + rule.blocks_above.unwrap_or(0)) {
             None => (None, None),
-            Some(block) if rule.blocks_above.is_some() => (reached_at(block, 50), Some(block.at)),
+            Some(block) if rule.blocks_above.is_some() => (block.adopted_by_half, Some(block.at)),
             Some(block) => (observed.finality.at_half(block), observed.finality.at_first(block)),
         };
         rule.or_switch(at_half.or(at_first.filter(|_| observed.has_lost_half())))
@@ -255,7 +255,7 @@ pub(super) fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
     heights
 }
 
-/// When so many per cent of the peers had a block.
+/// When so many per cent of the peers had received a block.
 fn reached_at(block: &Found, percent: u64) -> Option<Time> {
     let index = REACHES.iter().position(|reach| *reach == percent);
     block.reached_at[index.expect("this share is observed")]

@@ -67,6 +67,18 @@ fn chord_reaches_all_peers_in_logarithmic_time() {
 }
 
 #[test]
+fn a_block_reaches_the_followers_of_its_rival_as_fast_as_the_others() {
+    let figures = measured(plan(
+        "peers = 8\ntopology.kind = 'complete'\ngossip.kind = 'flood'\nstop.time = '400 s'
+        links.delay = { kind = 'uniform', least = '500 ms', most = '600 ms' }
+        chain.block-time = '3 s'",
+    ))
+    .figures;
+    assert!(figures["stale_rate"] > 0.05, "{figures:?}");
+    assert!((0.5..0.61).contains(&figures["block_delay_max"]), "{figures:?}");
+}
+
+#[test]
 fn light_peers_pass_a_broadcast_on() {
     for gossip in &TREES[..2] {
         let measured = measured(network(gossip, &format!("light = ['40-49']\n{WORK}")));
