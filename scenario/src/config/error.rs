@@ -73,7 +73,13 @@ impl fmt::Display for ScenarioError {
             }
             Self::Genesis(error) => write!(f, "chain: {error}"),
             Self::Network(error) => error.fmt(f),
-            Self::Syntax { message, .. } => f.write_str(message.trim_end()),
+            Self::Syntax { message, .. } => match message.trim_end().strip_suffix("expected f64") {
+                Some(got) if got.contains('%') => {
+                    write!(f, "{got}expected a plain number, such as 0.05 for 5 %")
+                }
+                Some(got) => write!(f, "{got}expected a number"),
+                None => f.write_str(message.trim_end()),
+            },
         }
     }
 }

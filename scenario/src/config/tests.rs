@@ -237,7 +237,9 @@ fn syntax_errors_name_the_line() {
     );
     assert!(duration.starts_with("line 6"), "{duration}");
     let number = error_message("[load]\nrate = 'fast'\n");
-    assert_eq!(number, "line 7, column 8: invalid type: string \"fast\", expected f64");
+    assert_eq!(number, "line 7, column 8: invalid type: string \"fast\", expected a number");
+    let percentage = error_message("[load]\nrate = '5%'\n");
+    assert!(percentage.ends_with("such as 0.05 for 5 %"), "{percentage}");
     let absent = |list: &str| parse(&format!("{MINIMAL}absent = {list}")).expect(list).absent;
     assert_eq!(absent("['3']"), absent("[3]"));
     let range = error_message("absent = ['5-2']\n");
