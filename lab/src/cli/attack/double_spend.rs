@@ -175,7 +175,7 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
     if context.network()?.description().is_play() && attack.target.validators() == 0 {
-        warn_once(["with blocks on demand, an attack may wait until you run `synod mine`"]);
+        warn_once(["with blocks on demand, attacks cannot mine, and may wait for `synod mine`"]);
     }
     let attacked = async {
         let mut narrator = Narrator::new(shell, options.tries);

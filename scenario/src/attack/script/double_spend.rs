@@ -43,7 +43,9 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         }
     };
     let is_undone = end == End::Forked || states.iter().all(|state| state.rival.is_confirmed());
-    if is_undone && let Some(depth) = stage.abandoned_depth {
+    if !is_undone {
+        stage.reorganisation = 0;
+    } else if let Some(depth) = stage.abandoned_depth {
         stage.reorganisation = depth;
         stage.tell("the branch that the attacker gave up has won after all").await;
     }

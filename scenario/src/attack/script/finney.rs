@@ -14,7 +14,8 @@ pub(super) static STRATEGY: Strategy = Strategy {
         needs: |target, _| {
             target.require_work(STRATEGY.name)?;
             Ok(Needs::blocks(
-                "An attacker needs one block of its own, and a merchant that waits for none.",
+                "An attacker needs one block of its own, and a merchant that waits for none \
+                 (`--confirmations 0`).",
             ))
         },
         steps: |stage| Box::pin(steps(stage)),

@@ -35,7 +35,7 @@ const MINERS: &str = "name = 'miners'\npeers = 10\nchain.block-time = '1 min'\n\
                       topology.kind = 'complete'\nlinks.delay = '50 ms'\nstop.time = '1000 h'";
 
 /// Plays a strategy against ten miners, of which the last are the attacker.
-fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u64) -> Outcome {
+fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u64) -> Ended {
     let scenario = Scenario::parse(MINERS).expect("the scenario is valid");
     let target = simulated::target(&scenario, 0).expect("the chain is valid");
     let limit = Duration::from_secs(100_000);
@@ -43,7 +43,7 @@ fn against_miners(strategy: &str, attackers: usize, confirmations: u64, seed: u6
     let attack = Attack::new(Strategy::named(strategy).expect("it exists"), target, params);
     let attackers = (10 - attackers..10).collect();
     match play(&scenario, &attack.expect("it applies"), attackers, seed) {
-        News::Ended(ended) => ended.expect("it ends in time").outcome,
+        News::Ended(ended) => ended.expect("it ends in time"),
         news => panic!("{news:?}"),
     }
 }
@@ -91,14 +91,20 @@ fn each_strategy_for_miners_takes_a_payment_back_in_the_simulator() {
     ];
     for (strategy, attackers, confirmations) in table {
         let mut outcomes =
-            (1..=10).map(|seed| against_miners(strategy, attackers, confirmations, seed));
+            (1..=10).map(|seed| against_miners(strategy, attackers, confirmations, seed).outcome);
         assert!(outcomes.any(|outcome| outcome == Outcome::Undone), "{strategy}");
     }
 }
 
 #[test]
 fn a_tenth_of_the_miners_gives_up_against_six_confirmations() {
-    assert_eq!(against_miners("majority", 1, 6, 1), Outcome::GaveUp);
+    assert_eq!(against_miners("majority", 1, 6, 1).outcome, Outcome::GaveUp);
+}
+
+#[test]
+fn a_branch_that_is_published_too_late_reorganises_nothing() {
+    let ended = against_miners("finney", 1, 6, 1);
+    assert_eq!((ended.outcome, ended.reorganisation), (Outcome::Kept, 0), "{ended:#?}");
 }
 
 #[test]
