@@ -104,7 +104,7 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
     loop {
         let values: Vec<String> =
             labels.iter().zip(&indices).map(|(labels, index)| labels[*index].clone()).collect();
-        if !is_skipped(experiment, &values) {
+        if skipping_rule(experiment, &values).is_none() {
             cells.push(cell(experiment, cells.len(), &indices, values, text)?);
         }
         // Advance the last axis that has a next value, and restart the ones after it.
@@ -114,7 +114,10 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
         indices[advanced + 1..].fill(0);
     }
     if cells.is_empty() {
-        return Err(ExperimentError::Empty("`skip` leaves no cell to run".to_owned()));
+        let first = Vec::from_iter(labels.iter().map(|labels| labels[0].clone()));
+        let rule = skipping_rule(experiment, &first).map(describe_rule).unwrap_or_default();
+        let message = format!("`skip` leaves no cell to run: the experiment skips {rule}");
+        return Err(ExperimentError::Empty(message));
     }
     let runs = cells.len() * experiment.first_stage() as usize;
     if runs > RUNS_MAX {
@@ -124,8 +127,17 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
     Ok(cells)
 }
 
-fn is_skipped(experiment: &Experiment, values: &[String]) -> bool {
-    experiment.skip.iter().any(|rule| {
+/// The values that an entry of `skip` names, by axis.
+type SkipRule = BTreeMap<String, Vec<Value>>;
+
+fn describe_rule(rule: &SkipRule) -> String {
+    let parts =
+        rule.iter().map(|(axis, values)| format!("{axis} = {}", Value::from(values.clone())));
+    Vec::from_iter(parts).join(" with ")
+}
+
+fn skipping_rule<'a>(experiment: &'a Experiment, values: &[String]) -> Option<&'a SkipRule> {
+    experiment.skip.iter().find(|rule| {
         let matches = |(axis, value): (&AxisConfig, &String)| {
             rule.get(&axis.name)
                 .is_none_or(|skipped| skipped.iter().any(|skipped| matches_rule(skipped, value)))

@@ -198,7 +198,10 @@ pub(super) type Ranked<'a> = (&'a String, &'a Estimate);
 
 fn is_far_below(one: &Sample, other: &Sample) -> bool {
     let highest = one.values().into_iter().fold(0.0, f64::max);
-    highest > 0.0 && other.values().iter().all(|value| *value > FAR_RATIO * highest)
+    let others = other.values();
+    // No ratio to zero exists, so only a value without noise is far from it.
+    let is_clear = highest > 0.0 || others.windows(2).all(|pair| pair[0] == pair[1]);
+    is_clear && others.iter().all(|value| *value > FAR_RATIO * highest)
 }
 
 /// No reader would take values with this ratio to be alike.

@@ -249,7 +249,9 @@ impl Traffic<'_> {
 fn order(crossovers: &[Crossover]) -> String {
     if crossovers.is_empty() {
         let margin = percent(MARGIN);
-        return format!("Their order does not change at these loads, except within {margin}.");
+        return format!(
+            "Their order does not change at these loads (a gap below {margin} is a tie)."
+        );
     }
     let clause = |Crossover { cheaper, dearer, load, .. }: &Crossover| {
         let load = number(if *load < 10.0 { *load } else { load.round() });

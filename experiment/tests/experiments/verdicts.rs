@@ -101,6 +101,7 @@ fn runs_that_are_too_few_for_a_test_get_no_letters() {
     let parts = ["[- -]", "too few to test"];
     assert_says(&verdict("time", 0.0, &[&[0.2, 0.3], &[70.0, 20.0]]), &parts);
     assert_says(&verdict("time", 0.0, &[&[1.0; 3], &[3.1, 3.2, 900.0]]), &parts);
+    assert_says(&verdict("success", 1.0, &[&[0.0; 3], &[1.0; 3]]), &parts);
 }
 
 #[test]
