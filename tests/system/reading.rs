@@ -82,6 +82,18 @@ async fn a_merchant_goes_on_after_its_peer_has_restarted() {
     merchant.wait_for("delivered");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merchant_takes_its_own_change_for_no_payment() {
+    let net = Net::up(1, |settings| settings.block_time = Duration::from_millis(200)).await;
+    let merchant = RunningCommand::start(&net, &["merchant", "--address", "bob"]);
+    merchant.wait_for("Watching payments");
+    for (from, to) in [("bob", "carol"), ("alice", "bob")] {
+        net.synod_json(&["tx", "send", "--from", from, "--to", to, "--amount", "3", "--wait", "3"]);
+    }
+    let first = merchant.wait_for("seen");
+    assert!(first.contains("  3 coins"), "{first}");
+}
+
 /// A `synod` process that is killed when the value is dropped, and the lines that it prints.
 struct RunningCommand {
     process: Child,
@@ -109,15 +121,15 @@ impl RunningCommand {
         Self { process, lines }
     }
 
-    /// Reads lines until one begins with `text`.
-    fn wait_for(&self, text: &str) {
+    /// Reads lines until one begins with `text`, and returns it.
+    fn wait_for(&self, text: &str) -> String {
         loop {
             let line = self
                 .lines
                 .recv_timeout(PATIENCE)
                 .unwrap_or_else(|error| panic!("no line `{text}`: {error}"));
             if line.starts_with(text) {
-                return;
+                return line;
             }
         }
     }

@@ -13,7 +13,9 @@ use std::time::{Duration, Instant};
 use synod_collections::Collect;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
-use synod_node::api::types::{AddressQuery, MempoolQuery, Status, TransactionStatus};
+use synod_node::api::types::{
+    AddressQuery, MempoolQuery, Status, TransactionInfo, TransactionStatus,
+};
 use synod_scenario::attack::merchant::PaymentObservation;
 pub use synod_scenario::attack::merchant::{DeliveryBook, MerchantEvent, MerchantTotals};
 
@@ -36,7 +38,7 @@ pub struct Merchant {
     confirmations_min: u64,
     /// Whether a final payment needs no further confirmations, even before a switch.
     trusts_finality: bool,
-    /// Payments from before the merchant opened, which are ignored.
+    /// Payments from before the merchant opened, and its own transactions.
     ignored: BTreeSet<TxId>,
     /// When the node last failed to answer.
     away_at: Option<Instant>,
@@ -131,6 +133,10 @@ impl Merchant {
                 Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => continue,
                 Err(error) => return Err(LocalnetError::api(&self.peer, error)),
             };
+            if info.as_ref().is_some_and(|info| self.has_sent(info)) {
+                self.ignored.insert(id);
+                continue;
+            }
             let is_lost =
                 info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
             let is_final = trusts_finality && info.as_ref().is_some_and(|info| info.is_final);
@@ -148,6 +154,12 @@ impl Merchant {
             events.extend(self.book.add_conflict(conflict.kept, conflict.seen));
         }
         Ok(())
+    }
+
+    /// Whether a transaction spends only the merchant's UTXOs, so that it brings only change.
+    fn has_sent(&self, info: &TransactionInfo) -> bool {
+        let Some(payment) = &info.payment else { return false };
+        payment.inputs.iter().all(|input| input.key.address() == self.address)
     }
 
     /// Books a payment as if it had enough confirmations. The events have their true number.
