@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_ledger::BlockId;
-use synod_node::api::types::{TreeNode, TreeQuery};
+use synod_node::api::types::{NodeStatus, TreeNode, TreeQuery};
 
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
@@ -14,7 +14,8 @@ use crate::nodes::reach::ReachablePeer;
 /// A block, and the nodes that have it on their active chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TreeBlock {
-    /// The block, as reported by the first node that knows it.
+    /// The block, as reported by the first node that knows it. It has the status of the node that
+    /// has checked the most.
     #[serde(flatten)]
     pub node: TreeNode,
     /// The nodes whose active chain contains the block.
@@ -64,8 +65,12 @@ impl BlockTree {
         for node in nodes {
             let id = node.id;
             let is_active = node.active;
+            let status = node.status;
             let new = || TreeBlock { node, active_at: Vec::new(), tip_of: Vec::new() };
             let block = self.blocks.entry(id).or_insert_with(new);
+            if progress(status) > progress(block.node.status) {
+                block.node.status = status;
+            }
             if is_active {
                 block.active_at.push(peer.to_owned());
             }
@@ -113,3 +118,12 @@ fn highest_first<'a>(blocks: impl Iterator<Item = &'a TreeBlock>) -> Vec<&'a Tre
 
 /// The greatest depth that the API accepts.
 const DEPTH_MAX: u32 = 1_000;
+
+/// How far a node has got with checking a block.
+const fn progress(status: NodeStatus) -> u8 {
+    match status {
+        NodeStatus::Header => 0,
+        NodeStatus::Body => 1,
+        NodeStatus::Invalid | NodeStatus::Valid => 2,
+    }
+}

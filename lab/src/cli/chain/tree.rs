@@ -29,9 +29,11 @@ pub(super) fn draw(tree: &BlockTree, eras: &[EraInfo]) -> String {
         }
     }
     // An engine that chooses the head may leave the heaviest branch.
-    let is_followed = |id: &BlockId| tree.get(id).is_some_and(|block| !block.active_at.is_empty());
+    let followers = |id: &BlockId| tree.get(id).map_or(0, |block| block.active_at.len());
     for siblings in children.values_mut() {
-        siblings.shared_sort_by_key(|id| (is_followed(id), branch_weights.get(id).cloned(), *id));
+        siblings.shared_sort_by_key(|id| {
+            (followers(id) > 0, branch_weights.get(id).cloned(), followers(id), *id)
+        });
     }
     let mut drawing = Drawing { tree, eras, children, lines: Vec::new() };
     for root in tree.roots() {
@@ -160,6 +162,18 @@ mod tests {
         let mut tree = BlockTree::default();
         tree.add("peer1", id(2), vec![node(1, 0, 4, "4"), node(2, 1, 5, "5"), left]);
         let expected = "4  010101010101\n├─ 5  030303030303\n5  020202020202  <- peer1";
+        assert_eq!(draw(&tree, &[]), expected);
+    }
+
+    #[test]
+    fn in_a_tie_the_minority_is_indented_and_has_validated_its_tip() {
+        let rival = TreeNode { active: false, status: NodeStatus::Body, ..node(3, 1, 5, "5") };
+        let mut tree = BlockTree::default();
+        for peer in ["a", "b"] {
+            tree.add(peer, id(2), vec![node(1, 0, 4, "4"), node(2, 1, 5, "5"), rival.clone()]);
+        }
+        tree.add("c", id(3), vec![node(1, 0, 4, "4"), node(3, 1, 5, "5")]);
+        let expected = "4  010101010101\n├─ 5  030303030303  <- c\n5  020202020202  <- a, b";
         assert_eq!(draw(&tree, &[]), expected);
     }
 
