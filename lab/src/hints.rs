@@ -148,6 +148,12 @@ fn of_contradiction(option: &str, wanted: &str) -> String {
                 "`synod node add` and `synod node remove` change this network; {ANOTHER}"
             );
         }
+        "play" if wanted == "yes" => {
+            return format!(
+                "`--mine`, `--seed` and `--api-port` ask for blocks on demand. For a fixed port, \
+                 change `api_port` in net.toml while the network is down; {ANOTHER}"
+            );
+        }
         FOREIGN_GENESIS => {
             return "put the file back, or begin a new chain with `synod reset`".to_owned();
         }

@@ -115,6 +115,12 @@ fn options_that_the_engine_ignores_get_a_warning() {
     assert!(!output.contains("synod mine"), "validators make no empty blocks: {output}");
 }
 
+#[test]
+fn a_block_time_beside_blocks_on_demand_gets_a_warning() {
+    let output = printed(&NetDir::new(), "up --detach --nodes 1 --seed 7 --block-time 10s");
+    assert!(output.contains("does not set the pace of blocks on demand"), "{output}");
+}
+
 /// Both outputs of a command, which must succeed.
 pub(crate) fn printed(net: &NetDir, command: &str) -> String {
     let output = synod_in(&net.path, &Vec::from_iter(command.split(' ')));

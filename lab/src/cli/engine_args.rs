@@ -7,6 +7,7 @@ use clap::Args;
 use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_ledger::{EngineFields, Lottery};
+use synod_localnet::description::Description;
 use synod_localnet::setup::settings::Consensus;
 use synod_node::config::{adversaries, parse_hash_rate};
 use synod_scenario::config::{read_stake_table, takes_stakes};
@@ -89,16 +90,21 @@ impl EngineArgs {
     }
 }
 
-/// The warning for a `--block-time` that does not decide when the engine makes blocks.
-pub(super) fn pace_warning(engine: Consensus, block_time: Option<Duration>) -> Option<String> {
-    (block_time.is_some() && engine.about().is_final()).then(|| {
-        format!(
+/// The warning for a `--block-time` that does not decide when the network makes blocks.
+pub(super) fn pace_warning(network: &Description, block_time: Option<Duration>) -> Option<String> {
+    block_time?;
+    let engine = network.chain.consensus.about();
+    if engine.is_final() {
+        return Some(format!(
             "`--block-time` does not set the pace of {}. For blocks at a pace, use pow, pos, \
-             gasper or slots, or see `empty_blocks` and `commit_pause_ms` in \
-             docs/reference/parameters.md",
-            engine.about().name
-        )
-    })
+             gasper or slots, or tendermint with `--param empty_blocks=true --param \
+             commit_pause_ms=1000`",
+            engine.name
+        ));
+    }
+    let on_demand = "`--block-time` does not set the pace of blocks on demand, which `--mine`, \
+                     `--seed` and `--api-port` turn on";
+    network.is_play().then(|| on_demand.to_owned())
 }
 
 /// The parameters of `--param`.

@@ -123,7 +123,7 @@ pub(super) async fn execute(
     spinner.finish_and_clear();
     let switched = result.inspect_err(|_| note_era(&network, old_era))?;
     warn_once(&switched.warnings);
-    warn_once(pace_warning(network.description().chain.consensus, request.block_time));
+    warn_once(pace_warning(network.description(), request.block_time));
     context.shell.result(&switched, || text(&network, &switched));
     Ok(())
 }

@@ -206,7 +206,7 @@ impl UpArgs {
     fn effect_warnings(&self, network: &Description, is_new: bool) -> Vec<String> {
         let engine = network.chain.consensus;
         let has_stakers = engine.makers() == Makers::Stakers;
-        let mut warnings = Vec::from_iter(pace_warning(engine, self.engine.block_time));
+        let mut warnings = Vec::from_iter(pace_warning(network, self.engine.block_time));
         for (option, is_set, has_effect) in [
             ("--hash-rate", self.engine.hash_rate.is_some(), engine.has_miners()),
             ("--lottery", self.engine.lottery.is_some(), has_stakers),
