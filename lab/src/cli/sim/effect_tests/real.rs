@@ -25,7 +25,8 @@ fn every_field_reaches_real_nodes_or_is_refused_or_named_as_approximated() {
             let [first, second] = [one, other].map(|it| parse(it).expect("a valid scenario"));
             let is_named = |approximation: &&str| {
                 let subject = approximation.split(':').next().unwrap_or_default();
-                comparison.path.split('.').any(|name| subject.split(' ').any(|word| word == name))
+                let has_word = |name| subject.split(' ').any(|word| word == name);
+                subject == comparison.path || comparison.path.split('.').any(has_word)
             };
             if real::approximations(&second).iter().any(is_named) {
                 continue;
