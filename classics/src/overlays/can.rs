@@ -6,7 +6,8 @@
 //! node picks a random point, and gets half of the zone there. If a node fails, a neighbour takes
 //! its zones over. The paper assumes a first node; here the nodes flood their lowest id for three
 //! seconds, and that one begins. Joins at the same time can hide a neighbour, so a node that finds
-//! a gap in its border searches for the owner.
+//! a gap in its border searches for the owner. A late or lost message can also leave a zone without
+//! one, so the node takes a gap over if it has searched in vain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -60,6 +61,8 @@ pub struct CanRouting {
     /// The updates of neighbours that have failed, and when this node takes over unless another
     /// has.
     orphans: Vec<(Update, Time)>,
+    /// The oldest point at the border whose owner is unknown, and the ticks since it was noticed.
+    gap: Option<(u64, u32)>,
     /// The nodes that have been asked for an update in this tick.
     asked: BTreeSet<Id>,
     /// Peers through which a node can join, and the lowest id that it has heard of.
@@ -97,6 +100,8 @@ const TICK: Duration = Duration::from_secs(1);
 const CALM_TICK: Duration = Duration::from_secs(10);
 /// A node sends updates after so many ticks, and has failed if it has missed three.
 const UPDATE_TICKS: u32 = 10;
+/// A gap that is so many ticks old gets all searches, and is taken over after as many more.
+const GAP_TICKS: u32 = 10;
 /// The maximum number of contacts, zones and neighbours of a node.
 const TABLE_MAX: usize = NODES_MAX;
 
@@ -266,8 +271,8 @@ impl CanRouting {
     fn tick(&mut self, cx: &mut Cx<'_, Self>) {
         self.ticks += 1;
         self.asked.clear();
-        let gap = self.unknown_border(cx);
-        let is_calm = self.ticks > 60 && gap.is_none() && !self.zones.is_empty();
+        let gap = self.gap_to_search(cx);
+        let is_calm = self.ticks > 60 && self.gap.is_none() && !self.zones.is_empty();
         cx.set_timer(Timer::Upkeep, cx.now + if is_calm { CALM_TICK } else { TICK });
         let contact = cx.rng.pick(&Vec::from_iter(&self.contacts)).map(|contact| **contact);
         if let Some(point) = gap {
@@ -299,18 +304,43 @@ impl CanRouting {
         }
     }
 
+    /// Ages the oldest gap, and returns a point whose owner is to be searched for.
+    fn gap_to_search(&mut self, cx: &mut Cx<'_, Self>) -> Option<u64> {
+        let fresh = self.unknown_border(cx);
+        let old = self.gap.take().filter(|(point, _)| {
+            self.is_near(Zone::point(*point)) && !self.knows_owner_in(Zone::point(*point))
+        });
+        let (point, age) = old.or(fresh.map(|point| (point, 0)))?;
+        if age >= 2 * GAP_TICKS && self.orphans.is_empty() {
+            self.take_over_gap(point, cx);
+        }
+        self.gap = Some((point, age + 1));
+        if age < GAP_TICKS { fresh } else { Some(point) }
+    }
+
+    /// Takes the largest zone around a point in which it knows no owner. If parts of it have one,
+    /// theirs are the smaller zones, and stay.
+    fn take_over_gap(&mut self, point: u64, cx: &mut Cx<'_, Self>) {
+        let zone = Zone::around(point).find(|zone| !self.knows_owner_in(*zone));
+        self.zones.extend(zone.filter(|_| self.zones.len() < TABLE_MAX));
+        send(self.neighbours.keys().copied(), Call::Update(self.update(), true), cx);
+    }
+
+    fn knows_owner_in(&self, zone: Zone) -> bool {
+        let theirs = self.neighbours.values().flat_map(|(update, _)| &update.0);
+        self.zones.iter().chain(theirs).any(|known| known.overlaps(zone))
+    }
+
     /// A point just outside this node's zones whose owner it does not know, if some random tries
     /// find one.
     fn unknown_border(&self, cx: &mut Cx<'_, Self>) -> Option<u64> {
-        let known =
-            || self.zones.iter().chain(self.neighbours.values().flat_map(|(update, _)| &update.0));
         let mut tries = self
             .zones
             .iter()
             .cycle()
             .take(16)
             .map(|zone| zone.beyond(self.dimensions.unwrap_or(4), cx.rng));
-        tries.find(|point| !known().any(|zone| zone.overlaps(Zone::point(*point))))
+        tries.find(|point| !self.knows_owner_in(Zone::point(*point)))
     }
 
     /// Sends an update, and then forgets those that are no neighbours any more.
@@ -339,3 +369,6 @@ impl CanRouting {
 fn send(to: impl IntoIterator<Item = Id>, call: Call, cx: &mut Cx<'_, CanRouting>) {
     cx.send(to, Message::Upkeep(call));
 }
+
+#[cfg(test)]
+mod tests;

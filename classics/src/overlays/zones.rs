@@ -23,6 +23,13 @@ impl Zone {
         Self { bits, depth: 64 }
     }
 
+    /// The zones that contain a point, from the whole torus down.
+    pub(super) fn around(point: u64) -> impl Iterator<Item = Self> {
+        std::iter::successors(Some(Self::WHOLE), move |zone| {
+            zone.halves()?.into_iter().find(|half| half.overlaps(Self::point(point)))
+        })
+    }
+
     pub(super) fn prefix(self) -> Prefix {
         Prefix::new(self.bits, self.depth)
     }
