@@ -199,9 +199,17 @@ impl Step<'_, '_> {
     }
 
     pub(crate) fn on_fetch(&mut self, from: ValidatorId, height: Height, items: &[Item]) {
+        let core = &mut *self.core;
+        let held = items.iter().filter_map(|item| match item {
+            Item::Batch(id) => core.batches.get(id).map(|batch| batch.id),
+            Item::Vertex(_) => None,
+        });
+        let served = core.served.entry(from).or_default();
+        let under_way = served.on_request(self.host.now, core.pacemaker.base, held);
         let mut has_all = true;
         for item in items {
             let answer = match item {
+                Item::Batch(id) if under_way.contains(id) => continue,
                 Item::Batch(id) => self.core.batches.get(id).cloned().map(Message::Batch),
                 Item::Vertex(vertex) => self.core.dag.get(vertex).cloned().map(Message::Fetched),
             };

@@ -34,6 +34,7 @@ mod pacemaker;
 mod portrait;
 mod records;
 mod ref_map;
+mod served;
 mod settings;
 mod step;
 mod typed;

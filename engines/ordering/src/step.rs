@@ -3,6 +3,7 @@
 //! Generic code is compiled again for each protocol, so all that can be is a method of [`Step`].
 //! Other modules add the methods for their subjects.
 
+use alloc::collections::BTreeMap;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -22,6 +23,7 @@ use crate::leaders::Leaders;
 use crate::message::{AdapterMessage, Message};
 use crate::pacemaker::Pacemaker;
 use crate::records::Numbers;
+use crate::served::Served;
 use crate::settings::{Dissemination, Policy};
 use crate::typed::Border;
 use crate::{Ref, Shape};
@@ -60,6 +62,7 @@ pub(crate) struct Core {
     pub(crate) spreading: Spreading,
     pub(crate) batches: Batches,
     pub(crate) incomplete: Incomplete,
+    pub(crate) served: BTreeMap<ValidatorId, Served>,
     pub(crate) dag: Dag,
     pub(crate) blocks: Blocks,
     pub(crate) endorsements: Endorsements,
@@ -114,6 +117,7 @@ impl Core {
             spreading: Spreading::default(),
             batches: Batches::new(policy.limits),
             incomplete: Incomplete::default(),
+            served: BTreeMap::new(),
             dag: Dag::default(),
             blocks: Blocks::default(),
             endorsements: Endorsements::default(),
