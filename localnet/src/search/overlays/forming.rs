@@ -24,11 +24,11 @@ impl Network {
             return BTreeSet::new();
         }
         let sides = self.overlay_sides(&self.indices()).await;
-        let forming_time = self.description().overlays_config().round() * FORMING_ROUNDS;
+        let round = self.description().overlays_config().round();
         let waits = sides.iter().map(|side| async move {
             let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
             let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
-            let limit = forming_time.saturating_sub(age).min(limit);
+            let limit = forming_time(round, side.len()).saturating_sub(age).min(limit);
             let deadline = Instant::now() + limit;
             let lacking = wait_tables(side, age, limit).await;
             wait_found(side, Scope::Start, lacking, deadline).await
@@ -37,8 +37,12 @@ impl Network {
     }
 }
 
-/// The rounds of maintenance in which the overlays of a local network form, on a busy machine.
-const FORMING_ROUNDS: u32 = 20;
+/// The time in which the overlays of a local network form, on a busy machine.
+fn forming_time(round: Duration, nodes: usize) -> Duration {
+    // Nodes that start at once form several rings, and more nodes take longer to merge them.
+    let merging_rounds = 10 * nodes.saturating_sub(5).min(10) as u32;
+    round * 20 + round.min(Duration::from_secs(1)) * merging_rounds
+}
 
 /// An added overlay that has shown no routing table after this time is taken to tell none. CAN's
 /// first nodes get their neighbours after five seconds.
