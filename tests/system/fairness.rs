@@ -84,7 +84,7 @@ fn a_flood_that_ends_early_is_named() {
         "name = 'floods'\nrepetitions = 2\nsearch = { mode = 'flood', peers = 8000, queries = 5 }",
         &["run", "./FILE"],
     );
-    assert!(said.contains("Floods end before they reach every peer"), "{said}");
+    assert!(said.contains("Floods end before they reach every node"), "{said}");
 }
 
 #[test]
