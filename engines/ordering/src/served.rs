@@ -14,7 +14,7 @@ use crate::batches::BatchId;
 /// The most batches of one request that are sent again. So a few lost answers are replaced at once.
 const REPEATS_MAX: usize = 8;
 /// After so many timeouts, all batches are sent again.
-const MEMORY_TIMEOUTS: u32 = 16;
+const MEMORY_TIMEOUTS: u32 = 8;
 
 /// The batches that one validator has lately been sent at its request.
 #[derive(Debug, Default)]
@@ -49,7 +49,7 @@ mod tests {
     fn only_long_repetitions_are_cut_and_only_for_a_while() {
         let mut served = Served::default();
         let steps =
-            [(0, 0..100, 0), (1, 0..8, 0), (2, 0..100, 92), (15, 90..120, 2), (16, 0..100, 0)];
+            [(0, 0..100, 0), (1, 0..8, 0), (2, 0..100, 92), (7, 90..120, 2), (8, 0..100, 0)];
         for (second, numbers, withheld) in steps {
             let batches = numbers.map(|number| Bytes([number; 32]));
             let cut = served.on_request(Time::from_secs(second), Duration::from_secs(1), batches);

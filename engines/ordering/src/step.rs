@@ -222,6 +222,9 @@ impl Step<'_, '_> {
         let core = &mut *self.core;
         core.awake_ticks = core.awake_ticks.saturating_sub(1);
         core.batches.on_tick(self.host);
+        // What was under way on a closed connection is lost.
+        let connected = self.host.connected();
+        core.served.retain(|asker, _| connected.contains(asker));
         for batch in core.batches.close_needless(self.host) {
             core.maker.on_done(&batch, self.host);
         }
