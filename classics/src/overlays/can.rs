@@ -318,8 +318,8 @@ impl CanRouting {
         if age < GAP_TICKS { fresh } else { Some(point) }
     }
 
-    /// Takes the largest zone around a point in which it knows no owner. If parts of it have one,
-    /// theirs are the smaller zones, and stay.
+    /// Takes the largest zone around a point in which it knows no owner. If it has a hidden one,
+    /// their updates settle the overlap, as after two takeovers.
     fn take_over_gap(&mut self, point: u64, cx: &mut Cx<'_, Self>) {
         let zone = Zone::around(point).find(|zone| !self.knows_owner_in(*zone));
         self.zones.extend(zone.filter(|_| self.zones.len() < TABLE_MAX));

@@ -7,9 +7,9 @@ use synod_plots::{Plot, Series};
 use synod_scenario::{Found, Trial};
 use synod_sim::World;
 
-/// The share of the nodes that have a typical block over time, for each region. The typical block
-/// is the one with the median of the mean delays. `None` if the chain has no block that reached
-/// half of the nodes.
+/// The share of the nodes that have a typical block on their chain, over time and for each region.
+/// The typical block is the one with the median of the mean delays. `None` if the chain has no
+/// block that reached half of the nodes.
 pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     let net = world.net();
     let trial = world.experiment();
