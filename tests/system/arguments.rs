@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_machine::Rng;
 
-use crate::support::{Net, Running, program, wait};
+use crate::support::{Net, Running, is_listening, program, wait};
 
 /// Values that are wrong, or unusual, for most options.
 const VALUES: [&str; 30] = [
@@ -162,7 +162,9 @@ async fn run(dir: &Path, folder: &Path, arguments: &[OsString], seed: u64) {
     let mut code = None;
     let mut is_interrupted = false;
     wait(&format!("`synod {}` to end (seed {seed})", line.display()), async || {
-        if begin.elapsed() > Duration::from_secs(1) && !is_interrupted {
+        let is_due = begin.elapsed() > Duration::from_secs(1) && !is_interrupted;
+        // On a busy machine, it may still be reading its arguments.
+        if is_due && is_listening(child.0.id()) != Some(false) {
             is_interrupted = kill(Pid::from_raw(child.0.id() as i32), Signal::SIGINT).is_ok();
         }
         code = child.0.try_wait().expect("the program was started").map(|status| status.code());

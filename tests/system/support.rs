@@ -9,6 +9,7 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use nix::sys::signal::Signal;
 use serde_json::Value;
 use synod_ledger::{BlockId, TxId};
 use synod_localnet::nodes::network::Network;
@@ -216,4 +217,18 @@ pub(crate) fn processes(kind: ProcessRefreshKind) -> System {
     let mut system = System::new();
     system.refresh_processes_specifics(ProcessesToUpdate::All, true, kind.without_tasks());
     system
+}
+
+/// Whether a process handles SIGINT and SIGTERM.
+///
+/// Known on Linux only. See proc(5): in the mask `SigCgt`, signal number n is bit n - 1.
+pub(crate) fn is_listening(pid: u32) -> Option<bool> {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"))?;
+    let mask = u64::from_str_radix(mask.trim(), 16).expect("the mask is hexadecimal");
+    Some(
+        [Signal::SIGINT, Signal::SIGTERM]
+            .iter()
+            .all(|signal| mask >> (*signal as u64 - 1) & 1 == 1),
+    )
 }

@@ -15,7 +15,7 @@ use serde_json::Value;
 use synod_localnet::nodes::process::ResourceUsage;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 
-use crate::support::{Net, Running, processes, program, wait};
+use crate::support::{Net, Running, is_listening, processes, program, wait};
 
 /// A command that runs for long, and what it does after a signal.
 pub(super) struct Case {
@@ -270,18 +270,6 @@ fn main_thread_ticks(pid: u32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/task/{pid}/stat")).ok()?;
     let fields = stat.rsplit(')').next()?.split_whitespace();
     fields.skip(11).take(2).map(|field| field.parse::<u64>().ok()).sum()
-}
-
-/// Known on Linux only. See proc(5): in the mask `SigCgt`, signal number n is bit n - 1.
-fn is_listening(pid: u32) -> Option<bool> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigCgt:"))?;
-    let mask = u64::from_str_radix(mask.trim(), 16).expect("the mask is hexadecimal");
-    Some(
-        [Signal::SIGINT, Signal::SIGTERM]
-            .iter()
-            .all(|signal| mask >> (*signal as u64 - 1) & 1 == 1),
-    )
 }
 
 /// Where the system does not tell: the time after which a command surely catches signals, and more
