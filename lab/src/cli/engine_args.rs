@@ -97,8 +97,7 @@ pub(super) fn pace_warning(network: &Description, block_time: Option<Duration>) 
     if engine.is_final() {
         return Some(format!(
             "`--block-time` does not set the pace of {}. For blocks at a pace, use pow, pos, \
-             gasper or slots, or tendermint with `--param empty_blocks=true --param \
-             commit_pause_ms=1000`",
+             gasper or slots, or see `empty_blocks` in docs/how-to/run-a-devnet.md",
             engine.name
         ));
     }
