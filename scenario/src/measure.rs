@@ -375,7 +375,10 @@ mod tests {
             figure("latency_p50") <= figure("latency_p95")
                 && figure("latency_p95") <= figure("latency_max")
         );
-        assert!(figure("block_delay_p50") < figure("block_delay_p99"));
+        // All nodes are linked, so a block takes one hop.
+        for name in ["block_delay_p50", "block_delay_p99"] {
+            assert!((figure(name) - 0.05).abs() < 0.005, "{name}: {}", figure(name));
+        }
         // Rosenfeld: six confirmations against a tenth of the hash power, for a risk of 0.001.
         assert!((figure("safety_time") * figure("blocks_per_second") - 6.0).abs() < 1e-9);
         let hashes = figure("hashes_per_payment") * figure("offered_per_second");

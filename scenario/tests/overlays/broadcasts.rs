@@ -70,12 +70,12 @@ fn chord_reaches_all_peers_in_logarithmic_time() {
 fn a_block_reaches_the_followers_of_its_rival_as_fast_as_the_others() {
     let figures = measured(plan(
         "peers = 8\ntopology.kind = 'complete'\ngossip.kind = 'flood'\nstop.time = '400 s'
-        links.delay = { kind = 'uniform', least = '500 ms', most = '600 ms' }
-        chain.block-time = '3 s'",
+        chain.block-time = '500 ms'",
     ))
     .figures;
-    assert!(figures["stale_rate"] > 0.05, "{figures:?}");
-    assert!((0.5..0.61).contains(&figures["block_delay_max"]), "{figures:?}");
+    assert!(figures["stale_rate"] > 0.03, "{figures:?}");
+    assert!(figures["block_delay_p50"] < figures["block_delay_p99"], "{figures:?}");
+    assert!(figures["block_delay_max"] < 0.09, "{figures:?}");
 }
 
 #[test]
