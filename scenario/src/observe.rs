@@ -88,10 +88,13 @@ impl Nodes {
     fn insert(&mut self, peer: PeerId) -> bool {
         let word = &mut self.bits[peer.0 as usize / 64];
         let bit = 1 << (peer.0 % 64);
-        let is_new = *word & bit == 0;
+        if *word & bit != 0 {
+            return false;
+        }
         *word |= bit;
-        self.len += u32::from(is_new);
-        is_new
+        // Rust 1.95 and 1.96 miscompile `+= u32::from(is_new)` here (rust-lang/rust#158206).
+        self.len += 1;
+        true
     }
 }
 
