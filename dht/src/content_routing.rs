@@ -385,6 +385,7 @@ impl ContentRouting {
         out: &mut Out<Self>,
         act: impl FnOnce(&mut Chord, &mut Out<Chord>),
     ) {
+        let was_crowded = self.is_crowded(Dht::Chord);
         for event in step(self.chord.as_deref_mut(), out, act) {
             match event {
                 chord::Event::Got { query, result, cost } => {
@@ -403,6 +404,9 @@ impl ContentRouting {
                     self.on_put(now, query, result.is_ok(), out)
                 }
             }
+        }
+        if was_crowded {
+            self.publish(now, out);
         }
     }
 

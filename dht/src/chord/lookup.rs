@@ -100,6 +100,11 @@ impl Chord {
         }
     }
 
+    /// The number of lookups, reads and writes that have not ended.
+    pub(crate) const fn open_lookups(&self) -> usize {
+        self.lookups.len()
+    }
+
     /// Checks whether this node can accept another request of the host.
     pub(super) fn admit_request(&self) -> Result<(), Failure> {
         if !self.is_member() {

@@ -16,6 +16,9 @@ use crate::{Contact, chord, content, search};
 
 /// The maximum number of provider records that are written at the same time.
 pub const OPEN_PUTS_MAX: usize = 8;
+/// No record is written to Chord while it has this many lookups open. That leaves room for
+/// searches.
+const CHORD_LOOKUPS_MAX: usize = chord::HOST_REQUESTS_MAX / 2;
 /// A write that has failed n times in a row is repeated after 2^n times this delay.
 const RETRY_DELAY_BASE: Duration = Duration::from_millis(500);
 /// The maximum of n.
@@ -265,10 +268,21 @@ impl ContentRouting {
                 out.set(Timer::Publish, at);
                 break;
             }
+            if self.is_crowded(table) {
+                break;
+            }
             self.write_record(now, table, key, out);
         }
         self.publisher.is_running = false;
         self.publisher.check();
+    }
+
+    /// Whether writes to a table must wait until some of its lookups have ended.
+    ///
+    /// Chord reports a write at its quorum, and keeps it open until all replicas have answered. In
+    /// a small ring, this peer alone is that quorum, so [`OPEN_PUTS_MAX`] holds no write back.
+    pub(super) fn is_crowded(&self, table: Dht) -> bool {
+        table == Dht::Chord && self.chord().is_some_and(|it| it.open_lookups() >= CHORD_LOOKUPS_MAX)
     }
 
     fn write_record(&mut self, now: Time, table: Dht, key: Id, out: &mut Out<Self>) {

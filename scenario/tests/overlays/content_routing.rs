@@ -43,6 +43,7 @@ fn key(peer: u32) -> ProviderKey {
 struct Hosts {
     nodes: Vec<Node>,
     is_signed: bool,
+    has_kademlia: bool,
     events: Vec<Event>,
     /// The nodes that were blamed for a fault.
     blamed: Vec<(PeerId, Reject)>,
@@ -74,7 +75,7 @@ impl Experiment for Hosts {
                 ..flood::Params::new(own, rng("flood"))
             }),
             index: Some(index::Params::new(own, vec![self.nodes[0]], rng("index"))),
-            kademlia: Some(kademlia::Params::new(own, rng("kademlia"))),
+            kademlia: self.has_kademlia.then(|| kademlia::Params::new(own, rng("kademlia"))),
             own,
             records: quorum(1, 5),
             superpeer: Some(superpeer::Params {
@@ -154,8 +155,8 @@ impl Network {
             disk_sync: Duration::ZERO,
             codec: is_signed,
         };
-        let mut world =
-            World::new(setup, Hosts { nodes, is_signed, events: vec![], blamed: vec![] });
+        let hosts = Hosts { nodes, is_signed, has_kademlia: true, events: vec![], blamed: vec![] };
+        let mut world = World::new(setup, hosts);
         (0..peers).for_each(|peer| world.net_mut().start(Time::ZERO, PeerId(peer)));
         Self(world)
     }
@@ -514,4 +515,20 @@ fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_
     println!("{number} items; the most keys of a peer, by hour: {keys_by_hour:?}");
     assert!(keys_by_hour.iter().all(|keys| *keys <= keys_by_hour[0] * 11 / 10), "{keys_by_hour:?}");
     assert_eq!(network.0.experiment().blamed, []);
+}
+
+/// Among five nodes, the publisher is a replica of every record.
+#[test]
+fn a_burst_of_items_is_published_in_chord_without_retries_and_leaves_room_for_searches() {
+    let mut network = Network::starting(5, false);
+    network.0.parts_mut().0.has_kademlia = false;
+    network.run(40 * SECOND);
+    let fox = network.add(1, "fox");
+    network.run(SECOND);
+    for number in 0..500 {
+        network.command(3, Command::Offer(item(&format!("item {number}"))));
+    }
+    assert_eq!(network.holders(3, TABLES[0], &Question::Hash(fox.hash), 1), [1]);
+    network.run(SECOND / 2);
+    assert!(network.peers().all(|peer| peer.unpublished() == 0));
 }
