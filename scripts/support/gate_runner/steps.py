@@ -33,7 +33,7 @@ SHARED = {
     "book": ["book", "dist"],
     "clients": ["ci", "clients", "libp2p", "protocols"],
     "planted": ["planted-chain", "planted-votes", "specification"],
-    "release": ["git", "month"],
+    "release": ["builds", "git", "month"],
     "view": ["book", "ci"],
 }
 
