@@ -161,8 +161,13 @@ impl Chord {
     }
 
     pub(super) fn on_same(&mut self, from: PeerId, number: u32, out: &mut Out<Self>) {
-        if self.requests.take(number, from, |kind| kind == RequestKind::Stabilise).is_none() {
-            out.reject(from, Reject::Unsolicited);
+        let Some(request) = self.requests.take(number, from, |kind| kind == RequestKind::Stabilise)
+        else {
+            return out.reject(from, Reject::Unsolicited);
+        };
+        // The sender was dropped since it was asked. The new successor must name it again.
+        if self.ring.precedes_successor(&request.node) {
+            self.rounds.successor_version = None;
         }
     }
 

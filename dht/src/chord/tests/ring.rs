@@ -121,6 +121,34 @@ fn the_lookup_of_a_new_finger_avoids_the_failed_one() {
 }
 
 #[test]
+fn a_successor_that_is_dropped_while_its_answer_is_under_way_is_asked_again() {
+    let mut host = TestHost::member();
+    let hello = |position| Message::Hello { node: node(position) };
+    let stabilise = |number, seen| Message::Stabilise { number, node: node(100), seen };
+    let stable = |number| Message::Stable {
+        number,
+        version: 9,
+        predecessor: Some(node(120)),
+        successors: nodes(&[220, 20, 100]),
+    };
+    // A read is lost on its way to 120, and times out during a stabilisation.
+    let quorum = Quorum::new(1, 1).expect("one of one");
+    host.command(Command::Get { query: QueryId(1), key: id(110), quorum });
+    host.advance(SECOND / 4);
+    let number = host.last_number() + 1;
+    assert_eq!(host.receive(120, hello(120)), [sent(120, &stabilise(number, 7))]);
+    assert!(host.advance(SECOND / 3).contains(&sent(160, &stabilise(number + 1, 0))));
+    host.receive(160, stable(number + 1));
+    host.receive(120, Message::Same { number });
+    assert_eq!(host.chord().successors(), nodes(&[160, 220, 20]));
+
+    // Asked for changes since version 9, 160 would never name 120 again.
+    let number = host.last_number() + 1;
+    assert_eq!(host.receive(160, hello(160)), [sent(160, &stabilise(number, 0))]);
+    assert!(host.receive(160, stable(number)).contains(&sent(120, &stabilise(number + 1, 0))));
+}
+
+#[test]
 fn stabilise_is_answered_with_changed_neighbours_and_a_nearer_predecessor_is_adopted() {
     let mut host = TestHost::member();
     let version = host.chord().ring.version();
