@@ -67,7 +67,9 @@ impl Api {
     pub fn admit(&self) -> Result<Admission<'_>, Failure> {
         let is_admitted = self.gate.send_if_modified(|gate| {
             let is_open = gate.drains == 0;
-            gate.admitted += usize::from(is_open);
+            if is_open {
+                gate.admitted += 1;
+            }
             is_open
         });
         if is_admitted {
