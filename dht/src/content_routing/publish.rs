@@ -14,7 +14,7 @@ use crate::overlay::{Id, PROVIDER_INTERVAL, QueryId, Quorum};
 use crate::search::{Item, Question};
 use crate::{Contact, chord, content, search};
 
-/// The maximum number of provider records that are written at the same time.
+/// The maximum number of writes of provider records that await their quorum.
 pub const OPEN_PUTS_MAX: usize = 8;
 /// No record is written to Chord while it has this many lookups open. That leaves room for
 /// searches.
@@ -256,7 +256,7 @@ impl ContentRouting {
     }
 
     /// Writes the due records, up to [`OPEN_PUTS_MAX`] at a time, and sets the timer for the next
-    /// one.
+    /// one. If that one's table [is crowded](Self::is_crowded), its next step calls this again.
     pub(super) fn publish(&mut self, now: Time, out: &mut Out<Self>) {
         if core::mem::replace(&mut self.publisher.is_running, true) {
             return;
@@ -280,7 +280,8 @@ impl ContentRouting {
     /// Whether writes to a table must wait until some of its lookups have ended.
     ///
     /// Chord reports a write at its quorum, and keeps it open until all replicas have answered. In
-    /// a small ring, this peer alone is that quorum, so [`OPEN_PUTS_MAX`] holds no write back.
+    /// a small ring this peer is a replica, so with a quorum of one, [`OPEN_PUTS_MAX`] holds no
+    /// write back.
     pub(super) fn is_crowded(&self, table: Dht) -> bool {
         table == Dht::Chord && self.chord().is_some_and(|it| it.open_lookups() >= CHORD_LOOKUPS_MAX)
     }

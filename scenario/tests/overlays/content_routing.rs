@@ -517,7 +517,8 @@ fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_
     assert_eq!(network.0.experiment().blamed, []);
 }
 
-/// Among five nodes, the publisher is a replica of every record.
+/// Among five nodes, the publisher is a replica of every record. Writes to Kademlia would slow
+/// those to Chord down, and hide the burst.
 #[test]
 fn a_burst_of_items_is_published_in_chord_without_retries_and_leaves_room_for_searches() {
     let mut network = Network::starting(5, false);
@@ -529,6 +530,18 @@ fn a_burst_of_items_is_published_in_chord_without_retries_and_leaves_room_for_se
         network.command(3, Command::Offer(item(&format!("item {number}"))));
     }
     assert_eq!(network.holders(3, TABLES[0], &Question::Hash(fox.hash), 1), [1]);
+    // The first retry would come after a second.
     network.run(SECOND / 2);
     assert!(network.peers().all(|peer| peer.unpublished() == 0));
+
+    // With a silent replica, only timeouts end the writes.
+    network.0.net_mut().crash(PeerId(4), UnsyncedWrites::Kept);
+    for number in 500..600 {
+        network.command(3, Command::Offer(item(&format!("item {number}"))));
+    }
+    let unpublished_after = |span| {
+        network.run(span);
+        network.peers().map(ContentRouting::unpublished).sum::<usize>()
+    };
+    assert_eq!([SECOND / 10, 20 * SECOND].map(unpublished_after), [3 * 100 - 128, 0]);
 }
