@@ -2,6 +2,7 @@
 //! release, with archives of networks and what the release said about their blocks and balances,
 //! and one for each later schema of the store.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 use serde_json::Value;
 use synod_consensus::Chain;
 use synod_consensus::engine::ValidatorId;
+use synod_localnet::setup::ports;
 use synod_node::config::load_genesis;
 
 use crate::membership::logs::assert_logs_name_nodes;
@@ -131,7 +133,7 @@ fn kill_after_writes(peer: &Path, mut writes: usize) {
         .stdout(Stdio::null())
         .stderr(Stdio::inherit());
     let mut node = Running(command.spawn().expect("the program can be started"));
-    // The peer ends by itself if another test uses its port. It has opened its store by then.
+    // The peer ends by itself if its port is in use. It has opened its store by then.
     while writes > 0 && !ready.exists() && node.0.try_wait().expect("a child").is_none() {
         assert!(start.elapsed() < PATIENCE, "the peer neither writes nor starts");
         let now = changed_at();
@@ -175,7 +177,30 @@ fn unpack(archive: &Path) -> NetDir {
     let mut tar = Command::new("tar");
     tar.arg("-xzf").arg(archive).arg("--strip-components=1").current_dir(&net.path);
     assert!(tar.status().expect("tar runs").success());
+    take_free_ports(&net.path);
     net
+}
+
+/// Another test may have chosen a sample's port, and not have bound it yet. The files are edited as
+/// text, so that they keep the format of their release.
+fn take_free_ports(dir: &Path) {
+    let manifest = fs::read_to_string(dir.join("net.toml")).expect("a manifest");
+    let manifest: toml::Table = manifest.parse().expect("valid TOML");
+    let peers = manifest["peers"].as_array().expect("a list");
+    let stored = peers.iter().flat_map(|peer| ["port", "api_port"].map(|it| peer[it].to_string()));
+    let free = ports::free(2 * peers.len(), &BTreeSet::new()).expect("free ports");
+    let new_ports: BTreeMap<String, u16> = stored.zip(free).collect();
+    let ends_word = |c: char| !c.is_ascii_alphanumeric();
+    let replace = |piece: &str| {
+        let (word, end) = piece.split_at(piece.trim_end_matches(ends_word).len());
+        new_ports.get(word).map_or_else(|| piece.to_owned(), |port| format!("{port}{end}"))
+    };
+    let names = peers.iter().map(|peer| peer["name"].as_str().expect("a name"));
+    for path in names.map(|name| dir.join(name).join("node.toml")).chain([dir.join("net.toml")]) {
+        let text = fs::read_to_string(&path).expect("the sample has the file");
+        let text: String = text.split_inclusive(ends_word).map(replace).collect();
+        fs::write(path, text).expect("a writable folder");
+    }
 }
 
 fn sample(file: &str) -> PathBuf {
