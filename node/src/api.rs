@@ -1,6 +1,6 @@
 //! The HTTP server, and the work of the API that grows with transactions, blocks or events.
 //!
-//! The routes and their OpenAPI document are in `node/http-routes`, which is not optimised. Generic
+//! The routes and their OpenAPI document are in `node/http-routes`, a crate built for size. Generic
 //! functions and the bodies of `async fn`s are compiled in the crate that calls them. So what has
 //! to be fast is a plain function here, a boxed future, or a finished [`MethodRouter`].
 //!

@@ -1,7 +1,7 @@
 //! The routes of a node's HTTP API, and the OpenAPI document that is generated from them.
 //!
 //! Handlers parse a request, query the protocol thread and convert the result to JSON. This crate
-//! is not optimised, so they leave loops over transactions and events to [`synod_node::api`].
+//! is built for size, so they leave loops over transactions and events to [`synod_node::api`].
 
 mod chain;
 mod discovery;
