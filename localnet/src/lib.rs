@@ -6,8 +6,7 @@
 //! other modules build on it. This crate neither prints nor asks questions: it reports progress to
 //! callbacks, and returns results and errors as values.
 //!
-//! It is built without optimisation. Code that runs for each transaction of a load belongs in
-//! [`synod_load`].
+//! It is built for size. Code that runs for each transaction of a load belongs in [`synod_load`].
 
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 

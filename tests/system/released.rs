@@ -19,7 +19,6 @@ use crate::membership::reset::assert_resets;
 use crate::outside::{NetDir, get, list, text};
 use crate::support::{PATIENCE, Running, program};
 
-/// One test has all cases, because two copies of a network would find each other.
 #[test]
 fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() {
     for (name, next) in [("overlays", "raft"), ("pbft", "pow"), ("pos", "pbft"), ("pow", "pos")] {

@@ -1,8 +1,8 @@
 //! What each run of an experiment leaves: its [`RunRecord`], its [`timeline`], and the file that
 //! stores them.
 //!
-//! Records list every transaction, so this crate is optimised, unlike those that plan runs and
-//! report on them. Its names may change.
+//! Records list every transaction, so this crate is built for speed, unlike those that plan runs
+//! and report on them. Its names may change.
 
 mod definition;
 mod payments;

@@ -8,7 +8,7 @@
 //! Without a rate, the loop is closed: a client pays whenever it has a UTXO and its backlog
 //! is short.
 //!
-//! This crate has only what runs once for each transaction, because it is optimised and
+//! This crate has only what runs once for each transaction, because it is built for speed and
 //! `synod-localnet` is not. Its entries return boxed futures: the body of an `async fn` would be
 //! compiled in the crate that awaits it.
 

@@ -127,7 +127,7 @@ impl Status {
         self.era.as_ref().map_or(1, |era| era.number)
     }
 
-    /// Parses a status. The parser is large, and this keeps it out of optimised crates.
+    /// Parses a status. The parser is large, and this keeps it out of crates built for speed.
     pub fn from_json(json: &[u8]) -> serde_json::Result<Self> {
         synod_formats::from_json_bytes(json)
     }

@@ -67,6 +67,7 @@ impl Api {
     pub fn admit(&self) -> Result<Admission<'_>, Failure> {
         let is_admitted = self.gate.send_if_modified(|gate| {
             let is_open = gate.drains == 0;
+            // Rust 1.95 and 1.96 can miscompile the addition of a converted `bool`.
             if is_open {
                 gate.admitted += 1;
             }
