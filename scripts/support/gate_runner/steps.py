@@ -33,7 +33,7 @@ SHARED = {
     "book": ["book", "dist"],
     "clients": ["ci", "clients", "libp2p", "protocols"],
     "planted": ["planted-chain", "planted-votes", "specification"],
-    "release": ["builds", "git", "month"],
+    "release": ["builds", "month"],
     "view": ["book", "ci"],
 }
 
