@@ -208,7 +208,7 @@ fn kademlia(
     // The automatic mode waits for a confirmed external address, which nodes on loopback never
     // have.
     kad.set_mode(Some(kad::Mode::Server));
-    Kademlia(kad)
+    Kademlia::new(kad)
 }
 
 fn gossipsub(
