@@ -27,6 +27,9 @@ const OVERDUE_MAX: Duration = Duration::from_secs(5 * 60);
 /// The time from the return of a peer until all records are published again. After a partition,
 /// the others return meanwhile.
 const RETURN_DELAY: Duration = Duration::from_secs(3);
+/// For this time after the start, a failed dial does not make a peer lost: it is probably still
+/// starting. The records of this time are soon published again anyway.
+const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The maximum number of peers that are remembered as unreachable.
 const LOST_MAX: usize = 1_024;
 /// The interval at which expired provider records are removed.
@@ -70,6 +73,12 @@ impl Queries {
             all_due_at: None,
             started_at: now,
             swept_at: now,
+        }
+    }
+
+    pub(super) fn on_dial_failed(&mut self, now: Instant, peer: PeerId) {
+        if now >= self.started_at + STARTUP_TIME {
+            self.on_lost(peer);
         }
     }
 
@@ -307,5 +316,16 @@ mod tests {
         queries.on_lost(peer);
         queries.on_up(now, &peer);
         assert_eq!([now, now + RETURN_DELAY].map(|at| next(&mut queries, at)), [None, Some(key)]);
+    }
+
+    #[test]
+    fn a_peer_that_starts_a_little_later_does_not_make_all_records_due() {
+        let (start, peer) = (Instant::now(), PeerId::random());
+        for (age, is_lost) in [(STARTUP_TIME / 2, false), (STARTUP_TIME, true)] {
+            let mut queries = Queries::new(start);
+            queries.on_dial_failed(start + age, peer);
+            queries.on_up(start + 2 * STARTUP_TIME, &peer);
+            assert_eq!(queries.all_due_at.is_some(), is_lost, "after {age:?}");
+        }
     }
 }

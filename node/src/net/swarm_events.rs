@@ -134,7 +134,7 @@ impl Task {
         self.requested_dials.remove(&id);
         tracing::debug!(?peer, %error, "a dial failed");
         if let (Some(peer), DialError::Transport(_)) = (peer, error) {
-            self.queries.on_lost(peer);
+            self.queries.on_dial_failed(Instant::now(), peer);
         }
         // If there is a connection to the peer, its result answers the driver's `Dial` command.
         if let Some(peer) = peer.filter(|peer| self.peers.connections_of(peer).next().is_none()) {
