@@ -7,7 +7,8 @@
 //!
 //! If two nodes dial each other at once, one of their connections is closed. libp2p overlooks the
 //! requests that are lost with it, so their lookups would wait until they time out. They are sent
-//! again on the remaining connection. libp2p's statistics do not count these repeats.
+//! again on the remaining connection. libp2p's statistics do not count these repeats. A lost
+//! `AddProvider` has no answer and is not repeated: it waits for the record's next publication.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::ops::{Deref, DerefMut};
@@ -29,7 +30,7 @@ type Request = THandlerInEvent<Inner>;
 /// The behaviour. It ends each lookup of a bootstrap after its first requests.
 pub(super) struct Kademlia {
     inner: Inner,
-    /// The peers that each open lookup may have asked. No other peer gets a say in it.
+    /// The peers that each open lookup may have asked. A dialled peer counts for all of them.
     asked: HashMap<kad::QueryId, HashSet<PeerId>>,
     /// The requests to send again.
     repeats: VecDeque<(PeerId, Request)>,
@@ -194,26 +195,51 @@ mod tests {
         requests
     }
 
-    #[test]
-    fn open_requests_are_repeated_if_one_of_two_connections_closes() {
-        let (local, peer_id) = (PeerId::random(), PeerId::random());
-        let address: Multiaddr = "/ip4/127.0.0.1/tcp/1".parse().expect("an address");
+    fn address() -> Multiaddr {
+        "/ip4/127.0.0.1/tcp/1".parse().expect("an address")
+    }
+
+    fn endpoint() -> ConnectedPoint {
+        ConnectedPoint::Listener { local_addr: address(), send_back_addr: address() }
+    }
+
+    fn knowing(peer: PeerId) -> Kademlia {
+        let local = PeerId::random();
         let mut kad = Kademlia::new(Inner::new(local, ProviderStore::new(&local)));
-        kad.add_address(&peer_id, address.clone());
+        kad.add_address(&peer, address());
         // Otherwise, a timer would begin the bootstrap in the middle of the test.
         kad.bootstrap().expect("a peer is known");
         requests(&mut kad);
-        let endpoint =
-            &ConnectedPoint::Listener { local_addr: address.clone(), send_back_addr: address };
+        kad
+    }
+
+    fn connect_twice(kad: &mut Kademlia, peer_id: PeerId) {
         for other_established in [0, 1] {
             kad.on_swarm_event(FromSwarm::ConnectionEstablished(ConnectionEstablished {
                 peer_id,
                 connection_id: ConnectionId::new_unchecked(other_established),
-                endpoint,
+                endpoint: &endpoint(),
                 failed_addresses: &[],
                 other_established,
             }));
         }
+    }
+
+    fn close(kad: &mut Kademlia, peer_id: PeerId, remaining_established: usize) {
+        kad.on_swarm_event(FromSwarm::ConnectionClosed(ConnectionClosed {
+            peer_id,
+            connection_id: ConnectionId::new_unchecked(remaining_established),
+            endpoint: &endpoint(),
+            cause: None,
+            remaining_established,
+        }));
+    }
+
+    #[test]
+    fn open_requests_are_repeated_if_one_of_two_connections_closes() {
+        let peer = PeerId::random();
+        let mut kad = knowing(peer);
+        connect_twice(&mut kad, peer);
         kad.get_closest_peers(vec![1; 32]);
         kad.get_providers(kad::RecordKey::new(&[2; 32]));
         kad.start_providing(kad::RecordKey::new(&[3; 32])).expect("the store has room");
@@ -221,18 +247,23 @@ mod tests {
         assert_eq!(sent.len(), 3);
 
         let stranger = PeerId::random();
-        for (peer_id, remaining_established, expected) in
-            [(stranger, 1, Vec::new()), (peer_id, 1, sent), (peer_id, 0, Vec::new())]
+        for (peer, remaining, expected) in
+            [(stranger, 1, Vec::new()), (peer, 1, sent), (peer, 0, Vec::new())]
         {
-            kad.on_swarm_event(FromSwarm::ConnectionClosed(ConnectionClosed {
-                peer_id,
-                connection_id: ConnectionId::new_unchecked(remaining_established),
-                endpoint,
-                cause: None,
-                remaining_established,
-            }));
-            assert_eq!(requests(&mut kad), expected, "{remaining_established} remain");
+            close(&mut kad, peer, remaining);
+            assert_eq!(requests(&mut kad), expected, "{remaining} remain");
         }
         assert!(kad.asked.is_empty(), "the lookups have ended");
+    }
+
+    #[test]
+    fn a_request_that_waited_for_a_dial_is_repeated_too() {
+        let peer = PeerId::random();
+        let mut kad = knowing(peer);
+        kad.get_closest_peers(vec![1; 32]);
+        assert!(requests(&mut kad).is_empty(), "there is no connection yet");
+        connect_twice(&mut kad, peer);
+        close(&mut kad, peer, 1);
+        assert_eq!(requests(&mut kad).len(), 1);
     }
 }
