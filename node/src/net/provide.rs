@@ -24,11 +24,16 @@ const PROVIDER_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// How long new keys may delay one that is due. It is shorter than the rest of the record's
 /// lifetime.
 const OVERDUE_MAX: Duration = Duration::from_secs(5 * 60);
+/// How long a node counts as searching after it has begun a search.
+const SEARCHING_TIME: Duration = Duration::from_secs(1);
+/// The time between two early renewals while a node is searching. A publication asks many more
+/// peers than a search, and nodes that have started together also renew together.
+const EARLY_PAUSE: Duration = Duration::from_secs(5);
 /// The time from the return of a peer until all records are published again. After a partition,
 /// the others return meanwhile.
 const RETURN_DELAY: Duration = Duration::from_secs(3);
 /// For this time after the start, a failed dial does not make a peer lost: it is probably still
-/// starting. The records of this time are soon published again anyway.
+/// starting. The records of this time are renewed early anyway.
 const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The maximum number of peers that are remembered as unreachable.
 const LOST_MAX: usize = 1_024;
@@ -49,6 +54,12 @@ pub(super) struct Queries {
     unpublished: Vec<Bytes<32>>,
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
+    /// When entries of `due` are renewed ahead of their time, if they are still there. libp2p does
+    /// not pass records to nodes that join later, and a young network is still growing.
+    early: BTreeSet<(Instant, (Instant, Bytes<32>))>,
+    /// When the next early renewal may begin in spite of searches.
+    next_early_at: Instant,
+    searching_until: Instant,
     /// The keys in `unpublished`, `publications` and `due`. Each is in one of them, once.
     scheduled: BTreeSet<Bytes<32>>,
     /// The peers that could not be reached, and may lack records that they should have.
@@ -68,6 +79,9 @@ impl Queries {
             provided: BTreeMap::new(),
             unpublished: Vec::new(),
             due: BTreeSet::new(),
+            early: BTreeSet::new(),
+            next_early_at: now,
+            searching_until: now,
             scheduled: BTreeSet::new(),
             lost: BTreeSet::new(),
             all_due_at: None,
@@ -108,13 +122,48 @@ impl Queries {
         }
     }
 
+    fn on_search(&mut self, now: Instant) {
+        self.searching_until = now + SEARCHING_TIME;
+    }
+
+    /// Sets the time of a key's next publication.
+    fn schedule(&mut self, now: Instant, key: Bytes<32>, is_stored: bool) {
+        let due_at = now + if is_stored { PROVIDER_INTERVAL } else { PROVIDER_INTERVAL_MIN };
+        self.due.insert((due_at, key));
+        let early_at = now + (3 * (now - self.started_at)).max(PROVIDER_INTERVAL_MIN);
+        if early_at < due_at {
+            self.early.insert((early_at, (due_at, key)));
+        }
+    }
+
+    /// Takes the next key to renew ahead of its time.
+    fn pop_early(&mut self, now: Instant) -> Option<Bytes<32>> {
+        if now < self.searching_until && now < self.next_early_at {
+            return None;
+        }
+        while self.early.first()?.0 <= now {
+            let (_, (due_at, key)) = self.early.pop_first()?;
+            if self.due.remove(&(due_at, key)) {
+                if self.provided.contains_key(&key) {
+                    self.next_early_at = now + EARLY_PAUSE;
+                }
+                return Some(key);
+            }
+        }
+        None
+    }
+
     /// Takes the next key to publish.
     fn pop_due(&mut self, now: Instant) -> Option<Bytes<32>> {
         loop {
             let due_at = self.due.first().map(|(at, _)| *at);
             let patience = if self.unpublished.is_empty() { Duration::ZERO } else { OVERDUE_MAX };
             let is_due = due_at.is_some_and(|at| at + patience <= now);
-            let key = if is_due { self.due.pop_first()?.1 } else { self.unpublished.pop()? };
+            let key = if is_due {
+                self.due.pop_first()?.1
+            } else {
+                self.unpublished.pop().or_else(|| self.pop_early(now))?
+            };
             if self.provided.contains_key(&key) {
                 return Some(key);
             }
@@ -139,6 +188,7 @@ impl Task {
     }
 
     pub(super) fn on_find_providers(&mut self, query: u64, key: &Bytes<32>, is_complete: bool) {
+        self.queries.on_search(Instant::now());
         let id = self.swarm.behaviour_mut().kad.get_providers(record_key(key));
         self.queries.providers.insert(
             id,
@@ -184,12 +234,7 @@ impl Task {
     pub(super) fn on_published(&mut self, id: kad::QueryId, is_stored: bool) {
         let Some(key) = self.queries.publications.remove(&id) else { return };
         let now = Instant::now();
-        // libp2p does not pass records to nodes that join later, and a young network is still
-        // growing.
-        let age = if is_stored { now - self.queries.started_at } else { Duration::ZERO };
-        self.queries
-            .due
-            .insert((now + (3 * age).clamp(PROVIDER_INTERVAL_MIN, PROVIDER_INTERVAL), key));
+        self.queries.schedule(now, key, is_stored);
         self.publish_providers(now);
     }
 
@@ -207,7 +252,7 @@ impl Task {
         {
             match kad.start_providing(record_key(&key)) {
                 Ok(id) => _ = self.queries.publications.insert(id, key),
-                Err(_) => _ = self.queries.due.insert((now + PROVIDER_INTERVAL_MIN, key)),
+                Err(_) => self.queries.schedule(now, key, false),
             }
         }
     }
@@ -327,5 +372,65 @@ mod tests {
             queries.on_up(start + 2 * STARTUP_TIME, &peer);
             assert_eq!(queries.all_due_at.is_some(), is_lost, "after {age:?}");
         }
+    }
+
+    /// A node that has published ten keys at its start, of which `failures` were not stored, and
+    /// the time of their first renewal.
+    fn published(failures: u8) -> (Queries, Instant) {
+        let now = Instant::now();
+        let mut queries = Queries::new(now);
+        for byte in 0..10 {
+            let key = Bytes([byte; 32]);
+            queries.provided.insert(key, 1);
+            queries.schedule(now, key, byte >= failures);
+        }
+        (queries, now + PROVIDER_INTERVAL_MIN)
+    }
+
+    fn renewals(queries: &mut Queries, now: Instant) -> usize {
+        std::iter::from_fn(|| queries.pop_due(now)).count()
+    }
+
+    #[test]
+    fn searches_slow_early_renewals_but_not_regular_ones() {
+        let (mut queries, now) = published(0);
+        let regular = queries.started_at + PROVIDER_INTERVAL;
+        for (at, expected) in
+            [(now, 1), (now + EARLY_PAUSE / 2, 0), (now + EARLY_PAUSE, 1), (regular, 8)]
+        {
+            queries.on_search(at);
+            assert_eq!(renewals(&mut queries, at), expected, "after {:?}", at - now);
+        }
+        assert!(queries.early.is_empty());
+    }
+
+    #[test]
+    fn a_withdrawn_key_does_not_take_the_turn_of_another() {
+        let (mut queries, now) = published(0);
+        queries.provided.pop_first();
+        queries.on_search(now);
+        assert_eq!(queries.pop_due(now), Some(Bytes([1; 32])));
+    }
+
+    #[test]
+    fn early_renewals_catch_up_when_the_searches_end() {
+        let (mut queries, now) = published(0);
+        queries.on_search(now);
+        assert_eq!([now, now + SEARCHING_TIME].map(|at| renewals(&mut queries, at)), [1, 9]);
+    }
+
+    #[test]
+    fn failed_publications_and_returned_peers_do_not_wait_for_searches() {
+        let (mut queries, now) = published(3);
+        queries.on_search(now);
+        assert_eq!(renewals(&mut queries, now), 4, "three have failed, and one is early");
+
+        let peer = PeerId::random();
+        queries.on_lost(peer);
+        queries.on_up(now, &peer);
+        let now = now + RETURN_DELAY;
+        queries.hasten(now);
+        queries.on_search(now);
+        assert_eq!(renewals(&mut queries, now + SEARCHING_TIME / 2), 6, "a peer has returned");
     }
 }
