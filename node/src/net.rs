@@ -22,6 +22,7 @@ pub mod frame;
 mod guard;
 mod identity;
 mod kademlia;
+mod lookups;
 mod metrics;
 mod peer_discovery;
 mod peers;
@@ -58,11 +59,12 @@ use event_queue::EventQueue;
 pub use faults::{Faults, Route, Routes, Shape};
 pub(crate) use identity::write_private_file;
 pub use identity::{Identity, IdentityError, peer_of, public_key_of};
+use lookups::Lookups;
 use metrics::Metrics;
 use peer_discovery::{Bootstrap, RandomWalks};
 use peers::Peers;
 pub(crate) use peers::is_dialable;
-use provide::Queries;
+use provide::Publisher;
 use shape::Links;
 use table::Table;
 use task::Task;
@@ -526,7 +528,8 @@ async fn start_swarm(
         cut_off_peers: BTreeMap::new(),
         queued_gossip: VecDeque::new(),
         held_frames: BTreeMap::new(),
-        queries: Queries::new(Instant::now()),
+        lookups: Lookups::default(),
+        publisher: Publisher::new(Instant::now()),
         config,
     };
     task.begin(listening.early_events);

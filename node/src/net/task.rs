@@ -19,10 +19,11 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use super::behaviour::{Behaviour, ProtocolNames};
 use super::event_queue::EventQueue;
 use super::faults::Fate;
+use super::lookups::Lookups;
 use super::metrics::Metrics;
 use super::peer_discovery::{Bootstrap, RandomWalks, dial, dial_only};
 use super::peers::{Kind, Peer, Peers, is_dialable};
-use super::provide::Queries;
+use super::provide::Publisher;
 use super::session::{Session, SessionEnd, SessionHandle};
 use super::shape::Links;
 use super::swarm_events::{dial_error_text, is_over_limit};
@@ -65,7 +66,8 @@ pub(super) struct Task {
     /// Frames that an emulated link holds back, by the time at which they are sent.
     pub(super) held_frames: BTreeMap<Instant, Vec<HeldFrame>>,
     /// The driver's lookups in Kademlia.
-    pub(super) queries: Queries,
+    pub(super) lookups: Lookups,
+    pub(super) publisher: Publisher,
 }
 
 /// A message of this node that waits for the first subscriber to its topic.
@@ -175,7 +177,7 @@ impl Task {
         if self.links.is_cut(&peer) {
             // The dial fails, and the driver waits longer and longer. The cut's end does not.
             self.cut_off_peers.entry(peer).or_insert_with(|| addresses.clone());
-            self.queries.on_lost(peer);
+            self.publisher.on_lost(peer);
         }
         addresses
             .retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));
@@ -417,7 +419,7 @@ impl Task {
     fn on_up(&mut self, peer: &PeerId) {
         self.requested_peers.remove(peer);
         self.cut_off_peers.remove(peer);
-        self.queries.on_up(Instant::now(), peer);
+        self.publisher.on_up(Instant::now(), peer);
         let Some(session) = self.peers.peers.get_mut(peer).and_then(|known| known.session.as_mut())
         else {
             return;
