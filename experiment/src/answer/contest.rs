@@ -199,11 +199,14 @@ pub(super) type Ranked<'a> = (&'a String, &'a Estimate);
 fn is_far_below(one: &Sample, other: &Sample) -> bool {
     let highest = one.values().into_iter().fold(0.0, f64::max);
     let others = other.values();
-    // No ratio to zero exists, so only a value without noise is far from it.
-    let is_clear = highest > 0.0 || others.windows(2).all(|pair| pair[0] == pair[1]);
-    is_clear && others.iter().all(|value| *value > FAR_RATIO * highest)
+    let lowest = others.iter().copied().fold(f64::INFINITY, f64::min);
+    // No ratio to zero exists, so only a value with little noise is far from it.
+    let is_clear = highest > 0.0 || others.iter().all(|value| *value <= STEADY_RATIO * lowest);
+    is_clear && lowest > FAR_RATIO * highest
 }
 
+/// Runs whose values stay within this ratio have little noise.
+const STEADY_RATIO: f64 = 1.5;
 /// No reader would take values with this ratio to be alike.
 const FAR_RATIO: f64 = 3.0;
 

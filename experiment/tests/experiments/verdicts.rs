@@ -105,6 +105,13 @@ fn runs_that_are_too_few_for_a_test_get_no_letters() {
 }
 
 #[test]
+fn zero_shares_a_letter_with_a_noisy_value_but_not_with_a_steady_one() {
+    assert_says(&verdict("time", 0.0, &[&[0.0; 3], &[0.01, 0.02, 0.9]]), &["[a a]"]);
+    let said = verdict("success", 1.0, &[&[0.0; 3], &[1.0, 0.97, 0.99]]);
+    assert_says(&said, &["[- -]", "too few to test"]);
+}
+
+#[test]
 fn only_equal_rivals_share_the_lead() {
     assert_says(
         &verdict("time", 0.0, &[&[1.0; 2], &[1.0; 2], &[2.0; 2]]),
