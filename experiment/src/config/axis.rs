@@ -146,6 +146,7 @@ fn new_value(label: &str) -> Value {
 fn scenario_field(name: &str) -> &str {
     match name {
         "crashed" => "absent.count",
+        "delay" => "links.delay",
         "load" | "rate" => "load.rate",
         _ => name,
     }

@@ -209,6 +209,14 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     assert_eq!(grid::cells(&gossip, GOSSIP.text).expect("the cells are valid").len(), 6);
 }
 
+#[test]
+fn the_delay_of_a_scenario_is_that_of_its_links() {
+    let [short, long, other] = [("delay", "7ms"), ("links.delay", "7ms"), ("delay", "9ms")]
+        .map(|(axis, label)| chosen(GOSSIP.text, axis, label).expect("it is a field").links.delay);
+    assert_eq!(short, long);
+    assert_ne!(short, other);
+}
+
 /// The scenario of the first cell, after an axis was given one label.
 fn chosen(text: &str, axis: &str, label: &str) -> Result<synod_scenario::Scenario, String> {
     let mut experiment = Experiment::parse(text).expect("the experiment is valid");
