@@ -383,3 +383,13 @@ fn real_and_simulated_peers_answer_the_same_queries() {
         "expected one log per peer"
     );
 }
+
+#[test]
+fn an_answer_names_the_settings_that_its_table_leaves_out() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let line = "compare consensus --repetitions 1 --only consensus=pbft,raft --only nodes=4 \
+                --only load=1 --only crashed=0,1";
+    let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
+    let said = String::from_utf8_lossy(&output.stdout);
+    assert!(said.contains("Also run: crashed 1. See DETAILS below."), "{output:?}");
+}

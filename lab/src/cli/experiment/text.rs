@@ -4,10 +4,12 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
+use synod_collections::Collect;
 use synod_experiment::Summary;
 use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
 use synod_experiment::protocols;
+use synod_experiment::words;
 use synod_report::REPORT_FILE;
 use synod_report::summary_plots::figures_warning;
 use synod_report::table::format_number;
@@ -80,6 +82,12 @@ fn answer(shell: Shell, summary: &Summary) -> String {
         blocks.extend(opening.costs.is_some().then(|| wrap(&format!("{}:", table.caption))));
         blocks.push(table_text(shell, table));
     }
+    if opening.table.is_some() {
+        let place = if has_more { "DETAILS below" } else { "the report" };
+        blocks.extend(
+            other_settings(summary).map(|it| wrap(&format!("Also run: {it}. See {place}."))),
+        );
+    }
     blocks.push(wrap(&opening.conditions));
     blocks.extend(opening.cautions.iter().map(wrap));
     let published = published_tables(summary);
@@ -90,6 +98,22 @@ fn answer(shell: Shell, summary: &Summary) -> String {
     blocks.extend((!details.is_empty()).then(|| "DETAILS".to_owned()));
     blocks.extend(details);
     blocks.join("\n\n") + "\n"
+}
+
+/// The values that were run on the axes which the answer's table holds at one value.
+fn other_settings(summary: &Summary) -> Option<String> {
+    let answer = &summary.answer;
+    let mut settings = Vec::new();
+    for (index, (axis, held)) in summary.axes.iter().zip(&answer.reference).enumerate() {
+        let measured = summary.cells.iter().filter(|cell| cell.runs > 0);
+        let run = measured.map(|cell| &cell.values[index]).collect_set();
+        let others =
+            Vec::from_iter(axis.values.iter().filter(|it| *it != held && run.contains(it)));
+        if !others.is_empty() && answer.compared.as_ref() != Some(&axis.name) {
+            settings.push(words::setting(axis, &others));
+        }
+    }
+    (!settings.is_empty()).then(|| settings.join("; "))
 }
 
 /// Formats published points beside our results.
