@@ -515,6 +515,7 @@ mod tests {
             status: "confirmed",
             known: false,
             confirmations: 3,
+            is_final: Some(false),
             block: Some(BlockId::default()),
             height: Some(Height(7)),
             validators: Vec::new(),

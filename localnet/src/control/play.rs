@@ -118,12 +118,13 @@ pub async fn fund(
     )
     .await?;
     let id = receipt.id;
-    let TransactionInfo { confirmations, block, height, .. } =
+    let TransactionInfo { confirmations, is_final, block, height, .. } =
         confirm(network, side, id).await.map_err(|error| match error {
             LocalnetError::Conflicted { .. } => error,
             error => LocalnetError::UnknownResult { id, reason: error.to_string() },
         })?;
-    Ok(PaymentReceipt { status: "confirmed", confirmations, block, height, ..receipt })
+    let is_final = Some(is_final);
+    Ok(PaymentReceipt { status: "confirmed", confirmations, is_final, block, height, ..receipt })
 }
 
 async fn pay_from_any(

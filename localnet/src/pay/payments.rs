@@ -72,6 +72,9 @@ pub struct PaymentReceipt {
     /// The number of confirmations. If the node has pruned the block, this is a lower bound, and
     /// `block` and `height` are missing.
     pub confirmations: u64,
+    /// Whether the transaction is final. Like `block`, it is missing unless the node has told.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub is_final: Option<bool>,
     /// The block that contains the transaction.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub block: Option<BlockId>,
@@ -213,6 +216,7 @@ impl PaymentReceipt {
             status: "accepted",
             known: false,
             confirmations: 0,
+            is_final: None,
             block: None,
             height: None,
             validators: Vec::new(),
@@ -221,6 +225,7 @@ impl PaymentReceipt {
         };
         let Some(info) = info else { return receipt };
         receipt.confirmations = info.confirmations;
+        receipt.is_final = Some(info.is_final || info.replies.is_some());
         receipt.block = info.block;
         receipt.height = info.height;
         receipt.status = "confirmed";
@@ -424,6 +429,7 @@ mod tests {
             status: "confirmed",
             known: false,
             confirmations: 3,
+            is_final: Some(false),
             block: Some(BlockId::default()),
             height: Some(Height(7)),
             validators: Vec::new(),
