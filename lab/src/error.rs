@@ -131,6 +131,9 @@ impl CommandError {
         if self.to_string().contains("unknown engine `") {
             return Some(hints::unknown_engine());
         }
+        if self.to_string().contains("has no effect with blocks on demand") {
+            return Some(hints::ON_DEMAND.to_owned());
+        }
         if let Self::Scenario { path, .. } = self
             && path.extension().is_some_and(|extension| extension == "py")
         {

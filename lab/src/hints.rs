@@ -14,6 +14,10 @@ const LOAD_PROTOCOL: &str = "`--protocol FILE` or SYNOD_PROTOCOL loads a protoco
 pub(crate) const PYTHON_FILE: &str =
     "`--protocol FILE` loads a protocol in Python, and `--consensus` takes the `name` of its class";
 
+/// The hint for a setting that blocks on demand rule out.
+pub(crate) const ON_DEMAND: &str =
+    "a network has blocks on demand if it was created with `--mine`, `--seed` or `--api-port`";
+
 /// What becomes of a validator whose store is wiped or moved away.
 pub(crate) const LOST_DISK: &str = "a validator that has lost its disk comes back without voting; \
                                     `synod switch` lets it vote again, and keeps the ledger";

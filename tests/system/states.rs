@@ -121,6 +121,15 @@ fn a_block_time_beside_blocks_on_demand_gets_a_warning() {
     assert!(output.contains("does not set the pace of blocks on demand"), "{output}");
 }
 
+#[test]
+fn the_refusal_of_empty_blocks_names_the_option_that_rules_them_out() {
+    let line = "up --detach --seed 7 --consensus tendermint --param empty_blocks=true \
+                --param commit_pause_ms=1000";
+    let output = synod_in(&NetDir::new().path, &Vec::from_iter(line.split(' ')));
+    assert!(!output.status.success());
+    assert!(String::from_utf8_lossy(&output.stderr).contains("`--seed`"), "{output:?}");
+}
+
 /// Both outputs of a command, which must succeed.
 pub(crate) fn printed(net: &NetDir, command: &str) -> String {
     let output = synod_in(&net.path, &Vec::from_iter(command.split(' ')));
