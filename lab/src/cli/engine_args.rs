@@ -9,7 +9,7 @@ use synod_consensus::PaymentRoute;
 use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::description::Description;
 use synod_localnet::setup::settings::Consensus;
-use synod_node::config::{adversaries, parse_hash_rate};
+use synod_node::config::{MineWhen, adversaries, parse_hash_rate};
 use synod_scenario::config::{read_stake_table, takes_stakes};
 use synod_scenario::input;
 
@@ -87,6 +87,21 @@ impl EngineArgs {
             }
         }
         Ok(regions)
+    }
+}
+
+/// When a network is set to make blocks: "a block every 2 s".
+pub(super) fn pace(network: &Description) -> String {
+    let chain = &network.chain;
+    let has_empty_blocks = chain.params.get("empty_blocks").is_some_and(|value| *value == true);
+    match network.deployment.play.as_ref().map(|play| play.mine) {
+        Some(MineWhen::OnDemand) => "blocks on demand with `synod mine`".into(),
+        Some(MineWhen::Payments) => "a block for each transaction".into(),
+        None if has_empty_blocks => "a block after each pause, also without transactions".into(),
+        None if chain.consensus.about().is_final() => {
+            "a block when transactions are pending".into()
+        }
+        None => format!("a block every {}", units::format_duration(chain.block_time)),
     }
 }
 

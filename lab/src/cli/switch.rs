@@ -12,7 +12,7 @@ use synod_text::{counted, list};
 
 use super::chain::BlockArg;
 use super::context::Context;
-use super::engine_args::{EngineArgs, fields, pace_warning};
+use super::engine_args::{EngineArgs, fields, pace, pace_warning};
 use super::signals::{is_interrupted, unless_interrupted};
 use super::validator::Quorum;
 use super::{choices, up};
@@ -158,6 +158,7 @@ pub(super) fn text(network: &Network, switched: &Switched) -> String {
         format!(
             "It keeps the chain up to block {terminal_height} ({terminal}), and drops {dropped}."
         ),
+        format!("It is set to make {}.", pace(network.description())),
     ];
     if switched.created_stake > Amount::ZERO {
         let coins = switched.created_stake;

@@ -1,16 +1,15 @@
 //! The text with which `synod up` introduces a network and suggests commands.
 
-use serde_json::Value;
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::nodes::network::Network;
 use synod_node::api::TOKEN_FILE;
-use synod_node::config::{MineWhen, format_hash_rate};
+use synod_node::config::format_hash_rate;
 use synod_text::{counted, escape};
 
 use super::UpReport;
+use crate::cli::engine_args::pace;
 use crate::cli::machines;
-use crate::units;
 
 pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
     let description = network.description();
@@ -88,12 +87,10 @@ pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
 /// Describes the block producers and the block time.
 fn describe_consensus(network: &Network) -> String {
     let description = network.description();
-    match description.deployment.play.as_ref().map(|play| play.mine) {
-        Some(MineWhen::OnDemand) => return "blocks on demand with `synod mine`".to_owned(),
-        Some(MineWhen::Payments) => return "a block for each transaction".to_owned(),
-        None => {}
+    let pace = pace(description);
+    if description.deployment.play.is_some() {
+        return pace;
     }
-    let block_time = units::format_duration(description.chain.block_time);
     let makers = if description.chain.consensus.has_validators() {
         format!("{} validators", description.validators.count())
     } else if description.chain.consensus.makers() == Makers::Stakers {
@@ -101,15 +98,7 @@ fn describe_consensus(network: &Network) -> String {
     } else {
         describe_miners(network)
     };
-    let empty_blocks = description.chain.params.get("empty_blocks");
-    let when = if empty_blocks.and_then(Value::as_bool) == Some(true) {
-        "after each pause, also without transactions".to_owned()
-    } else if description.chain.consensus.about().is_final() {
-        "when transactions are pending".to_owned()
-    } else {
-        format!("every {block_time}")
-    };
-    format!("{makers}, a block {when}")
+    format!("{makers}, {pace}")
 }
 
 fn describe_stakes(network: &Network) -> &'static str {
