@@ -131,6 +131,7 @@ impl CommandError {
         if self.to_string().contains("unknown engine `") {
             return Some(hints::unknown_engine());
         }
+        // The reason for which an engine's parameters are refused is only text, too.
         if self.to_string().contains("has no effect with blocks on demand") {
             return Some(hints::ON_DEMAND.to_owned());
         }

@@ -16,7 +16,7 @@ pub(crate) const PYTHON_FILE: &str =
 
 /// The hint for a setting that blocks on demand rule out.
 pub(crate) const ON_DEMAND: &str =
-    "a network has blocks on demand if it was created with `--mine`, `--seed` or `--api-port`";
+    "`--mine`, `--seed`, `--api-port` and `[play]` give a new network blocks on demand";
 
 /// What becomes of a validator whose store is wiped or moved away.
 pub(crate) const LOST_DISK: &str = "a validator that has lost its disk comes back without voting; \

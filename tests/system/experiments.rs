@@ -391,5 +391,5 @@ fn an_answer_names_the_settings_that_its_table_leaves_out() {
                 --only load=1 --only crashed=0,1";
     let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("Also run: crashed 1. See DETAILS below."), "{output:?}");
+    assert!(said.contains("For crashed 1, see DETAILS below."), "{output:?}");
 }

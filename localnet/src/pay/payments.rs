@@ -72,7 +72,7 @@ pub struct PaymentReceipt {
     /// The number of confirmations. If the node has pruned the block, this is a lower bound, and
     /// `block` and `height` are missing.
     pub confirmations: u64,
-    /// Whether the transaction is final. Like `block`, it is missing unless the node has told.
+    /// Whether the transaction is final. It is missing if `block` is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_final: Option<bool>,
     /// The block that contains the transaction.

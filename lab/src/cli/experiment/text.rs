@@ -84,9 +84,7 @@ fn answer(shell: Shell, summary: &Summary) -> String {
     }
     if opening.table.is_some() {
         let place = if has_more { "DETAILS below" } else { "the report" };
-        blocks.extend(
-            other_settings(summary).map(|it| wrap(&format!("Also run: {it}. See {place}."))),
-        );
+        blocks.extend(other_settings(summary).map(|it| wrap(&format!("For {it}, see {place}."))));
     }
     blocks.push(wrap(&opening.conditions));
     blocks.extend(opening.cautions.iter().map(wrap));
@@ -113,7 +111,7 @@ fn other_settings(summary: &Summary) -> Option<String> {
             settings.push(words::setting(axis, &others));
         }
     }
-    (!settings.is_empty()).then(|| settings.join("; "))
+    (!settings.is_empty()).then(|| settings.join(", and for "))
 }
 
 /// Formats published points beside our results.
