@@ -45,7 +45,7 @@ fn one_ledger_goes_from_work_to_stake_to_votes_and_changes_its_validators() {
 #[test]
 fn a_switch_names_the_pace_and_receipts_follow_its_finality() {
     let net = NetDir::new();
-    net.up("--nodes 1 --consensus pbft");
+    net.up("--nodes 1 --consensus tendermint");
     let is_final =
         || net.run("tx send --from alice --to bob --amount 1 --wait 1")["is_final"].clone();
     assert_eq!(is_final(), true);
