@@ -346,8 +346,8 @@ impl Network {
             Err(_) => is_peer_name(&process.name()),
         });
         let killed = stop_processes(remaining.clone()).await?;
-        stopped.stopped.extend(remaining.iter().map(PeerProcess::name));
-        stopped.killed.extend(killed.iter().map(PeerProcess::name));
+        add_names(&mut stopped.stopped, &remaining);
+        add_names(&mut stopped.killed, &killed);
         match opened {
             Err(error) if stopped.stopped.is_empty() => Err(error),
             Ok(_) | Err(_) => Ok(stopped),
@@ -399,6 +399,15 @@ impl Drop for TemporaryNetwork {
 const LOCK_GRACE: Duration = Duration::from_secs(3);
 /// The interval at which the nodes' processes are checked while the nodes connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Adds the node of each process once. A child that a node has just forked has its command line.
+fn add_names(names: &mut Vec<String>, processes: &[PeerProcess]) {
+    for name in processes.iter().map(PeerProcess::name) {
+        if !names.contains(&name) {
+            names.push(name);
+        }
+    }
+}
 
 /// Collects the machines of a network on another thread, so that a signal is heard meanwhile.
 async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
@@ -569,5 +578,20 @@ mod tests {
         }
         let error = Network::stop_in(&dir, &program).await.expect_err("nothing is left");
         assert_eq!(error.code(), "no_network");
+    }
+
+    #[tokio::test]
+    async fn a_node_with_two_processes_is_stopped_whole_and_named_once() {
+        let base = tempfile::tempdir().expect("a directory");
+        let program = waiting_program(base.path());
+        let dir = base.path().join("net");
+        let [config, log] = [dir.join("peer1/node.toml"), base.path().join("log")];
+        let children = [(); 2]
+            .map(|()| process::spawn(&program, &["node"], &config, &log, None).expect("it starts"));
+        let stopped = Network::stop_in(&dir, &program).await.expect("the node is found");
+        assert_eq!(stopped.stopped, ["peer1"]);
+        for child in children {
+            assert_eq!(process::activity(child.id(), &config), None);
+        }
     }
 }
