@@ -32,7 +32,7 @@ pub(super) struct Kademlia {
     inner: Inner,
     /// The peers that each open lookup may have asked. A dialled peer counts for all of them.
     asked: HashMap<kad::QueryId, HashSet<PeerId>>,
-    /// The requests to send again.
+    /// The requests of open lookups that must be sent again. Each poll takes one.
     repeats: VecDeque<(PeerId, Request)>,
 }
 

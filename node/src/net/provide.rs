@@ -29,7 +29,7 @@ const EARLY_PAUSE: Duration = Duration::from_secs(5);
 /// the others return meanwhile.
 const RETURN_DELAY: Duration = Duration::from_secs(3);
 /// For this time after the start, a failed dial does not make a peer lost: it is probably still
-/// starting. The records of this time are renewed early anyway.
+/// starting. It gets the records of this time by their early renewal, which searches slow down.
 const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The maximum number of peers that are remembered as unreachable.
 const LOST_MAX: usize = 1_024;
@@ -47,7 +47,8 @@ pub(super) struct Publisher {
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
     /// When entries of `due` are renewed ahead of their time, if they are still there. libp2p does
-    /// not pass records to nodes that join later, and a young network is still growing.
+    /// not pass records to nodes that join later, and a young network is still growing. Only a
+    /// node's first minutes add entries, one for each publication.
     early: BTreeSet<(Instant, (Instant, Bytes<32>))>,
     /// When the next early renewal may begin in spite of searches.
     next_early_at: Instant,
