@@ -130,6 +130,17 @@ fn the_refusal_of_empty_blocks_names_the_option_that_rules_them_out() {
     assert!(String::from_utf8_lossy(&output.stderr).contains("`--seed`"), "{output:?}");
 }
 
+#[test]
+fn the_pace_follows_a_parameter_that_a_file_spells_with_a_hyphen() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let file = folder.path().join("settings.toml");
+    let settings = "[params]\nempty-blocks = true\ncommit-pause-ms = 1000\n";
+    std::fs::write(&file, settings).expect("the folder is writable");
+    let line = format!("up --detach --nodes 1 --consensus tendermint --config {}", file.display());
+    let output = printed(&NetDir::new(), &line);
+    assert!(output.contains("a block after each pause"), "{output}");
+}
+
 /// Both outputs of a command, which must succeed.
 pub(crate) fn printed(net: &NetDir, command: &str) -> String {
     let output = synod_in(&net.path, &Vec::from_iter(command.split(' ')));

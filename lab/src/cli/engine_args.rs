@@ -93,7 +93,8 @@ impl EngineArgs {
 /// When a network is set to make blocks: "a block every 2 s".
 pub(super) fn pace(network: &Description) -> String {
     let chain = &network.chain;
-    let has_empty_blocks = chain.params.get("empty_blocks").is_some_and(|value| *value == true);
+    let params = chain.all_params().unwrap_or_default();
+    let has_empty_blocks = params.get("empty_blocks").is_some_and(|value| *value == true);
     match network.deployment.play.as_ref().map(|play| play.mine) {
         Some(MineWhen::OnDemand) => "blocks on demand with `synod mine`".into(),
         Some(MineWhen::Payments) => "a block for each transaction".into(),
