@@ -108,7 +108,7 @@ fn other_settings(summary: &Summary) -> Option<String> {
         let others =
             Vec::from_iter(axis.values.iter().filter(|it| *it != held && run.contains(it)));
         if !others.is_empty() && answer.compared.as_ref() != Some(&axis.name) {
-            settings.push(words::setting(axis, &others));
+            settings.push(words::setting_or_count(axis, &others));
         }
     }
     (!settings.is_empty()).then(|| settings.join(", and for "))
