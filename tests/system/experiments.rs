@@ -393,3 +393,19 @@ fn an_answer_names_the_settings_that_its_table_leaves_out() {
     let said = String::from_utf8_lossy(&output.stdout);
     assert!(said.contains("For crashed 1, see DETAILS below."), "{output:?}");
 }
+
+#[test]
+fn an_axis_that_is_set_twice_gets_a_warning() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let warnings = |options: &str| {
+        let line = format!("compare consensus --print {options}");
+        let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stderr).into_owned()
+    };
+    let renamed = warnings("--only network=lan --only delay=10ms");
+    assert!(renamed.contains("`--only delay=…` overrides `--only network=…`"), "{renamed}");
+    let added = warnings("--only links.loss=0 --only links.loss=0.1");
+    assert!(added.contains("overrides `--only links.loss=…`"), "{added}");
+    assert_eq!(warnings("--only nodes=4 --only delay=10ms"), "");
+}

@@ -187,8 +187,7 @@ impl Experiment {
     /// Gives an axis the values with these labels, which may be new. If `name` is no axis but a
     /// field, such as `chain.block-time`, that field becomes the last axis.
     pub fn restrict(&mut self, name: &str, labels: &[String]) -> Result<(), ExperimentError> {
-        let exact = self.axes.iter().position(|axis| axis.name == name);
-        let index = match exact.or_else(|| self.axes.iter().position(|axis| axis.is_named(name))) {
+        let index = match self.axis_index(name) {
             Some(index) => index,
             None => self.add_axis(name, labels)?,
         };
@@ -208,6 +207,12 @@ impl Experiment {
         self.skip.retain(|rule| rule.values().all(|values| !values.is_empty()));
         self.restrict_chains();
         Ok(())
+    }
+
+    /// The index of the axis that a name on the command line stands for.
+    pub fn axis_index(&self, name: &str) -> Option<usize> {
+        let exact = self.axes.iter().position(|axis| axis.name == name);
+        exact.or_else(|| self.axes.iter().position(|axis| axis.is_named(name)))
     }
 
     /// The index of the axis of loads along which costs are fitted, if they are.

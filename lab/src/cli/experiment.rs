@@ -405,7 +405,10 @@ fn choose_grid(
         experiment.restrict(&axis.name, &kept)?;
         left_out.push(format!("{} {}", axis.name, others.join(", ")));
     }
-    for AxisValues { axis, values } in &args.only {
+    for (place, AxisValues { axis, values }) in args.only.iter().enumerate() {
+        if let Some(warning) = repeated_axis(experiment, &args.only[..place], axis) {
+            write_remark("warning", &warning);
+        }
         if is_preset && experiment.name == presets::SEARCH.name && axis == "churn" {
             presets::add_real_churn(experiment);
         }
@@ -428,6 +431,17 @@ fn choose_grid(
     // is in no file.
     *experiment = Experiment::parse(&experiment.to_toml()).map_err(ExperimentError::unplaced)?;
     Ok(Origin { command, left_out, models: MODELS, ..Origin::default() })
+}
+
+/// The warning for an `--only` whose axis an earlier one has set, perhaps by another name.
+fn repeated_axis(experiment: &Experiment, earlier: &[AxisValues], name: &str) -> Option<String> {
+    let index = experiment.axis_index(name)?;
+    let other = &earlier.iter().rfind(|it| experiment.axis_index(&it.axis) == Some(index))?.axis;
+    let axis = &experiment.axes[index].name;
+    Some(format!(
+        "`--only {name}=…` overrides `--only {other}=…`, because both set the axis `{axis}`; \
+         list all values in one option, with commas"
+    ))
 }
 
 /// Runs a new experiment.
