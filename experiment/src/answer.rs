@@ -28,6 +28,7 @@ use synod_scenario::real::approximations;
 use synod_text::capitalised;
 
 use self::assumptions::Topic;
+pub(crate) use self::assumptions::payment_route;
 pub use self::conditions::describe_network;
 use self::contest::Contest;
 pub use self::costs::{CostLine, Costs, Crossover};

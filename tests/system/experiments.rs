@@ -409,3 +409,20 @@ fn an_axis_that_is_set_twice_gets_a_warning() {
     assert!(added.contains("overrides `--only links.loss=…`"), "{added}");
     assert_eq!(warnings("--only nodes=4 --only delay=10ms"), "");
 }
+
+#[test]
+fn growth_is_not_fitted_over_small_networks_that_gossip_their_transactions() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let line = "compare consensus --json --repetitions 2 --only consensus=raft,tendermint \
+                --only nodes=4,5,6 --only load=1";
+    let output = json(&synod(folder.path(), &Vec::from_iter(line.split(' '))));
+    let growths = output["summary"]["growths"].as_array().expect("a list");
+    let is_fitted = |engine: &str| {
+        growths.iter().any(|growth| {
+            let at = growth["at"].as_array().expect("a list of labels");
+            growth["metric"] == "bytes_per_payment" && at.contains(&engine.into())
+        })
+    };
+    assert!(is_fitted("raft"));
+    assert!(!is_fitted("tendermint"));
+}

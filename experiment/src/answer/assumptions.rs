@@ -303,7 +303,7 @@ fn parameter_value(value: &Value) -> Option<String> {
 }
 
 /// How transactions travel.
-pub(super) fn payment_route(scenario: &Scenario) -> PaymentRoute {
+pub(crate) fn payment_route(scenario: &Scenario) -> PaymentRoute {
     // To build a chain derives a key for each stake, and only validators can have a leader.
     let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
     let chain = has_validators.then(|| scenario.chain().ok()).flatten();

@@ -3,7 +3,7 @@
 //! The runs of one seed can share random numbers, so each seed gets a fit of its own, and the
 //! interval is Student's over these exponents.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::{Collect, SharedSort};
 use synod_consensus::PaymentRoute;
@@ -14,6 +14,7 @@ use synod_scenario::{Scenario, ScenarioPlan, stats};
 use synod_sim::model::Topology;
 
 use super::Runs;
+use crate::answer::payment_route;
 use crate::grid::{GridCell, Workload};
 use crate::sample::estimate;
 use crate::summary::{Axis, Estimate, Growth, Metric};
@@ -27,6 +28,8 @@ pub(super) fn growths(
     runs: &Runs<'_>,
     doubt: f64,
 ) -> Vec<Growth> {
+    let is_unfilled = |cell: &&GridCell| cell.scenario().is_some_and(has_unfilled_mesh);
+    let unfilled = cells.iter().filter(is_unfilled).map(|cell| cell.number).collect_set();
     let mut growths = Vec::new();
     for (index, axis) in axes.iter().enumerate() {
         let Some(numbers) = axis.numbers() else { continue };
@@ -46,7 +49,7 @@ pub(super) fn growths(
         for (metric, (at, line)) in
             metrics.iter().flat_map(|metric| lines.iter().map(move |line| (metric, line)))
         {
-            let line = &with_full_meshes(line, metric);
+            let line = &with_full_meshes(line, metric, &unfilled);
             if line.len() < GROWTH_POINTS_MIN {
                 continue;
             }
@@ -91,14 +94,18 @@ fn of_one_law(mut line: Vec<&GridCell>) -> Vec<&GridCell> {
 
 /// The cells of a line along the nodes in which the gossip mesh has reached its degree. In a
 /// smaller network the mesh links all nodes, so its traffic grows as n², which says nothing about
-/// larger ones. Votes do not travel over the mesh.
-fn with_full_meshes<'a>(line: &[&'a GridCell], metric: &Metric) -> Vec<&'a GridCell> {
+/// larger ones. Votes do not travel over the mesh. `unfilled` has the numbers of the other cells.
+fn with_full_meshes<'a>(
+    line: &[&'a GridCell],
+    metric: &Metric,
+    unfilled: &BTreeSet<usize>,
+) -> Vec<&'a GridCell> {
     let peers = |cell: &GridCell| cell.scenario().map(|scenario| scenario.peers);
     let mut cells = line.to_vec();
     if line.iter().any(|cell| peers(cell) != peers(line[0]))
         && metric.id != Some(ChainMetric::VotesPerBlock.into())
     {
-        cells.retain(|cell| !cell.scenario().is_some_and(has_unfilled_mesh));
+        cells.retain(|cell| !unfilled.contains(&cell.number));
     }
     cells
 }
@@ -106,12 +113,13 @@ fn with_full_meshes<'a>(line: &[&'a GridCell], metric: &Metric) -> Vec<&'a GridC
 fn has_unfilled_mesh(scenario: &Scenario) -> bool {
     let GossipConfig::Mesh(mesh) = &scenario.gossip else { return false };
     let chain = &scenario.chain;
-    let gossips = chain.engine.about().block_route() == BlockRoute::Gossip
-        || chain.payments.map(PaymentRoute::from) == Some(PaymentRoute::Gossip);
-    chain.enabled
-        && gossips
-        && matches!(scenario.topology, Topology::Complete {})
-        && scenario.peers as usize <= mesh.degree_high
+    let is_small = matches!(scenario.topology, Topology::Complete {})
+        && scenario.peers as usize <= mesh.degree_high;
+    if !chain.enabled || !is_small {
+        return false;
+    }
+    chain.engine.about().block_route() == BlockRoute::Gossip
+        || payment_route(scenario) == PaymentRoute::Gossip
 }
 
 /// The mean exponent of the seeds that have the metric in all cells of the line. `None` if there is
