@@ -9,12 +9,18 @@ COLUMNS_MAX = 100
 MISSING = "\N{EN DASH}"
 
 
-def paragraph(text: str) -> str:
+def paragraph(text: str, columns_max: int = COLUMNS_MAX) -> str:
     # A no-break space keeps a code span, or a number and its unit, in one line.
     joined = " ".join(text.split())
     joined = re.sub(r"`[^`]*`|\d %", lambda found: found[0].replace(" ", "\xa0"), joined)
-    lines = textwrap.fill(joined, COLUMNS_MAX, break_long_words=False, break_on_hyphens=False)
+    lines = textwrap.fill(joined, columns_max, break_long_words=False, break_on_hyphens=False)
     return lines.replace("\xa0", " ")
+
+
+def notes(texts: list[str]) -> list[str]:
+    """A list with an item for each text, or no block if there is none."""
+    items = ["- " + paragraph(text, COLUMNS_MAX - 2).replace("\n", "\n  ") for text in texts]
+    return ["\n".join(items)] if items else []
 
 
 def commands(*lines: str) -> str:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from .markdown import MISSING, capitalised, commands, number, paragraph, seconds, table
+from .markdown import MISSING, capitalised, commands, notes, number, paragraph, seconds, table
 from .part import Json, Part, Section
 from .program import STORE, Program
 
@@ -136,8 +136,7 @@ def report_table(source: Json) -> list[str]:
         header.insert(1, "Family")
         for entries, row in zip(rows, source["rows"], strict=True):
             entries.insert(1, row.get("family", MISSING))
-    notes = [paragraph(" ".join(source["notes"]))] if source["notes"] else []
-    return [table(header, rows), *notes]
+    return [table(header, rows), *notes(source["notes"])]
 
 
 def messages_by_purpose(summary: Json) -> list[str]:
@@ -172,8 +171,8 @@ def capacities(summary: Json) -> list[str]:
 
     header = ["Engine", "Capacity", "Median latency", "99th percentile", "Bytes a transaction"]
     opening = summary["answer"]["opening"]
-    notes = opening["table"]["notes"] + opening["cautions"]
-    return [table(header, map(row, summary["cells"])), *map(paragraph, notes)]
+    remarks = notes(opening["table"]["notes"] + opening["cautions"])
+    return [table(header, map(row, summary["cells"])), *remarks]
 
 
 def gossip_costs(summary: Json) -> list[str]:
