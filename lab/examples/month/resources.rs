@@ -235,7 +235,7 @@ fn memory_max(stored: Stored) -> u64 {
     IDLE_BYTES + limited as u64 + stored.blocks * HEADER_BYTES
 }
 
-/// The memory of an idle node, rounded up.
+/// The allowance for what a node needs when it is idle.
 const IDLE_BYTES: u64 = 40_000_000;
 /// The size of the store's page cache (`CACHE_BYTES_MAX` in `node/src/store/files.rs`).
 const STORE_CACHE_BYTES: usize = 16 << 20;
