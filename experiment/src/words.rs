@@ -175,16 +175,9 @@ pub(crate) fn span(axis: &Axis) -> String {
     labels.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
     match &labels[..] {
         [(least, _), .., (most, _)] => setting(axis, &[format!("{} to {most}", plain(least))]),
-        _ => setting_or_count(axis, &axis.values),
+        _ if axis.values.len() <= LABELS_NAMED_MAX => setting(axis, &axis.values),
+        _ => format!("{} values of {}", axis.values.len(), axis.name.replace('-', " ")),
     }
-}
-
-/// Some labels of an axis as in [`setting`], or their number if they are many.
-pub fn setting_or_count<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    if labels.len() <= LABELS_NAMED_MAX {
-        return setting(axis, labels);
-    }
-    format!("{} values of {}", labels.len(), axis.name.replace('-', " "))
 }
 
 /// A longer list of labels is counted instead.

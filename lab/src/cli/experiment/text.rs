@@ -108,11 +108,18 @@ fn other_settings(summary: &Summary) -> Option<String> {
         let others =
             Vec::from_iter(axis.values.iter().filter(|it| *it != held && run.contains(it)));
         if !others.is_empty() && answer.compared.as_ref() != Some(&axis.name) {
-            settings.push(words::setting_or_count(axis, &others));
+            settings.push(if others.len() <= OTHERS_NAMED_MAX {
+                words::setting(axis, &others)
+            } else {
+                format!("{} other values of {}", others.len(), words::axis_title(&axis.name))
+            });
         }
     }
     (!settings.is_empty()).then(|| settings.join(", and for "))
 }
+
+/// A longer list of values is counted instead.
+const OTHERS_NAMED_MAX: usize = 8;
 
 /// Formats published points beside our results.
 fn published_table(shell: Shell, table: &PublishedTable) -> String {
