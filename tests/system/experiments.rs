@@ -404,9 +404,9 @@ fn an_axis_that_is_set_twice_gets_a_warning() {
         String::from_utf8_lossy(&output.stderr).into_owned()
     };
     let renamed = warnings("--only network=lan --only delay=10ms");
-    assert!(renamed.contains("`--only delay=…` overrides `--only network=…`"), "{renamed}");
+    assert!(renamed.contains("`--only network=…` and `--only delay=…` both set"), "{renamed}");
     let added = warnings("--only links.loss=0 --only links.loss=0.1");
-    assert!(added.contains("overrides `--only links.loss=…`"), "{added}");
+    assert!(added.contains("`--only links.loss=…` both set"), "{added}");
     assert_eq!(warnings("--only nodes=4 --only delay=10ms"), "");
 }
 

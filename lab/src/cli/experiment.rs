@@ -439,7 +439,7 @@ fn repeated_axis(experiment: &Experiment, earlier: &[AxisValues], name: &str) ->
     let other = &earlier.iter().rfind(|it| experiment.axis_index(&it.axis) == Some(index))?.axis;
     let axis = &experiment.axes[index].name;
     Some(format!(
-        "`--only {name}=…` overrides `--only {other}=…`, because both set the axis `{axis}`; \
+        "`--only {other}=…` and `--only {name}=…` both set the axis `{axis}`, and do not add up; \
          list all values in one option, with commas"
     ))
 }
