@@ -205,11 +205,11 @@ impl Traffic<'_> {
             ]
         });
         table.notes.push(format!(
-            "A row fits the traffic at each load of its range within {}, and says nothing outside \
-             it: the fixed part is not the traffic of an idle node. That part follows the pace of \
-             blocks or rounds, which the block time or the links' delay sets. Validators that wait \
-             longer for a batch (`batch_delay_ms`) pay less of it, and overtake lotteries at a \
-             lower load.",
+            "Each row is a straight line that fits the traffic within {} at the loads of its \
+             range. It says nothing outside that range: the fixed part is not the traffic of an \
+             idle node. That part follows the pace of blocks or rounds, which the block time or \
+             the links' delay sets. Validators that wait longer for a batch (`batch_delay_ms`) pay \
+             less of it, and overtake lotteries at a lower load.",
             percent(TOLERANCE)
         ));
         table

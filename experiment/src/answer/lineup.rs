@@ -1,6 +1,7 @@
 //! The cells of the reference setting, which are the rows of an answer's tables.
 
 use synod_collections::SharedSort;
+use synod_text::list;
 
 use super::engines::{self, EngineFacts};
 use super::table::{Column, Entry, Row, Table};
@@ -123,7 +124,17 @@ impl<'a> Lineup<'a> {
             });
             exponents.chain([Entry::text(&over.unwrap_or_default())]).collect()
         });
-        table.rows.retain(|row| row.entries.iter().any(|entry| entry.mean.is_some()));
+        let is_fitted = |row: &Row| row.entries.iter().any(|entry| entry.mean.is_some());
+        let lacking = table.rows.iter().filter(|row| !is_fitted(row));
+        let lacking = Vec::from_iter(lacking.map(|row| row.entries[0].text.clone()));
+        if !lacking.is_empty() {
+            table.notes.push(format!(
+                "There is no fit for {}. A fit needs figures for three sizes, not counting those \
+                 at which a gossip mesh can link all nodes.",
+                list(&lacking, "or")
+            ));
+        }
+        table.rows.retain(is_fitted);
         (!table.rows.is_empty()).then_some(table)
     }
 }

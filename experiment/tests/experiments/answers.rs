@@ -108,6 +108,18 @@ fn growth_is_not_fitted_where_the_gossip_mesh_links_all_peers() {
 }
 
 #[test]
+fn the_table_of_growth_names_the_engines_that_it_leaves_out() {
+    let notes = |sizes: &str| {
+        let text = SMALL.replace("[4, 8]", sizes);
+        let text = text.replace("[scenario]", "[scenario]\ngossip.kind = 'mesh'");
+        let tables = summary_of(&text, &Formula(|cell, _| 1.0 + cell.number as f64)).answer.tables;
+        tables.iter().find(|it| it.name == "growth").expect("a table of growth").notes.concat()
+    };
+    assert!(notes("[4, 8, 16]").starts_with("There is no fit for pow."));
+    assert_eq!(notes("[13, 16, 32]"), "");
+}
+
+#[test]
 fn an_overloaded_chain_carries_less_than_is_offered_and_the_report_warns() {
     let text = SMALL
         .replace("rate = 2.0", "rate = 20.0")
