@@ -152,7 +152,7 @@ struct ValidatorList {
 struct ListedValidator {
     name: String,
     stake: u64,
-    /// The state of its node, as in `synod status`.
+    /// The state of its node, as in `synod status`, or `removed`.
     state: &'static str,
     /// The role that its node reports, such as `retired`.
     role: Option<String>,
@@ -179,6 +179,18 @@ async fn list(shell: Shell, network: &Network) -> Result<(), CommandError> {
             state: peer.state,
             role: peer.status.and_then(|status| Some(status.engine?.role)),
         });
+    }
+    // A snapshot can bring back validators whose nodes were removed since.
+    for (number, validator) in chain.genesis().engine.validators().iter().enumerate() {
+        let id = ValidatorId(number as u8);
+        if network.validators().node_of(id).is_none() {
+            validators.push(ListedValidator {
+                name: validator.name.clone(),
+                stake: as_given(&chain, chain.stakes().of(id)),
+                state: "removed",
+                role: None,
+            });
+        }
     }
     let list = ValidatorList {
         era: chain.genesis().era_number(),

@@ -78,6 +78,11 @@ fn an_era_comes_back_although_its_nodes_have_changed() {
     assert_eq!(returned["entered_era"]["missing_validators"], json!(["peer3"]));
     assert_goes_on_from(&net, &four, "pbft");
     assert_refused(&net, "reset --yes", "peer3 is a validator, but its node was removed");
+    let removed = json!({ "name": "peer3", "stake": 1, "state": "removed", "role": null });
+    assert_eq!(net.run("validator list")["validators"][3], removed);
+    net.run("fault crash peer4");
+    assert_refused(&net, "fund bob 1", "peer4 is not running, the node of peer3 was removed");
+    net.run("fault restart peer4");
     net.run("validator add peer5");
     assert_eq!(validators(&net), json!([["peer1", 1], ["peer2", 1], ["peer4", 1], ["peer5", 1]]));
 

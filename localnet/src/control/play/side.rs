@@ -115,10 +115,16 @@ impl Side {
         }
         let all = stakes.total();
         let unit = if stakes.are_equal() { "validators" } else { "units of stake" };
-        let reasons: Vec<&str> = self.left_out.iter().map(|peer| peer.error.as_str()).collect();
+        let mut reasons = Vec::from_iter(self.left_out.iter().map(|peer| peer.error.clone()));
+        let removed = network.validators().missing(chain.genesis().engine.validators());
+        reasons.extend(removed.iter().map(|name| format!("the node of {name} was removed")));
+        let repair = if self.left_out.is_empty() {
+            "`synod switch` leaves out removed validators"
+        } else {
+            "repair that with `synod fault heal`, `resume` or `restart`"
+        };
         let what = format!(
-            "no quorum: a block needs {needed} of the {all} {unit}, but {}; repair that with \
-             `synod fault heal`, `resume` or `restart`",
+            "no quorum: a block needs {needed} of the {all} {unit}, but {}; {repair}",
             reasons.join(", ")
         );
         Err(LocalnetError::Check { what })
