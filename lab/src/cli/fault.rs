@@ -13,6 +13,7 @@ use synod_localnet::setup::settings::Gossip;
 use synod_node::api::types::{Faults, Shape, WaitingFor};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
+use synod_text::percent;
 
 use super::absent;
 use super::context::Context;
@@ -466,7 +467,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
                 if cut.is_empty() { "-".to_owned() } else { cut.join(",") },
                 delay_ms.to_string(),
                 jitter_ms.to_string(),
-                loss.to_string(),
+                percent(loss),
                 match bandwidth_bytes_per_s {
                     0 => "unlimited".to_owned(),
                     limit => limit.to_string(),

@@ -327,7 +327,8 @@ fn text(context: &Context, report: &LoadReport) -> String {
         report.unknown, report.unknown_confirmed
     ));
     lines.push(format!("not sent    {}", report.not_sent));
-    lines.push(format!("confirmed   {}", report.confirmed));
+    let of_which = if report.unknown_confirmed > 0 { " of the accepted" } else { "" };
+    lines.push(format!("confirmed   {}{of_which}", report.confirmed));
     lines.push(format!("throughput  {:.1} tx/s confirmed while sending", report.confirmed_rate));
     lines.extend(report.machines.iter().map(machine_line));
     lines.extend(report.stall.map(|stall| stall.to_string()));

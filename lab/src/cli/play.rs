@@ -291,7 +291,13 @@ fn describe(snapshot: &Snapshot) -> String {
 }
 
 fn returned_text(returned: &Returned) -> String {
-    let mut text = format!("back at {}", describe(&returned.snapshot));
+    let mut text = String::new();
+    // This list can be long, and must not push the other lines off the screen.
+    if !returned.dropped.is_empty() {
+        text += "dropped transactions:\n";
+        returned.dropped.iter().for_each(|id| text += &format!("  {id}\n"));
+    }
+    text += &format!("back at {}", describe(&returned.snapshot));
     if let Some(era) = &returned.entered_era {
         text += &format!("\nthe chain is in era {} again, with {}", era.number, era.engine);
         if !era.missing_validators.is_empty() {
@@ -307,10 +313,6 @@ fn returned_text(returned: &Returned) -> String {
     }
     if !returned.removed_since.is_empty() {
         text += &format!("\nremoved since, and still gone: {}", returned.removed_since.join(", "));
-    }
-    if !returned.dropped.is_empty() {
-        text += "\ndropped transactions:";
-        returned.dropped.iter().for_each(|id| text += &format!("\n  {id}"));
     }
     text
 }
