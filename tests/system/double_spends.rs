@@ -5,7 +5,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use synod_localnet::setup::settings::{Consensus, Settings};
 
-use crate::outside::NetDir;
+use crate::outside::{NetDir, text};
+use crate::states::printed;
 use crate::support::{Net, Running, synod_in, wait};
 
 async fn network(engine: &str, nodes: usize) -> Net {
@@ -58,6 +59,20 @@ async fn two_of_four_fork_pbft_and_one_does_not() {
 async fn a_series_in_place_is_complete_once_the_network_has_halted() {
     let report = double_spend(&network("pbft", 4).await, &["--in-place", "--runs", "2"]);
     assert_eq!((&report["tried"], &report["is_complete"]), (&json!(1), &json!(true)));
+}
+
+#[test]
+fn a_forked_network_starts_again_and_says_that_it_has_forked() {
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft");
+    let report = net.run("attack double-spend --in-place");
+    net.run("down");
+    let started = printed(&net, "up --detach");
+    assert!(started.contains("The chain has forked") && !started.contains("Try next"), "{started}");
+    let payment = text(&report["runs"][0]["payment"]);
+    let shown = printed(&net, &format!("tx show {payment} --peer peer4"));
+    assert!(shown.contains("final on its side of a fork"), "{shown}");
+    assert!(shown.contains("Halted because of it: peer4."), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -61,10 +61,9 @@ pub(super) fn conflict_text(conflict: &str) -> String {
 
 /// Appends the violation to a command's output, if there is one.
 pub(super) fn append(output: String, violation: Option<&SafetyViolation>) -> String {
-    match violation {
-        Some(violation) => format!("{output}\n\n{}\n{REMEDY}", text(&violation.proof)),
-        None => output,
-    }
+    let Some(SafetyViolation { peers, proof }) = violation else { return output };
+    let halted = escape::line(&peers.join(", ")).to_string();
+    format!("{output}\n\n{}\nHalted because of it: {halted}.\n{REMEDY}", text(proof))
 }
 
 /// How a chain goes on after a violation.

@@ -26,8 +26,9 @@ pub struct Connectivity {
 impl Network {
     /// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
     /// at least three connections (or as many as there are other nodes, or all of a scenario). In a
-    /// partition, this holds for each side. Nodes that have started from a snapshot then get its
-    /// delays, under which they might not have connected.
+    /// partition, this holds for each side. After a safety violation, the tips may differ. Nodes
+    /// that have started from a snapshot then get its delays, under which they might not have
+    /// connected.
     pub async fn wait_connected(
         &self,
         indices: &[usize],
@@ -76,10 +77,12 @@ impl Network {
                 side.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same))
             });
             // Waiting would not end a conflict, so it is only reported.
-            let conflict = conflicts::find(peers.iter().filter_map(|peer| peer.status.as_ref()));
-            on_change(Connectivity { connected, agree: agree && conflict.is_none() });
+            let statuses = || peers.iter().filter_map(|peer| peer.status.as_ref());
+            let is_forked = statuses().any(|status| status.violation.is_some())
+                || conflicts::find(statuses()).is_some();
+            on_change(Connectivity { connected, agree: agree && !is_forked });
             let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
-            if connected == indices.len() && agree && are_sides_whole() {
+            if connected == indices.len() && (agree || is_forked) && are_sides_whole() {
                 return self.restore_faults(indices).await;
             }
             if Instant::now() >= deadline {

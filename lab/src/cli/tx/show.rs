@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
 use synod_collections::{Collect, SharedSort};
-use synod_ledger::{Address, TxId};
+use synod_ledger::{Address, Height, TxId};
 use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
 use synod_localnet::nodes::reach::ReachablePeer;
 use synod_node::api::types::{
@@ -17,6 +17,7 @@ use synod_text::counted;
 
 use super::read_for;
 use crate::cli::context::{Context, PeerArg};
+use crate::cli::violation;
 use crate::error::CommandError;
 use crate::shell::short;
 
@@ -74,15 +75,20 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     if let Some(parent) = parent {
         value["conflicted_parent"] = json!(parent);
     }
+    let violation = peer.violation();
+    if let Some(violation) = &violation {
+        value["violation"] = json!(violation.proof);
+    }
+    let fork = violation.as_ref().map(|violation| violation.proof.height);
     context.shell.result(&value, || {
-        let mut lines = outcome_lines(&report, era, &peer.name);
+        let mut lines = outcome_lines(&report, era, &peer.name, fork);
         if let Some(parent) = parent {
             let text = format!("it spends an output of {}, which is conflicted", short(parent));
             lines.push(("cause", text));
         }
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
         let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
-        lines.collect::<Vec<_>>().join("\n")
+        violation::append(lines.collect::<Vec<_>>().join("\n"), violation.as_ref())
     });
     Ok(())
 }
@@ -129,9 +135,16 @@ fn to_json(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Val
 /// A label and its text.
 type Line = (&'static str, String);
 
-fn outcome_lines(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Vec<Line> {
+/// `fork` is the height at which two blocks have become final, if they have.
+fn outcome_lines(
+    report: &TransactionReport,
+    era: Option<&EraInfo>,
+    node: &str,
+    fork: Option<Height>,
+) -> Vec<Line> {
     let info = &report.info;
-    let mut lines = vec![("transaction", info.id.to_string()), ("status", status(report, node))];
+    let mut lines =
+        vec![("transaction", info.id.to_string()), ("status", status(report, node, fork))];
     if let (Some(block), Some(height)) = (info.block, info.height) {
         let confirmations = counted(info.confirmations, "confirmation");
         lines.push(("block", format!("{block} at height {height}, {confirmations}")));
@@ -171,7 +184,8 @@ fn outcome_lines(report: &TransactionReport, era: Option<&EraInfo>, node: &str) 
     lines
 }
 
-fn status(report: &TransactionReport, node: &str) -> String {
+fn status(report: &TransactionReport, node: &str, fork: Option<Height>) -> String {
+    let is_disputed = fork.is_some() && report.info.height >= fork;
     let text = match report.outcome {
         Outcome::Confirmed => "confirmed, but not final: a reorganisation could still reverse it",
         Outcome::Conflicted if report.conflict.is_some() => {
@@ -181,6 +195,7 @@ fn status(report: &TransactionReport, node: &str) -> String {
             "conflicted: its block is not on the main chain"
         }
         Outcome::Conflicted => "conflicted: one of its UTXOs is spent, or is not on this chain",
+        Outcome::Final if is_disputed => "final on its side of a fork, which a switch can drop",
         Outcome::Final if report.is_proven => {
             "confirmed and final: no reorganisation can reverse it"
         }

@@ -9,7 +9,7 @@ use synod_text::{counted, escape};
 
 use super::UpReport;
 use crate::cli::engine_args::pace;
-use crate::cli::machines;
+use crate::cli::{machines, violation};
 
 pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
     let description = network.description();
@@ -48,6 +48,13 @@ pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
             wallets.iter().take(WALLETS_SHOWN).map(|wallet| wallet.name.as_str()).collect();
         let more = if wallets.len() > WALLETS_SHOWN { ", ..." } else { "" };
         text += &format!("Wallets with coins: {}{more}.\n", names.join(", "));
+    }
+    // The usual suggestions would fail on a chain that has forked.
+    if let Some(violation) = started.network.violation() {
+        return violation::append(text.trim_end().to_owned(), Some(&violation)) + "\n";
+    }
+    if let Some(conflict) = &started.network.conflict {
+        return format!("{text}\n{}\n{}\n", violation::conflict_text(conflict), violation::REMEDY);
     }
     text += "Try next:\n  synod status\n";
     if let Some(payer) = wallets.first() {
