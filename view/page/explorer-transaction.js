@@ -121,7 +121,7 @@ function outcome(transaction, losses) {
         ownerLink(it),
         " lost ",
         it.amount !== it.paid && `${amount(it.amount)} of `,
-        `these ${exactCoins(it.paid)}`,
+        `the ${exactCoins(it.paid)}`,
       ),
     );
   const reversal = `It ${hadBeenConfirmed(transaction)}, and was reversed when another branch won`;

@@ -86,7 +86,7 @@ test("clicks lead from a wallet's name to both sides of a double spend, and to i
   await synod("fault heal");
   await says(honest, "reversed", /^peer1, peer2/);
   await says(back, "confirmed", "peer1, peer2, peer3, peer4, peer5");
-  await sees(page, ".double-spend", /bob lost these 5\scoins/);
+  await sees(page, ".double-spend", /bob lost the 5\scoins/);
   await sees(page, ".why-lost", /this branch has 1 block since then, and the main chain has 2\. .* more work/);
   await click(`${card(honest)} ${linkTo(staleBlock)}`);
   await sees(page, ".answer[data-status=stale]", "peer1");

@@ -168,7 +168,7 @@ fn status_table(
     attackers: &[String],
     halted: &[String],
 ) -> String {
-    let mut table = shell.table(&["NODE", "TO THE MERCHANT", "TO THE ATTACKER"]);
+    let mut table = shell.table(&["NODE", "PAYMENT TO THE MERCHANT", "PAYMENT TO THE ATTACKER"]);
     for status in statuses {
         let peer = match &status.peer {
             peer if attackers.contains(peer) => format!("{peer} (attacker)"),

@@ -15,7 +15,8 @@ pub(super) static STRATEGY: Strategy = Strategy {
             target.require_work(STRATEGY.name)?;
             Ok(Needs::blocks(
                 "An attacker needs one block of its own, and a merchant that waits for none \
-                 (`--confirmations 0`).",
+                 (`--confirmations 0`). If the merchant waits, the attacker must keep its lead, \
+                 as in a 51 % attack.",
             ))
         },
         steps: |stage| Box::pin(steps(stage)),
