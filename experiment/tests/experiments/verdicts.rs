@@ -159,7 +159,10 @@ fn a_threshold_within_an_interval_is_undecided() {
     let fields =
         "thresholds.time = 5\naxes = [{ name = 'peers', fields = ['peers'], values = [8, 16] }]";
     let said = verdict_with(fields, "time", 0.0, &[&[1.0; 3], &[3.0, 4.0, 5.0]]);
-    assert_says(&said, &["never from 8 to 16, but undecided at 16 (about 38 runs would decide)"]);
+    assert_says(
+        &said,
+        &["never with 8 to 16 nodes, but undecided at 16 (about 38 runs would decide)"],
+    );
 }
 
 #[test]
