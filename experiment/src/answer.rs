@@ -388,6 +388,9 @@ fn cautions(
     let cut_short = place_of(
         &|at| matches!(&cells[at].workload, Workload::Search(it) if it.is_flood_cut_short()),
     );
+    let is_plugin =
+        |at: usize| matches!(&cells[at].workload, Workload::Search(it) if it.is_plugin());
+    let has_plugins_as_rivals = place_of(&is_plugin).is_some_and(|place| !place.is_empty());
     let capped =
         place_of(&|at| experiment.precision.is_some() && summary.cells[at].runs >= RUNS_MAX);
     let is_single = summary.cells.iter().all(|cell| cell.runs < 2) && !headline.is_empty();
@@ -425,6 +428,11 @@ fn cautions(
             format!(
                 "Floods end before they reach every node{place}, which lowers cost and success."
             )
+        }),
+        has_plugins_as_rivals.then(|| {
+            "Plugins do not follow `replicas`. CAN, Pastry and Tapestry keep one unsigned copy of a \
+             record, so they cost less than Chord and Kademlia, and lose more under churn."
+                .to_owned()
         }),
         capped.map(|place| {
             format!("{RUNS_MAX} runs were too few for the precision that was asked{place}.")

@@ -96,6 +96,11 @@ impl SearchConfig {
         self.mode.parse().ok()
     }
 
+    /// Whether the overlay is a plugin, which is not told the number of replicas.
+    pub(crate) fn is_plugin(&self) -> bool {
+        matches!(self.overlay(), Some(Mode::Other(_)))
+    }
+
     /// Whether a field of this section has an effect on these searches.
     pub(crate) fn uses(&self, field: &str) -> bool {
         let is = |mode| self.overlay() == Some(mode);

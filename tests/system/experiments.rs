@@ -395,6 +395,25 @@ fn an_answer_names_the_settings_that_its_table_leaves_out() {
 }
 
 #[test]
+fn a_comparison_with_a_plugin_says_that_it_has_no_replicas() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let answer = |modes: &str| {
+        let line = format!(
+            "compare search --json --repetitions 1 --only mode={modes} --only nodes=8 \
+             --only churn=none --only search.queries=10"
+        );
+        json(&synod(folder.path(), &Vec::from_iter(line.split(' '))))["summary"]["answer"].clone()
+    };
+    let is_warned = |answer: &serde_json::Value| {
+        answer["opening"]["cautions"].to_string().contains("one unsigned copy")
+    };
+    assert!(is_warned(&answer("chord,pastry")));
+    assert!(!is_warned(&answer("chord")));
+    let alone = answer("pastry");
+    assert!(!is_warned(&alone) && !alone["assumptions"].to_string().contains("3 replicas"));
+}
+
+#[test]
 fn an_axis_that_is_set_twice_gets_a_warning() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let warnings = |options: &str| {

@@ -539,11 +539,15 @@ fn of_search(search: &SearchConfig, summary: &Summary) -> Topics {
         ""
     };
     let timeout = amount(settings.timeout.as_secs_f64(), "s");
-    let replicas = format!(
-        "{} replicas or index servers know of each item, and {} of the superpeers",
-        settings.replicas,
-        settings.redundancy.unwrap_or(settings.replicas)
-    );
+    let replicas = if search.is_plugin() {
+        "the plugin decides how many nodes know of an item".to_owned()
+    } else {
+        format!(
+            "{} replicas or index servers know of each item, and {} of the superpeers",
+            settings.replicas,
+            settings.redundancy.unwrap_or(settings.replicas)
+        )
+    };
     let reach = match search.flood_reach() {
         reach if reach < 10.0 * f64::from(search.peers) => {
             format!("at most {} nodes", number(reach))
