@@ -151,8 +151,9 @@ pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
 
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
 pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    let labels = labels.iter().map(|label| plain(label_title(&axis.name, label.as_ref())));
-    let labels = list(&labels.collect::<Vec<_>>(), "or");
+    let names = labels.iter().map(|label| plain(label_title(&axis.name, label.as_ref())));
+    let names = Vec::from_iter(names);
+    let labels = list(&names, "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
         (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
         (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
@@ -162,7 +163,10 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
         ("confirmations" | "peers" | "replicas", _) => {
             format!("{labels} {}", axis_title(&axis.name))
         }
-        ("fault", _) => format!("the fault \"{labels}\""),
+        ("fault", _) => {
+            let quoted = names.iter().map(|name| format!("\"{name}\""));
+            format!("the fault {}", list(&quoted.collect::<Vec<_>>(), "or"))
+        }
         ("engine" | "gossip" | "mode", _) => labels,
         (name, _) => format!("{} {labels}", name.replace('-', " ")),
     }

@@ -130,7 +130,7 @@ impl<'a> Lineup<'a> {
         if !lacking.is_empty() {
             table.notes.push(format!(
                 "There is no fit for {}. A fit needs figures for three sizes, not counting those \
-                 at which a gossip mesh can link all nodes.",
+                 at which a gossip mesh can link all nodes: by default, up to 12.",
                 list(&lacking, "or")
             ));
         }

@@ -468,7 +468,8 @@ impl ChainMetric {
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "how often a node is sent a transaction outside of whole blocks and \
-                        proposals: the bytes of those messages, divided by the transactions' size",
+                        proposals: the bytes of those messages, divided by the transactions' size; \
+                        needs `load.transaction-bytes`",
             },
             Self::PaymentMessages => MetricSpec {
                 name: "payment_messages",
