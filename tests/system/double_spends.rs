@@ -72,7 +72,7 @@ fn a_forked_network_starts_again_and_says_that_it_has_forked() {
     let payment = text(&report["runs"][0]["payment"]);
     let shown = printed(&net, &format!("tx show {payment} --peer peer4"));
     assert!(shown.contains("final on its side of a fork"), "{shown}");
-    assert!(shown.contains("Halted because of it: peer4."), "{shown}");
+    assert!(shown.contains("peer4 has halted because of it."), "{shown}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -120,13 +120,13 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         // abandoned network.
         drop(lock);
         damage.map_or(Ok(()), Err)?;
-        context.shell.result(&started, || welcome(&network, &started));
+        context.shell.result(&started, || welcome(&network, &started, args.detach));
         return Ok(());
     }
     if context.shell.json {
         context.shell.json_line(&started);
     } else {
-        context.shell.print(&welcome(&network, &started));
+        context.shell.print(&welcome(&network, &started, args.detach));
     }
     if let Some(damage) = &damage {
         write_remark("warning", &damage.to_string());

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use synod_localnet::inspect::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
-use synod_text::escape;
+use synod_text::{escape, list};
 
 use crate::exit::Exit;
 use crate::shell::short;
@@ -62,8 +62,9 @@ pub(super) fn conflict_text(conflict: &str) -> String {
 /// Appends the violation to a command's output, if there is one.
 pub(super) fn append(output: String, violation: Option<&SafetyViolation>) -> String {
     let Some(SafetyViolation { peers, proof }) = violation else { return output };
-    let halted = escape::line(&peers.join(", ")).to_string();
-    format!("{output}\n\n{}\nHalted because of it: {halted}.\n{REMEDY}", text(proof))
+    let verb = if peers.len() == 1 { "has" } else { "have" };
+    let halted = format!("{} {verb} halted because of it.", list(peers, "and"));
+    format!("{output}\n\n{}\n{}\n{REMEDY}", text(proof), escape::line(&halted))
 }
 
 /// How a chain goes on after a violation.

@@ -11,7 +11,7 @@ use super::UpReport;
 use crate::cli::engine_args::pace;
 use crate::cli::{machines, violation};
 
-pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
+pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) -> String {
     let description = network.description();
     let mut text = format!(
         "{} of {} is running. Directory: {}, chain: {}, {}.\n",
@@ -51,6 +51,9 @@ pub(super) fn welcome(network: &Network, started: &UpReport) -> String {
     }
     // The usual suggestions would fail on a chain that has forked.
     if let Some(violation) = started.network.violation() {
+        if !is_detached {
+            return text + "After a fork, only `synod up --detach` keeps it running.\n";
+        }
         return violation::append(text.trim_end().to_owned(), Some(&violation)) + "\n";
     }
     if let Some(conflict) = &started.network.conflict {
