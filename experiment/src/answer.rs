@@ -430,8 +430,8 @@ fn cautions(
             )
         }),
         has_plugins_as_rivals.then(|| {
-            "Plugins do not follow `replicas`. CAN, Pastry and Tapestry keep one unsigned copy of a \
-             record, so they cost less than Chord and Kademlia, and lose more under churn."
+            "Plugins do not follow `replicas`. Those that come with synod keep one unsigned copy \
+             of a record, which makes them cheaper, and makes them lose more under churn."
                 .to_owned()
         }),
         capped.map(|place| {

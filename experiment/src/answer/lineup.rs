@@ -128,9 +128,15 @@ impl<'a> Lineup<'a> {
         let lacking = table.rows.iter().filter(|row| !is_fitted(row));
         let lacking = Vec::from_iter(lacking.map(|row| row.entries[0].text.clone()));
         if !lacking.is_empty() {
+            let is_chain = self.members.iter().any(|member| member.cell.scenario().is_some());
+            let meshes = if is_chain {
+                ", not counting those at which a gossip mesh can link all nodes: by default, up \
+                 to 12"
+            } else {
+                ""
+            };
             table.notes.push(format!(
-                "There is no fit for {}. A fit needs figures for three sizes, not counting those \
-                 at which a gossip mesh can link all nodes: by default, up to 12.",
+                "There is no fit for {}. A fit needs figures above 0 for three sizes{meshes}.",
                 list(&lacking, "or")
             ));
         }

@@ -52,7 +52,7 @@ fn crossings_of(
         let last_change =
             line_points.windows(2).rfind(|pair| is_above(&pair[0]) != is_above(&pair[1]));
         let range = format!("{} to {}", line_points.first()?.0, line_points.last()?.0);
-        let range = format!("with {}", words::setting(axis, &[range]));
+        let range = format!("for {}", words::setting(axis, &[range]));
         let is_undecided = line_points
             .iter()
             .all(|&(label, _)| figure(label).is_some_and(|estimate| estimate.high > threshold));
