@@ -91,16 +91,19 @@ const STARTS: [Case; 3] = [
     Case::new("sim run pow-small --real", &[Nodes(2)]).prints(NOTHING),
 ];
 
+/// A signal before the node has answered a payment gives another exit code, so the payments wait
+/// for more blocks than can come by chance during one request.
 const ON_A_NETWORK: [Case; 7] = [
     // It comes first, before another command spends its UTXO.
-    Case::new("tx submit net/signed.tx --wait 1000", &[Listening, Blocks(2)]).prints(NOTHING),
+    Case::new("tx submit net/signed.tx --wait 1000", &[Listening, Blocks(8)]).prints(NOTHING),
     Case::new("load --rate 20 --duration 99y --out acknowledged", &[Exists("acknowledged")])
         .prints(REPORT)
         .has("/accepted"),
     Case::new("logs peer1 --follow", &[Printed("\n")]).succeeds(),
     Case::new("merchant --address bob", &[Listening, Blocks(4)]).succeeds(),
     Case::new("status --watch", &[Printed("peer1")]).succeeds(),
-    Case::new("tx send --from alice --to bob --amount 1 --wait 1000", &[Blocks(2)]).prints(NOTHING),
+    Case::new("tx send --from alice --to bob --amount 1 --wait 1000", &[Listening, Blocks(8)])
+        .prints(NOTHING),
     Case::new("view --no-open", &[Printed("http")]).succeeds(),
 ];
 
