@@ -117,12 +117,7 @@ function outcome(transaction, losses) {
   const lost = losses
     .filter(({ tx }) => tx === id)
     .map((it) =>
-      span(
-        ownerLink(it),
-        " lost ",
-        it.amount !== it.paid && `${amount(it.amount)} of `,
-        `the ${exactCoins(it.paid)}`,
-      ),
+      span(ownerLink(it), " lost ", it.amount !== it.paid && `${amount(it.amount)} of `, `the ${exactCoins(it.paid)}`),
     );
   const reversal = `It ${hadBeenConfirmed(transaction)}, and was reversed when another branch won`;
   return html("b", { class: "loss" }, reversal, lost.length > 0 && ": ", listed(lost), ".");
