@@ -7,6 +7,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::membership::watchers::Watcher;
 use crate::outside::{NetDir, get, text};
 use crate::support::{Running, program, synod_in, wait};
 
@@ -133,4 +134,23 @@ async fn commands_that_run_follow_the_majority_when_their_peer_is_cut_off() {
     load.0.wait().expect("the load ends");
     let report: Value = serde_json::from_str(&output("load")).expect("a report");
     assert!(report["confirmed"].as_u64() > Some(earlier as u64), "{report}");
+}
+
+#[tokio::test]
+async fn a_wait_takes_its_transaction_along_when_it_leaves_a_peer_that_is_cut_off() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 3 --consensus raft");
+    net.run("fault partition peer1|peer2|peer3");
+    let mut payer = Watcher::start(&net, "tx send --from alice --to bob --amount 1 --wait 1");
+    let holder = || apis.iter().position(|api| get(api, "/v1/status")["mempool"]["payments"] == 1);
+    wait("a peer to accept the transaction", async || holder().is_some()).await;
+    let cut_off = format!("peer{}", holder().expect("it stays pending") + 1);
+
+    net.run(&format!("fault partition {cut_off}"));
+    // This block puts the others ahead.
+    net.run("tx send --from carol --to dave --amount 1 --wait 1");
+    assert_eq!(payer.exit_code().await, Some(0));
+    let receipt = payer.last();
+    assert_eq!(receipt["status"], "confirmed", "{receipt}");
+    assert_ne!(text(&receipt["peer"]), cut_off, "{receipt}");
 }

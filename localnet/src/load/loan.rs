@@ -83,17 +83,17 @@ impl<'a> Loan<'a> {
                 }
                 for (index, tx) in batch.iter().enumerate() {
                     match results.get(index) {
-                        Some(Ok(_)) => last = Some(tx.id()),
+                        Some(Ok(_)) => last = Some(tx.clone()),
                         Some(Err(_)) | None => owed.push(tx.clone()),
                     }
                 }
             }
         }
-        if let Some(id) = last {
+        if let Some(tx) = last {
             let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
             let stopped = pin!(stopped(self.stop.clone()));
             // The nodes keep what they have accepted. The wait only spares the next load this work.
-            let _ = wait_unless_interrupted(self.peer, id, Some(wait), stopped, |_| {}).await;
+            let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_| {}).await;
         }
         Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
     }
@@ -119,7 +119,7 @@ impl<'a> Loan<'a> {
         reservations: &Reservations,
         lent: &mut Vec<(usize, OwnCoin)>,
     ) -> Result<(), LocalnetError> {
-        let mut ids = Vec::new();
+        let mut sent = Vec::new();
         for (index, wallet) in self.wallets.iter().enumerate() {
             let is_own = |number: &usize| number % self.keys.len() % self.wallets.len() == index;
             let numbers: Vec<usize> = (0..self.coin_count()).filter(is_own).collect();
@@ -136,11 +136,11 @@ impl<'a> Loan<'a> {
                     };
                     lent.push((number, coin));
                 }
-                ids.push(tx.id());
+                sent.push(tx);
             }
         }
-        for id in ids {
-            await_block(self.peer, id, self.stop.clone()).await?;
+        for tx in &sent {
+            await_block(self.peer, tx, self.stop.clone()).await?;
         }
         Ok(())
     }

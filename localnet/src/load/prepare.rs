@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use synod_collections::{Collect, SharedSort};
-use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder, TxId};
+use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder, Tx};
 use synod_load::{LoadPlan, OwnCoin, group};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
@@ -175,18 +175,18 @@ async fn divide(
         }
         Ok(builder.build(owner)?)
     };
-    let id = spender.spend(Need::Enough, build, pin!(stopped(stop.clone()))).await?.tx.id();
-    await_block(peer, id, stop).await
+    let tx = spender.spend(Need::Enough, build, pin!(stopped(stop.clone()))).await?.tx;
+    await_block(peer, &tx, stop).await
 }
 
 /// Waits until a transaction that prepares the load is confirmed.
 pub(super) async fn await_block(
     peer: &ReachablePeer,
-    id: TxId,
+    tx: &Tx,
     stop: watch::Receiver<bool>,
 ) -> Result<(), LocalnetError> {
     let wait = ConfirmationWait { confirmations: 1, timeout: CONFIRMATION_TIMEOUT };
-    wait_unless_interrupted(peer, id, Some(wait), pin!(stopped(stop)), |_| {}).await.map(drop)
+    wait_unless_interrupted(peer, tx, Some(wait), pin!(stopped(stop)), |_| {}).await.map(drop)
 }
 
 /// Completes when `stop` becomes true.

@@ -61,7 +61,7 @@ pub struct PaymentReceipt {
     /// The fee. A signed transaction does not contain it, and a node may not know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fee: Option<Amount>,
-    /// The node that accepted the transaction.
+    /// The node that accepted the transaction, or the one to which the wait has moved.
     pub peer: String,
     /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the node does not
     /// have the block yet, but f + 1 validators replied that it contains the transaction.
@@ -160,12 +160,13 @@ pub async fn submit(
         return Ok(PaymentReceipt { status: "confirmed", known, confirmations, ..receipt });
     }
     let found = found.ok();
-    let awaited = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
+    let (peer, awaited) =
+        wait_unless_interrupted(peer, tx, wait, interrupt, on_confirmations).await?;
     let fee = found.iter().chain(&awaited).find_map(|info| info.fee);
     // A new transaction is `accepted`, however fast its block comes. A light client cannot tell
     // whether one is new.
     let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
-    Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(peer, tx, awaited.or(earlier)) })
+    Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(&peer, tx, awaited.or(earlier)) })
 }
 
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
@@ -190,8 +191,9 @@ pub async fn pay(
     let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
     let Spending { tx, combining_fees, remainder } =
         spender.spend(order.amount.into(), build, interrupt.as_mut()).await?;
-    let info = wait_unless_interrupted(peer, tx.id(), wait, interrupt, on_confirmations).await?;
-    let receipt = PaymentReceipt::new(peer, &tx, info);
+    let (peer, info) =
+        wait_unless_interrupted(peer, &tx, wait, interrupt, on_confirmations).await?;
+    let receipt = PaymentReceipt::new(&peer, &tx, info);
     Ok(PaymentReceipt {
         from: wallet.name.clone(),
         fee: Some(fee),
@@ -302,36 +304,40 @@ fn choose(coins: &[CoinInfo], needed: Amount, inputs_max: usize) -> Result<Vec<&
     if chosen.len() > inputs_max { take_until(spendable(), needed) } else { Ok(chosen) }
 }
 
-/// With `wait`, waits for the confirmations of an accepted transaction. `interrupt` works as for
-/// [`pay`].
+/// With `wait`, waits for the confirmations of an accepted transaction. Returns the node at which
+/// the wait has ended, and what that node reports. `interrupt` works as for [`pay`].
 pub(crate) async fn wait_unless_interrupted(
     peer: &ReachablePeer,
-    id: TxId,
+    tx: &Tx,
     wait: Option<ConfirmationWait>,
     interrupt: Pin<&mut impl Future<Output = ()>>,
     on_confirmations: impl FnMut(u64),
-) -> Result<Option<TransactionInfo>, LocalnetError> {
-    let Some(wait) = wait.filter(|wait| wait.confirmations > 0) else { return Ok(None) };
-    tokio::select! {
-        info = wait_confirmed(peer, id, wait, on_confirmations) => info.map(Some),
-        () = interrupt => Err(LocalnetError::InterruptedAfterSend { id }),
-    }
+) -> Result<(ReachablePeer, Option<TransactionInfo>), LocalnetError> {
+    let mut peer = peer.clone();
+    let Some(wait) = wait.filter(|wait| wait.confirmations > 0) else { return Ok((peer, None)) };
+    let info = tokio::select! {
+        info = wait_confirmed(&mut peer, tx, wait, on_confirmations) => info?,
+        () = interrupt => return Err(LocalnetError::InterruptedAfterSend { id: tx.id() }),
+    };
+    Ok((peer, Some(info)))
 }
 
 /// Waits at `peer`, and at its successors if it is removed, or is a witness that falls behind.
 async fn wait_confirmed(
-    peer: &ReachablePeer,
-    id: TxId,
+    peer: &mut ReachablePeer,
+    tx: &Tx,
     wait: ConfirmationWait,
     mut on_confirmations: impl FnMut(u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let deadline = Instant::now() + wait.timeout;
-    let mut peer = peer.clone();
     loop {
-        peer = tokio::select! {
-            result = wait_at(&peer, id, wait, deadline, &mut on_confirmations) => return result,
+        *peer = tokio::select! {
+            result = wait_at(peer, tx.id(), wait, deadline, &mut on_confirmations) => return result,
             successor = peer.successor(CATCH_UP_TIME) => successor?,
         };
+        // The former node may have been cut off before it relayed the transaction. Submitting it
+        // again cannot pay twice, and if it is refused, the wait reports what became of it.
+        let _ = peer.client.submit(tx).await;
     }
 }
 

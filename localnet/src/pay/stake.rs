@@ -55,7 +55,7 @@ pub struct StakeReceipt {
     pub amount: Amount,
     /// The fee.
     pub fee: Amount,
-    /// The node that accepted the transaction.
+    /// The node that accepted the transaction, or the one to which the wait has moved.
     pub peer: String,
     /// `accepted` without waiting, or `confirmed` after waiting.
     pub status: &'static str,
@@ -119,10 +119,10 @@ pub async fn change_stake(
     let build = |coins: &[CoinInfo]| build(peer.status.chain.id, wallet, order, fee, coins);
     let Spending { tx, combining_fees, remainder } =
         spender.spend(order.amount.into(), build, interrupt.as_mut()).await?;
-    let id = tx.id();
-    let info = wait_unless_interrupted(peer, id, wait, interrupt, on_confirmations).await?;
+    let (peer, info) =
+        wait_unless_interrupted(peer, &tx, wait, interrupt, on_confirmations).await?;
     Ok(StakeReceipt {
-        id,
+        id: tx.id(),
         wallet: wallet.name.clone(),
         address: wallet.secret.address(),
         action: match order.action {
@@ -131,7 +131,7 @@ pub async fn change_stake(
         },
         amount: tx.outputs[0].amount,
         fee,
-        peer: peer.name.clone(),
+        peer: peer.name,
         status: if info.is_some() { "confirmed" } else { "accepted" },
         confirmations: info.as_ref().map_or(0, |info| info.confirmations),
         block: info.as_ref().and_then(|info| info.block),
