@@ -161,9 +161,9 @@ async fn finney_and_race_attacks_undo_payments_without_confirmations() {
 #[tokio::test(flavor = "multi_thread")]
 async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
     let net = Net::up(5, configure_fast_blocks).await;
-    // The merchant's peer and the attacker together have about 40 % of the other peers' hash power.
-    // They find a block for the merchant before the others are thirty blocks ahead, when the
-    // attacker would give up.
+    // The merchant's miner is paused, or it could catch up while the peers reconnect. The attacker
+    // finds a block every 6 s, and so misses the limit of 80 s with a probability of 0.000002.
+    net.synod_json(&["fault", "rest", "peer5"]);
     let report = double_spend(
         &net,
         &["--strategy", "eclipse", "--share", "0.1", "-z", "1", "--give-up", "30"],
@@ -180,6 +180,7 @@ async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
             && has_entry("all of the merchant's connections"),
         "{report:#}"
     );
+    net.synod_json(&["fault", "heal"]);
     // The merchant's side has two of the five peers. The other side has three, and the attacker,
     // which has more hash power than all five.
     let report = double_spend(
