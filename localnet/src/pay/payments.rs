@@ -204,7 +204,7 @@ pub async fn pay(
 }
 
 impl PaymentReceipt {
-    /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
+    /// The receipt for a transaction that `peer` has. `info` is the result of the wait.
     fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
         let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
         let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
@@ -330,24 +330,26 @@ async fn wait_confirmed(
     mut on_confirmations: impl FnMut(u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let deadline = Instant::now() + wait.timeout;
+    let mut has_moved = false;
     loop {
+        let waiting = wait_at(peer, tx, has_moved, wait, deadline, &mut on_confirmations);
         *peer = tokio::select! {
-            result = wait_at(peer, tx.id(), wait, deadline, &mut on_confirmations) => return result,
+            result = waiting => return result,
             successor = peer.successor(CATCH_UP_TIME) => successor?,
         };
-        // The former node may have been cut off before it relayed the transaction. Submitting it
-        // again cannot pay twice, and if it is refused, the wait reports what became of it.
-        let _ = peer.client.submit(tx).await;
+        has_moved = true;
     }
 }
 
 async fn wait_at(
     peer: &ReachablePeer,
-    id: TxId,
+    tx: &Tx,
+    has_moved: bool,
     wait: ConfirmationWait,
     deadline: Instant,
     on_confirmations: &mut impl FnMut(u64),
 ) -> Result<TransactionInfo, LocalnetError> {
+    let id = tx.id();
     loop {
         let reason = match peer.client.transaction(id).await {
             Ok(info) if info.status == TransactionStatus::Conflicted => {
@@ -374,6 +376,16 @@ async fn wait_at(
                     peer.name
                 );
                 return Err(LocalnetError::UnknownResult { id, reason });
+            }
+            // The former node may have been cut off before it relayed the transaction. Submitting
+            // the same one again cannot pay twice.
+            Err(ClientError::Api(error))
+                if has_moved && error.is(ErrorCode::UnknownTransaction) =>
+            {
+                match peer.client.submit(tx).await {
+                    Ok(_) => format!("{} has only just accepted it", peer.name),
+                    Err(refusal) => peer.error(refusal).to_string(),
+                }
             }
             // The node may be restarting, or not have heard of the transaction yet.
             Err(error) => peer.error(error).to_string(),
