@@ -61,16 +61,24 @@ fn item(id: &Bytes<32>, word: &str, block: &Block, content: &[u8]) -> Option<Ite
     Item::new(hash_of(content), &id.to_string(), &keywords, content.len() as u64).ok()
 }
 
+fn has_keyword(item: &Item, word: &str) -> bool {
+    Question::words(word).is_ok_and(|question| question.is_answered_by(item))
+}
+
+/// Whether an item has the name and a keyword of a block or transaction.
+pub(crate) fn is_ledger_item(item: &Item) -> bool {
+    item.name.as_str().parse::<Bytes<32>>().is_ok()
+        && (has_keyword(item, BLOCK) || has_keyword(item, PAYMENT))
+}
+
 /// The content of an item, or `None` if the ledger no longer has the same content.
 pub(crate) fn content(archive: &dyn Archive, item: &Item) -> Result<Option<Vec<u8>>, StoreError> {
     let Ok(id) = item.name.as_str().parse::<Bytes<32>>() else { return Ok(None) };
-    let has_keyword =
-        |word: &str| Question::words(word).is_ok_and(|question| question.is_answered_by(item));
     let mut contents = Vec::new();
-    if has_keyword(BLOCK) {
+    if has_keyword(item, BLOCK) {
         contents.extend(archive.block(&BlockId(id))?.map(|block| wire::encode(&block)));
     }
-    if has_keyword(PAYMENT) {
+    if has_keyword(item, PAYMENT) {
         for (block, position) in archive.tx_blocks(&TxId(id))? {
             // The coinbase is at position 0.
             let index = (position as usize).checked_sub(1);

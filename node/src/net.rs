@@ -28,6 +28,7 @@ mod peer_discovery;
 mod peers;
 mod provide;
 mod provider_store;
+mod publisher;
 mod session;
 mod shape;
 mod subscriptions;
@@ -64,7 +65,7 @@ use metrics::Metrics;
 use peer_discovery::{Bootstrap, RandomWalks};
 use peers::Peers;
 pub(crate) use peers::is_dialable;
-use provide::Publisher;
+use provide::Publishers;
 use shape::Links;
 use table::Table;
 use task::Task;
@@ -183,6 +184,8 @@ pub enum NetCommand {
         key: Bytes<32>,
         /// Whether to publish the record (`true`) or to withdraw it (`false`).
         is_provided: bool,
+        /// Whether the key is that of a block or transaction. Those are published slowly.
+        is_ledger: bool,
     },
     /// Publish a message of this node.
     Publish {
@@ -529,7 +532,7 @@ async fn start_swarm(
         queued_gossip: VecDeque::new(),
         held_frames: BTreeMap::new(),
         lookups: Lookups::default(),
-        publisher: Publisher::new(Instant::now()),
+        publishers: Publishers::new(Instant::now()),
         config,
     };
     task.begin(listening.early_events);

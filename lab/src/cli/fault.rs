@@ -412,7 +412,7 @@ async fn restart(
     let bar = context.shell.spinner("restarting");
     network.restart(&indices, timeout).await?;
     wait_for_leader(network, timeout).await;
-    super::overlay::wait_formed(network, timeout).await;
+    super::overlay::warn_unformed(&network.wait_rejoined(&indices, timeout).await);
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
     warn_of_lost_disks(network, &indices).await;

@@ -19,6 +19,7 @@ use crate::config::DhtKind;
 use crate::content_requests::{
     ContentRequest, FetchResult, FindHit, FindResult, LookupResult, SearchBackend,
 };
+use crate::ledger_items::is_ledger_item;
 use crate::net::{NetCommand, PeerId};
 
 /// A request that the overlays have not answered yet, with the channel for the answer.
@@ -163,8 +164,9 @@ impl Driver {
     pub(super) fn provide(&mut self, item: &Item, is_provided: bool) {
         if self.parts.overlays.dht.contains(&DhtKind::Kademlia) {
             let keys: Vec<Id> = provider_keys(item).collect();
+            let is_ledger = is_ledger_item(item);
             for key in keys {
-                self.queue_command(NetCommand::Provide { key: key.into(), is_provided });
+                self.queue_command(NetCommand::Provide { key: key.into(), is_provided, is_ledger });
             }
         }
     }

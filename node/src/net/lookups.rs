@@ -37,7 +37,7 @@ impl Task {
     }
 
     pub(super) fn on_find_providers(&mut self, query: u64, key: &Bytes<32>, is_complete: bool) {
-        self.publisher.on_search(Instant::now());
+        self.publishers.each(|it| it.on_search(Instant::now()));
         let id = self.swarm.behaviour_mut().kad.get_providers(record_key(key));
         self.lookups.providers.insert(
             id,

@@ -123,7 +123,7 @@ impl Task {
         }
         if was_up && self.links.is_cut(&peer) {
             self.cut_off_peers.insert(peer, addresses);
-            self.publisher.on_lost(peer);
+            self.publishers.each(|it| it.on_lost(peer));
         } else if was_up && self.links.bypasses_faults(&peer, &connection.address) {
             // The QUIC connection was closed because of new faults. Dial by TCP instead.
             self.dial(peer, addresses);
@@ -134,7 +134,7 @@ impl Task {
         self.requested_dials.remove(&id);
         tracing::debug!(?peer, %error, "a dial failed");
         if let (Some(peer), DialError::Transport(_)) = (peer, error) {
-            self.publisher.on_dial_failed(Instant::now(), peer);
+            self.publishers.each(|it| it.on_dial_failed(Instant::now(), peer));
         }
         // If there is a connection to the peer, its result answers the driver's `Dial` command.
         if let Some(peer) = peer.filter(|peer| self.peers.connections_of(peer).next().is_none()) {

@@ -23,7 +23,7 @@ use super::lookups::Lookups;
 use super::metrics::Metrics;
 use super::peer_discovery::{Bootstrap, RandomWalks, dial, dial_only};
 use super::peers::{Kind, Peer, Peers, is_dialable};
-use super::provide::Publisher;
+use super::provide::Publishers;
 use super::session::{Session, SessionEnd, SessionHandle};
 use super::shape::Links;
 use super::swarm_events::{dial_error_text, is_over_limit};
@@ -67,7 +67,7 @@ pub(super) struct Task {
     pub(super) held_frames: BTreeMap<Instant, Vec<HeldFrame>>,
     /// The driver's lookups in Kademlia.
     pub(super) lookups: Lookups,
-    pub(super) publisher: Publisher,
+    pub(super) publishers: Publishers,
 }
 
 /// A message of this node that waits for the first subscriber to its topic.
@@ -149,7 +149,9 @@ impl Task {
             NetCommand::FindProviders { query, key, is_complete } => {
                 self.on_find_providers(query, &key, is_complete)
             }
-            NetCommand::Provide { key, is_provided } => self.on_provide(&key, is_provided),
+            NetCommand::Provide { key, is_provided, is_ledger } => {
+                self.on_provide(&key, is_provided, is_ledger)
+            }
             NetCommand::Republish { key } => self.on_republish(key),
             NetCommand::Verdict { id, source, acceptance } => {
                 self.on_verdict(&id, &source, acceptance)
@@ -177,7 +179,7 @@ impl Task {
         if self.links.is_cut(&peer) {
             // The dial fails, and the driver waits longer and longer. The cut's end does not.
             self.cut_off_peers.entry(peer).or_insert_with(|| addresses.clone());
-            self.publisher.on_lost(peer);
+            self.publishers.each(|it| it.on_lost(peer));
         }
         addresses
             .retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));
@@ -419,7 +421,7 @@ impl Task {
     fn on_up(&mut self, peer: &PeerId) {
         self.requested_peers.remove(peer);
         self.cut_off_peers.remove(peer);
-        self.publisher.on_up(Instant::now(), peer);
+        self.publishers.each(|it| it.on_up(Instant::now(), peer));
         let Some(session) = self.peers.peers.get_mut(peer).and_then(|known| known.session.as_mut())
         else {
             return;

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_collections::{Collect, SharedSort};
-use synod_node::api::types::{FindMode, OverlaysInfo};
+use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use super::records::{Scope, wait_found};
 use super::{members, pause, table_entries};
@@ -20,6 +20,23 @@ impl Network {
     /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
     /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
     pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
+        self.wait_formed_with(Awaited::All, limit).await
+    }
+
+    /// Like [`wait_formed`](Self::wait_formed), after a restart of these nodes. If they are too few
+    /// to have taken all replicas of a record with them, the ledger can be found without its new
+    /// records.
+    pub async fn wait_rejoined(
+        &self,
+        indices: &[usize],
+        limit: Duration,
+    ) -> BTreeSet<&'static str> {
+        let replicas = usize::from(self.description().overlays_config().replica_count());
+        let are_few = indices.len() < replicas.min(self.running_count());
+        self.wait_formed_with(if are_few { Awaited::OfFiles } else { Awaited::All }, limit).await
+    }
+
+    async fn wait_formed_with(&self, awaited: Awaited, limit: Duration) -> BTreeSet<&'static str> {
         if !self.has_overlays() {
             return BTreeSet::new();
         }
@@ -30,11 +47,29 @@ impl Network {
             let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
             let limit = forming_time(round, side.len()).saturating_sub(age).min(limit);
             let deadline = Instant::now() + limit;
-            let lacking = wait_tables(side, age, limit).await;
+            let lacking = wait_tables(side, awaited, age, limit).await;
             wait_found(side, Scope::Start, lacking, deadline).await
         });
         join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
     }
+}
+
+/// The records whose publication is waited for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Awaited {
+    All,
+    /// Those of the nodes that share files. A node does not tell which of its records are left.
+    OfFiles,
+}
+
+/// The peer ids of the nodes whose records are not waited for.
+async fn not_awaited(peers: &[ReachablePeer], awaited: Awaited) -> BTreeSet<&str> {
+    let checks = peers.iter().map(async |peer| {
+        let is_spared = awaited == Awaited::OfFiles
+            && peer.client.files().await.is_ok_and(|files| files.is_empty());
+        is_spared.then_some(peer.status.peer_id.as_str())
+    });
+    join_all(checks).await.into_iter().flatten().collect()
 }
 
 /// The time in which the overlays of a local network form, on a busy machine.
@@ -52,12 +87,14 @@ const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
 /// `age` is the time that the overlays have had already.
 pub(super) async fn wait_tables(
     peers: &[ReachablePeer],
+    awaited: Awaited,
     age: Duration,
     limit: Duration,
 ) -> Vec<FindMode> {
     let deadline = Instant::now() + limit;
     let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
+    let spared = not_awaited(peers, awaited).await;
     // New blocks bring new records, so the nodes need not be done at the same moment.
     let mut published = BTreeSet::new();
     while Instant::now() < deadline {
@@ -68,7 +105,9 @@ pub(super) async fn wait_tables(
             // A lone node has nobody to store its records.
             let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
             published.extend(done.map(|member| member.own.id));
-            if members.iter().all(|member| published.contains(&member.own.id)) {
+            let is_done =
+                |it: &NodeRef| published.contains(&it.id) || spared.contains(&*it.peer_id);
+            if members.iter().all(|member| is_done(&member.own)) {
                 break;
             }
         }

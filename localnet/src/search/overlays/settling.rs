@@ -7,7 +7,7 @@ use futures::future::join_all;
 use synod_collections::SharedSort;
 use synod_node::api::types::{FindMode, OverlaysInfo};
 
-use super::forming::wait_tables;
+use super::forming::{Awaited, wait_tables};
 use super::records::{Scope, wait_found};
 use super::{members, pause};
 use crate::nodes::network::Network;
@@ -35,7 +35,8 @@ async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> 
     let oldest_ms = peers.iter().map(|peer| peer.status.uptime_ms).max().unwrap_or(0);
     // An overlay that is slow to form gets the rest of the time after the others' records.
     let forming_time = limit / 2;
-    let lacking = wait_tables(peers, Duration::from_millis(oldest_ms), forming_time).await;
+    let lacking =
+        wait_tables(peers, Awaited::All, Duration::from_millis(oldest_ms), forming_time).await;
     while started_at.elapsed() < forming_time {
         let asked_at = Instant::now();
         let members = members(peers).await;
@@ -50,7 +51,7 @@ async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> 
     if lacking.is_empty() || time_left.is_zero() {
         return lacking;
     }
-    let lacking = wait_tables(peers, Duration::MAX, time_left).await;
+    let lacking = wait_tables(peers, Awaited::All, Duration::MAX, time_left).await;
     wait_found(peers, Scope::Change, lacking, deadline).await
 }
 
