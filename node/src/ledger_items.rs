@@ -90,3 +90,22 @@ pub(crate) fn content(archive: &dyn Archive, item: &Item) -> Result<Option<Vec<u
     }
     Ok(contents.into_iter().find(|content| hash_of(content) == item.hash))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_item_of_the_ledger_has_an_id_as_its_name_and_a_keyword_of_the_ledger() {
+        let id = &*Bytes([7; 32]).to_string();
+        for (name, keywords, expected) in [
+            (id, "block 12", true),
+            (id, "payment 12", true),
+            (id, "drawing", false),
+            ("plan", "block 12", false),
+        ] {
+            let item = Item::new(Bytes::ZERO, name, keywords, 1).expect("a valid item");
+            assert_eq!(is_ledger_item(&item), expected, "{name}: {keywords}");
+        }
+    }
+}

@@ -21,6 +21,19 @@ fn every_overlay_finds_an_item_right_after_a_start_and_after_each_kind_of_restar
     net.run("find drawing");
 }
 
+#[test]
+fn every_dht_finds_old_and_new_blocks_right_after_a_restart_of_one_node_or_all() {
+    let net = NetDir::new();
+    net.up("--nodes 5 --dht all --mine on-demand");
+    // More records than libp2p's Kademlia publishes at once.
+    net.run("mine 40");
+    for nodes in ["all", "peer2"] {
+        net.run(&format!("fault restart {nodes}"));
+        net.run("find block 1");
+        net.run("find block 40");
+    }
+}
+
 #[tokio::test]
 async fn a_guest_is_ready_only_when_it_has_reached_a_peer_and_says_why_it_has_not() {
     let net = NetDir::new();

@@ -175,9 +175,14 @@ impl Driver {
         }
         // More than five peers together share no more transactions than five.
         let cost = 1 + self.ledger_sharing.peers.len() as u32 / 5;
-        while let Some((id, item)) = (self.ledger_sharing.blocks.pop(now, SHARING_INTERVAL, 1))
-            .or_else(|| self.ledger_sharing.payments.pop(now, 2 * SHARING_INTERVAL, cost))
-        {
+        let LedgerSharing { blocks, payments, .. } = &mut self.ledger_sharing;
+        let allowed = Vec::from_iter(std::iter::from_fn(|| {
+            blocks
+                .pop(now, SHARING_INTERVAL, 1)
+                .or_else(|| payments.pop(now, 2 * SHARING_INTERVAL, cost))
+        }));
+        // The newest block is offered last, so that it is published first and dropped last.
+        for (id, item) in allowed.into_iter().rev() {
             // This node may have met better holders in the meantime.
             if self.ledger_sharing.is_holder(self.peer_table.own().id, &id) {
                 self.offer(item);

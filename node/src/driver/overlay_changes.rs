@@ -34,8 +34,7 @@ impl Driver {
         let items: Vec<Item> = hashes.iter().filter_map(|hash| self.shared_item(*hash)).collect();
         for item in &items {
             self.command(Command::Discovery(DiscoveryCommand::Republish(item.hash)));
-            let commands = provider_keys(item).map(|key| NetCommand::Republish { key: key.into() });
-            self.peer_table.commands.extend(commands);
+            self.provide_now(item);
         }
         // The caller may be gone, here and below.
         let _ = reply.send(items);
@@ -45,8 +44,15 @@ impl Driver {
         let items = if self.parts.overlays.ledger { items } else { Vec::new() };
         for item in &items {
             self.offer(item.clone());
+            self.provide_now(item);
         }
         let _ = reply.send(items);
+    }
+
+    /// Has libp2p's Kademlia publish an item's records before all others.
+    fn provide_now(&mut self, item: &Item) {
+        let commands = provider_keys(item).map(|key| NetCommand::Republish { key: key.into() });
+        self.peer_table.commands.extend(commands);
     }
 
     /// A node that is only stopped keeps its place, because it is expected back.

@@ -46,8 +46,8 @@ impl Task {
             publisher.withdraw(key);
         } else if publisher.add(*key) {
             if is_ledger {
-                // In a small network, a search asks all nodes, so it need not wait for the pace.
-                // If the store has no room, the publication tries again.
+                // If there are no more nodes than replicas, a search asks this one too, and need
+                // not wait for the pace. If the store has no room, the publication tries again.
                 let record = kad::ProviderRecord::new(record_key(key), self.local, Vec::new());
                 let _ = self.swarm.behaviour_mut().kad.store_mut().add_provider(record);
             }

@@ -9,7 +9,7 @@ use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_machine::Bytes;
 use tokio::time::Instant;
 
-/// The maximum number of provider records that are published at once. A node that starts has
+/// The maximum number of records that one publisher publishes at once. A node that starts has
 /// hundreds, and each opens a stream to many peers. All at once would hold up everything else on
 /// these connections for a minute.
 const PUBLICATIONS_MAX: usize = 4;
@@ -39,9 +39,11 @@ pub(super) struct Publisher {
     publications: HashMap<kad::QueryId, Bytes<32>>,
     /// How often each key is provided.
     provided: BTreeMap<Bytes<32>, u32>,
-    /// The keys that are new, or whose publication was requested. The last one is next, because
-    /// users wait for what they have just shared.
+    /// The keys that are new. The last one is next, because users wait for what they have just
+    /// shared.
     unpublished: Vec<Bytes<32>>,
+    /// The keys whose publication was requested. They go first, whatever the pace.
+    requested: Vec<Bytes<32>>,
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
     /// When entries of `due` are renewed ahead of their time, if they are still there. libp2p does
@@ -51,10 +53,14 @@ pub(super) struct Publisher {
     /// When the next early renewal may begin in spite of searches.
     next_early_at: Instant,
     searching_until: Instant,
-    /// The keys in `unpublished`, `publications` and `due`. Each is in one of them, once.
+    /// The keys in `unpublished`, `requested`, `publications` and `due`. Each is in one of them,
+    /// once.
     scheduled: BTreeSet<Bytes<32>>,
-    /// The peers that could not be reached, and may lack records that they should have.
-    lost: BTreeSet<PeerId>,
+    /// The peers that could not be reached, and since when. They may lack records that they should
+    /// have.
+    lost: BTreeMap<PeerId, Instant>,
+    /// The earliest of these times among the peers that have just returned.
+    missed_since: Option<Instant>,
     /// When all records are due, because such a peer has returned.
     all_due_at: Option<Instant>,
     started_at: Instant,
@@ -62,8 +68,6 @@ pub(super) struct Publisher {
     pace: Duration,
     /// When the publications so far would have begun at that pace.
     paced_until: Instant,
-    /// The number of keys at the end of `unpublished` that do not wait for the pace.
-    requested: usize,
 }
 
 impl Publisher {
@@ -72,49 +76,54 @@ impl Publisher {
             publications: HashMap::new(),
             provided: BTreeMap::new(),
             unpublished: Vec::new(),
+            requested: Vec::new(),
             due: BTreeSet::new(),
             early: BTreeSet::new(),
             next_early_at: now,
             searching_until: now,
             scheduled: BTreeSet::new(),
-            lost: BTreeSet::new(),
+            lost: BTreeMap::new(),
+            missed_since: None,
             all_due_at: None,
             started_at: now,
             pace,
             paced_until: now,
-            requested: 0,
         }
     }
 
     pub(super) fn on_dial_failed(&mut self, now: Instant, peer: PeerId) {
         if now >= self.started_at + STARTUP_TIME {
-            self.on_lost(peer);
+            self.on_lost(now, peer);
         }
     }
 
-    pub(super) fn on_lost(&mut self, peer: PeerId) {
+    pub(super) fn on_lost(&mut self, now: Instant, peer: PeerId) {
         if self.lost.len() >= LOST_MAX {
             self.lost.pop_first();
         }
-        self.lost.insert(peer);
+        self.lost.entry(peer).or_insert(now);
     }
 
     /// libp2p does not pass records to a peer that has missed them.
     pub(super) fn on_up(&mut self, now: Instant, peer: &PeerId) {
-        if self.lost.remove(peer) {
+        if let Some(since) = self.lost.remove(peer) {
+            self.missed_since = Some(self.missed_since.map_or(since, |other| other.min(since)));
             self.all_due_at.get_or_insert(now + RETURN_DELAY);
         }
     }
 
-    /// Makes all records due, if that is what the return of a peer has asked for. They keep their
-    /// order, so that none starves if peers return often.
+    /// Makes all records due, if that is what the return of a peer has asked for. Those that it
+    /// has missed go first. The others keep their order, so that none starves if peers return
+    /// often.
     fn hasten(&mut self, now: Instant) {
         if self.all_due_at.take_if(|at| *at <= now).is_some() {
-            let waiting = std::mem::take(&mut self.due).into_iter().map(|(_, key)| key);
+            let since = self.missed_since.take().unwrap_or(now);
+            let missed = self.due.split_off(&(since + PROVIDER_INTERVAL, Bytes::ZERO));
+            let waiting = missed.into_iter().chain(std::mem::take(&mut self.due));
             // The publications that are under way may have passed the peer by.
             let open = self.publications.drain().map(|(_, key)| key);
             let times = (0..).map(|place| now + Duration::from_nanos(place));
-            self.due = times.zip(waiting.chain(open)).collect_set();
+            self.due = times.zip(open.chain(waiting.map(|(_, key)| key))).collect_set();
         }
     }
 
@@ -199,16 +208,17 @@ impl Publisher {
         }
         self.due.retain(|(_, other)| *other != key);
         self.unpublished.retain(|other| *other != key);
-        self.unpublished.push(key);
-        self.requested += 1;
+        self.requested.retain(|other| *other != key);
+        self.requested.push(key);
     }
 
     /// Takes the next key to publish, if the pace allows one now.
     fn pop_paced(&mut self, now: Instant) -> Option<Bytes<32>> {
-        self.requested = self.requested.min(self.unpublished.len());
-        if self.requested > 0 {
-            self.requested -= 1;
-            return self.unpublished.pop();
+        while let Some(key) = self.requested.pop() {
+            if self.provided.contains_key(&key) {
+                return Some(key);
+            }
+            self.scheduled.remove(&key);
         }
         let until = self.paced_until.max(now) + self.pace;
         let key = (until <= now + BURST * self.pace).then(|| self.pop_due(now))??;
@@ -271,9 +281,26 @@ mod tests {
             publisher.pop_due(at)
         };
         assert_eq!(next(&mut publisher, now + RETURN_DELAY), None, "the peer was not lost");
-        publisher.on_lost(peer);
+        publisher.on_lost(now, peer);
         publisher.on_up(now, &peer);
         assert_eq!([now, now + RETURN_DELAY].map(|at| next(&mut publisher, at)), [None, Some(key)]);
+    }
+
+    #[test]
+    fn the_records_that_a_returned_peer_has_missed_go_first() {
+        let (start, peer) = (Instant::now(), PeerId::random());
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let [oldest, old, missed] = [3, 1, 2].map(|byte| Bytes([byte; 32]));
+        let mut publisher = Publisher::new(start, Duration::ZERO);
+        for (seconds, key) in [(1, oldest), (2, old), (4, missed)] {
+            publisher.provided.insert(key, 1);
+            publisher.schedule(at(seconds), key, true);
+        }
+        publisher.on_lost(at(3), peer);
+        publisher.on_lost(at(5), peer);
+        publisher.on_up(at(5), &peer);
+        publisher.hasten(at(5) + RETURN_DELAY);
+        assert_eq!(paced(&mut publisher, at(6) + RETURN_DELAY), [missed, oldest, old]);
     }
 
     #[test]
@@ -339,7 +366,7 @@ mod tests {
         assert_eq!(renewals(&mut publisher, now), 4, "three have failed, and one is early");
 
         let peer = PeerId::random();
-        publisher.on_lost(peer);
+        publisher.on_lost(now, peer);
         publisher.on_up(now, &peer);
         let now = now + RETURN_DELAY;
         publisher.hasten(now);
@@ -376,7 +403,8 @@ mod tests {
         let mut publisher = with_backlog(now, PACE);
         paced(&mut publisher, now);
         let [first, second, unknown] = [1, 2, 255].map(|byte| Bytes([byte; 32]));
-        [first, second, unknown].into_iter().for_each(|key| publisher.request(key));
+        [first, first, second, unknown].into_iter().for_each(|key| publisher.request(key));
+        publisher.add(Bytes([254; 32]));
         assert_eq!(paced(&mut publisher, now), [second, first]);
     }
 

@@ -123,7 +123,7 @@ impl Task {
         }
         if was_up && self.links.is_cut(&peer) {
             self.cut_off_peers.insert(peer, addresses);
-            self.publishers.each(|it| it.on_lost(peer));
+            self.publishers.each(|it| it.on_lost(Instant::now(), peer));
         } else if was_up && self.links.bypasses_faults(&peer, &connection.address) {
             // The QUIC connection was closed because of new faults. Dial by TCP instead.
             self.dial(peer, addresses);

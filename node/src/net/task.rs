@@ -179,7 +179,7 @@ impl Task {
         if self.links.is_cut(&peer) {
             // The dial fails, and the driver waits longer and longer. The cut's end does not.
             self.cut_off_peers.entry(peer).or_insert_with(|| addresses.clone());
-            self.publishers.each(|it| it.on_lost(peer));
+            self.publishers.each(|it| it.on_lost(Instant::now(), peer));
         }
         addresses
             .retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_collections::{Collect, SharedSort};
+use synod_dht::content_routing::QUORUM;
 use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use super::records::{Scope, wait_found};
@@ -20,29 +21,30 @@ impl Network {
     /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
     /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
     pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
-        self.wait_formed_with(Awaited::All, limit).await
+        self.wait_rejoined(&self.indices(), limit).await
     }
 
-    /// Like [`wait_formed`](Self::wait_formed), after a restart of these nodes. If they are too few
-    /// to have taken all replicas of a record with them, the ledger can be found without its new
-    /// records.
+    /// Like [`wait_formed`](Self::wait_formed), if only these nodes have started. The ledger's
+    /// records are not waited for where the earlier ones are still at other nodes.
     pub async fn wait_rejoined(
         &self,
         indices: &[usize],
         limit: Duration,
     ) -> BTreeSet<&'static str> {
-        let replicas = usize::from(self.description().overlays_config().replica_count());
-        let are_few = indices.len() < replicas.min(self.running_count());
-        self.wait_formed_with(if are_few { Awaited::OfFiles } else { Awaited::All }, limit).await
-    }
-
-    async fn wait_formed_with(&self, awaited: Awaited, limit: Duration) -> BTreeSet<&'static str> {
         if !self.has_overlays() {
             return BTreeSet::new();
         }
         let sides = self.overlay_sides(&self.indices()).await;
         let round = self.description().overlays_config().round();
+        let replicas = self.description().overlays_config().replica_count();
+        let is_started = |peer: &&ReachablePeer| {
+            indices
+                .iter()
+                .any(|it| self.nodes().contains(*it) && self.nodes()[*it].name == peer.name)
+        };
         let waits = sides.iter().map(|side| async move {
+            let awaited =
+                Awaited::after(side.iter().filter(is_started).count(), side.len(), replicas);
             let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
             let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
             let limit = forming_time(round, side.len()).saturating_sub(age).min(limit);
@@ -60,6 +62,14 @@ pub(super) enum Awaited {
     All,
     /// Those of the nodes that share files. A node does not tell which of its records are left.
     OfFiles,
+}
+
+impl Awaited {
+    /// After some of a side's nodes have started with empty stores.
+    fn after(started: usize, nodes: usize, replicas: u8) -> Self {
+        let queried = usize::from(replicas.min(QUORUM.replicas()));
+        if started < queried.min(nodes) { Self::OfFiles } else { Self::All }
+    }
 }
 
 /// The peer ids of the nodes whose records are not waited for.
@@ -200,6 +210,19 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+
+    #[test]
+    fn all_records_are_awaited_if_the_started_nodes_may_be_all_that_a_search_asks() {
+        for (started, nodes, replicas, expected) in [
+            (2, 5, 5, Awaited::OfFiles),
+            (3, 5, 5, Awaited::All),
+            (2, 2, 5, Awaited::All),
+            (1, 5, 1, Awaited::All),
+        ] {
+            let awaited = Awaited::after(started, nodes, replicas);
+            assert_eq!(awaited, expected, "{started} of {nodes} with {replicas} replicas");
+        }
+    }
 
     fn node(number: u8) -> Value {
         json!({ "id": format!("{number:02x}").repeat(32), "peer_id": number.to_string() })
