@@ -25,7 +25,6 @@ fn every_overlay_finds_an_item_right_after_a_start_and_after_each_kind_of_restar
 fn every_dht_finds_old_and_new_blocks_right_after_a_restart_of_one_node_or_all() {
     let net = NetDir::new();
     net.up("--nodes 5 --dht all --mine on-demand");
-    // More records than libp2p's Kademlia publishes at once.
     net.run("mine 40");
     for nodes in ["all", "peer2"] {
         net.run(&format!("fault restart {nodes}"));

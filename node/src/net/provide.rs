@@ -15,6 +15,9 @@ use super::task::Task;
 /// occupy the machine whenever a node starts or returns. New blocks and transactions need a quarter
 /// of this rate.
 const LEDGER_PACE: Duration = Duration::from_millis(60);
+/// For this time after the start, the ledger's records wait for a first peer. Without one they
+/// would fail, and be repeated only after all others.
+const FIRST_PEER_TIME: Duration = Duration::from_secs(60);
 /// The interval at which expired provider records are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -22,13 +25,14 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct Publishers {
     files: Publisher,
     ledger: Publisher,
+    started_at: Instant,
     swept_at: Instant,
 }
 
 impl Publishers {
     pub(super) fn new(now: Instant) -> Self {
         let [files, ledger] = [Duration::ZERO, LEDGER_PACE].map(|pace| Publisher::new(now, pace));
-        Self { files, ledger, swept_at: now }
+        Self { files, ledger, started_at: now, swept_at: now }
     }
 
     pub(super) fn each(&mut self, action: impl FnMut(&mut Publisher)) {
@@ -76,8 +80,13 @@ impl Task {
             self.publishers.swept_at = now;
             kad.store_mut().sweep(now.into_std());
         }
+        let is_early =
+            now < self.publishers.started_at + FIRST_PEER_TIME && kad.kbuckets().next().is_none();
         let mut start = |key: &Bytes<32>| kad.start_providing(record_key(key)).ok();
-        self.publishers.each(|publisher| publisher.publish(now, &mut start));
+        self.publishers.files.publish(now, &mut start);
+        if !is_early {
+            self.publishers.ledger.publish(now, &mut start);
+        }
     }
 }
 

@@ -113,17 +113,19 @@ impl Publisher {
     }
 
     /// Makes all records due, if that is what the return of a peer has asked for. Those that it
-    /// has missed go first. The others keep their order, so that none starves if peers return
-    /// often.
+    /// has missed go before the others, but after those that are due already, so that none starves
+    /// if peers return often.
     fn hasten(&mut self, now: Instant) {
         if self.all_due_at.take_if(|at| *at <= now).is_some() {
             let since = self.missed_since.take().unwrap_or(now);
-            let missed = self.due.split_off(&(since + PROVIDER_INTERVAL, Bytes::ZERO));
-            let waiting = missed.into_iter().chain(std::mem::take(&mut self.due));
+            let mut others = self.due.split_off(&(now, Bytes::ZERO));
+            let missed = others.split_off(&(since + PROVIDER_INTERVAL, Bytes::ZERO));
+            let overdue = std::mem::take(&mut self.due);
+            let waiting = overdue.into_iter().chain(missed).chain(others).map(|(_, key)| key);
             // The publications that are under way may have passed the peer by.
             let open = self.publications.drain().map(|(_, key)| key);
             let times = (0..).map(|place| now + Duration::from_nanos(place));
-            self.due = times.zip(open.chain(waiting.map(|(_, key)| key))).collect_set();
+            self.due = times.zip(waiting.chain(open)).collect_set();
         }
     }
 
@@ -182,6 +184,9 @@ impl Publisher {
         let is_new = self.scheduled.insert(key);
         if is_new {
             self.unpublished.push(key);
+        } else if let Some(index) = self.unpublished.iter().rposition(|other| *other == key) {
+            // A keyword that many items have is as urgent as the newest of them.
+            self.unpublished[index..].rotate_left(1);
         }
         is_new
     }
@@ -395,6 +400,35 @@ mod tests {
             let counts = [now, now, now + 3 * PACE].map(|at| paced(&mut publisher, at).len());
             assert_eq!(counts, expected, "at a pace of {pace:?}");
         }
+    }
+
+    #[test]
+    fn a_waiting_key_that_a_new_item_has_too_is_next() {
+        let now = Instant::now();
+        let mut publisher = with_backlog(now, PACE);
+        publisher.add(Bytes([0; 32]));
+        assert_eq!(paced(&mut publisher, now)[..2], [0, 199].map(|byte| Bytes([byte; 32])));
+    }
+
+    #[test]
+    fn no_record_starves_if_peers_return_faster_than_the_pace_can_follow() {
+        let start = Instant::now();
+        let mut publisher = with_backlog(start, PACE);
+        for key in std::mem::take(&mut publisher.unpublished) {
+            publisher.due.insert((start + PROVIDER_INTERVAL, key));
+        }
+        let mut renewed = BTreeSet::new();
+        for round in 1..=4 {
+            let (now, peer) = (start + round * BURST * PACE, PeerId::random());
+            publisher.on_lost(start + PACE, peer);
+            publisher.on_up(now - RETURN_DELAY, &peer);
+            publisher.hasten(now);
+            for key in paced(&mut publisher, now + PACE) {
+                publisher.schedule(now + PACE, key, true);
+                renewed.insert(key);
+            }
+        }
+        assert_eq!(renewed.len(), 200);
     }
 
     #[test]

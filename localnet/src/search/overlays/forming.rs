@@ -68,7 +68,7 @@ impl Awaited {
     /// After some of a side's nodes have started with empty stores.
     fn after(started: usize, nodes: usize, replicas: u8) -> Self {
         let queried = usize::from(replicas.min(QUORUM.replicas()));
-        if started < queried.min(nodes) { Self::OfFiles } else { Self::All }
+        if started < queried && started + queried <= nodes { Self::OfFiles } else { Self::All }
     }
 }
 
@@ -217,6 +217,7 @@ mod tests {
             (2, 5, 5, Awaited::OfFiles),
             (3, 5, 5, Awaited::All),
             (2, 2, 5, Awaited::All),
+            (1, 3, 5, Awaited::All),
             (1, 5, 1, Awaited::All),
         ] {
             let awaited = Awaited::after(started, nodes, replicas);
