@@ -181,7 +181,8 @@ impl Driver {
                 .pop(now, SHARING_INTERVAL, 1)
                 .or_else(|| payments.pop(now, 2 * SHARING_INTERVAL, cost))
         }));
-        // The newest block is offered last, so that it is published first and dropped last.
+        // The newest block is offered last, so that it is dropped last. libp2p's Kademlia, which
+        // takes longest, begins with it.
         for (id, item) in allowed.into_iter().rev() {
             // This node may have met better holders in the meantime.
             if self.ledger_sharing.is_holder(self.peer_table.own().id, &id) {

@@ -121,11 +121,12 @@ impl Publisher {
             let mut others = self.due.split_off(&(now, Bytes::ZERO));
             let missed = others.split_off(&(since + PROVIDER_INTERVAL, Bytes::ZERO));
             let overdue = std::mem::take(&mut self.due);
-            let waiting = overdue.into_iter().chain(missed).chain(others).map(|(_, key)| key);
+            let [overdue, missed, others] =
+                [overdue, missed, others].map(|set| set.into_iter().map(|(_, key)| key));
             // The publications that are under way may have passed the peer by.
             let open = self.publications.drain().map(|(_, key)| key);
             let times = (0..).map(|place| now + Duration::from_nanos(place));
-            self.due = times.zip(waiting.chain(open)).collect_set();
+            self.due = times.zip(overdue.chain(open).chain(missed).chain(others)).collect_set();
         }
     }
 
