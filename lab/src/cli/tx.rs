@@ -127,7 +127,8 @@ pub(super) struct SignArgs {
 pub(super) struct SubmitFileArgs {
     /// The file with the signed transaction
     file: PathBuf,
-    /// Wait for N confirmations, or until the transaction is final, whichever comes first
+    /// Wait for N confirmations, or until the transaction is final, whichever comes first. Without
+    /// `--peer`, change to another node if the first falls behind
     #[arg(long, value_name = "N")]
     wait: Option<u64>,
     /// How long to wait for the confirmations [default: 5m, or 5s if the node reaches no quorum of
@@ -157,7 +158,8 @@ struct OrderArgs {
 /// The options for submitting a transaction and waiting for its confirmation.
 #[derive(Debug, Args)]
 pub(super) struct SubmitArgs {
-    /// Wait for N confirmations, or until the transaction is final, whichever comes first
+    /// Wait for N confirmations, or until the transaction is final, whichever comes first. Without
+    /// `--peer`, change to another node if the first falls behind
     #[arg(long, value_name = "N")]
     wait: Option<u64>,
     /// How long to wait for the confirmations
