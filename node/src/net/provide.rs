@@ -51,7 +51,7 @@ impl Task {
         } else if publisher.add(*key) {
             if is_ledger {
                 // If there are no more nodes than replicas, a search asks this one too, and need
-                // not wait for the pace. If the store has no room, the publication tries again.
+                // not wait for the rate limit. If the store is full, the publication tries again.
                 let record = kad::ProviderRecord::new(record_key(key), self.local, Vec::new());
                 let _ = self.swarm.behaviour_mut().kad.store_mut().add_provider(record);
             }

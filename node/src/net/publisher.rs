@@ -31,7 +31,7 @@ const RETURN_DELAY: Duration = Duration::from_secs(3);
 const STARTUP_TIME: Duration = Duration::from_secs(5);
 /// The maximum number of peers that are remembered as unreachable.
 const LOST_MAX: usize = 1_024;
-/// The number of publications that may run ahead of the pace.
+/// The number of publications that may begin at once before the rate limit applies.
 const BURST: u32 = 64;
 
 /// When each of a set of provider records is published.
@@ -42,7 +42,7 @@ pub(super) struct Publisher {
     /// The keys that are new. The last one is next, because users wait for what they have just
     /// shared.
     unpublished: Vec<Bytes<32>>,
-    /// The keys whose publication was requested. They go first, whatever the pace.
+    /// The keys whose publication was requested. They go first, regardless of the rate limit.
     requested: Vec<Bytes<32>>,
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
@@ -64,9 +64,9 @@ pub(super) struct Publisher {
     /// When all records are due, because such a peer has returned.
     all_due_at: Option<Instant>,
     started_at: Instant,
-    /// The average time from one publication to the next, at least.
+    /// The rate limit, as the minimum average time between two publications.
     pace: Duration,
-    /// When the publications so far would have begun at that pace.
+    /// When the publications so far would have begun at that rate.
     paced_until: Instant,
 }
 
@@ -207,7 +207,7 @@ impl Publisher {
         }
     }
 
-    /// Makes a key the next one to be published, whatever the pace.
+    /// Makes a key the next one to be published, regardless of the rate limit.
     pub(super) fn request(&mut self, key: Bytes<32>) {
         if !self.provided.contains_key(&key) || self.publications.values().any(|it| *it == key) {
             return;
@@ -218,7 +218,7 @@ impl Publisher {
         self.requested.push(key);
     }
 
-    /// Takes the next key to publish, if the pace allows one now.
+    /// Takes the next key to publish, if the rate limit allows one now.
     fn pop_paced(&mut self, now: Instant) -> Option<Bytes<32>> {
         while let Some(key) = self.requested.pop() {
             if self.provided.contains_key(&key) {
