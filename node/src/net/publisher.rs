@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use libp2p::{PeerId, kad};
-use synod_collections::Collect as _;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_machine::Bytes;
 use tokio::time::Instant;
@@ -113,20 +112,18 @@ impl Publisher {
     }
 
     /// Makes all records due, if that is what the return of a peer has asked for. Those that it
-    /// has missed go before the others, but after those that are due already, so that none starves
-    /// if peers return often.
+    /// has missed go before the others. Those that are due already keep their times, so that none
+    /// starves if peers return often.
     fn hasten(&mut self, now: Instant) {
         if self.all_due_at.take_if(|at| *at <= now).is_some() {
             let since = self.missed_since.take().unwrap_or(now);
             let mut others = self.due.split_off(&(now, Bytes::ZERO));
             let missed = others.split_off(&(since + PROVIDER_INTERVAL, Bytes::ZERO));
-            let overdue = std::mem::take(&mut self.due);
-            let [overdue, missed, others] =
-                [overdue, missed, others].map(|set| set.into_iter().map(|(_, key)| key));
+            let [missed, others] = [missed, others].map(|set| set.into_iter().map(|(_, key)| key));
             // The publications that are under way may have passed the peer by.
             let open = self.publications.drain().map(|(_, key)| key);
             let times = (0..).map(|place| now + Duration::from_nanos(place));
-            self.due = times.zip(overdue.chain(open).chain(missed).chain(others)).collect_set();
+            self.due.extend(times.zip(open.chain(missed).chain(others)));
         }
     }
 
@@ -430,6 +427,21 @@ mod tests {
             }
         }
         assert_eq!(renewed.len(), 200);
+    }
+
+    #[test]
+    fn new_keys_delay_a_due_one_no_longer_if_peers_return_meanwhile() {
+        let (start, overdue) = (Instant::now(), Bytes([199; 32]));
+        let mut publisher = with_backlog(start, PACE);
+        assert_eq!(publisher.pop_due(start), Some(overdue));
+        publisher.due.insert((start, overdue));
+        for (waited, expected) in [(OVERDUE_MAX / 2, Bytes([198; 32])), (OVERDUE_MAX, overdue)] {
+            let (now, peer) = (start + waited, PeerId::random());
+            publisher.on_lost(start, peer);
+            publisher.on_up(now - RETURN_DELAY, &peer);
+            publisher.hasten(now);
+            assert_eq!(publisher.pop_due(now), Some(expected), "after {waited:?}");
+        }
     }
 
     #[test]
