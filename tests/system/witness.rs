@@ -154,3 +154,23 @@ async fn a_wait_takes_its_transaction_along_when_it_leaves_a_peer_that_is_cut_of
     assert_eq!(receipt["status"], "confirmed", "{receipt}");
     assert_ne!(text(&receipt["peer"]), cut_off, "{receipt}");
 }
+
+#[tokio::test]
+async fn a_wait_that_has_left_a_peer_without_a_quorum_does_not_blame_that() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 4 --consensus pbft --mine on-demand");
+    net.run("fault partition peer1|peer2|peer3|peer4");
+    let line = "tx send --from alice --to bob --amount 1 --wait 1 --timeout 30s";
+    let mut payer = Watcher::start(&net, line);
+    let pending = |api: &String| get(api, "/v1/status")["mempool"]["payments"] == 1;
+    wait("a peer to accept the transaction", async || apis.iter().any(pending)).await;
+    let cut_off = apis.iter().position(pending).expect("it stays pending") + 1;
+
+    net.run(&format!("fault partition peer{cut_off}"));
+    net.run("tx send --from carol --to dave --amount 1");
+    // The wait follows this block, and no other one confirms the transaction.
+    net.run("mine");
+    assert_eq!(payer.exit_code().await, Some(9));
+    let error = payer.last().to_string();
+    assert!(error.contains("0 of 1 confirmations") && !error.contains("no quorum"), "{error}");
+}

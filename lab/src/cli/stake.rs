@@ -100,7 +100,7 @@ async fn change(
         () = &mut interrupt => return Err(LocalnetError::Interrupted.into()),
     };
     let order = StakeOrder { action, amount: args.amount.quantity(), fee: args.fee };
-    let progress = context.shell.confirmations();
+    let mut progress = context.shell.confirmations();
     let wait = args.submit.confirmation_wait();
     let receipt = change_stake(
         &peer,
@@ -109,7 +109,7 @@ async fn change(
         order,
         wait,
         &mut interrupt,
-        progress,
+        |_, confirmations| progress(confirmations),
     )
     .await?;
     context.shell.result(&receipt, || receipt_text(action, &receipt));

@@ -27,8 +27,8 @@ use self::double_spends::Reversed;
 use self::quantity::{QuantityArgs, combining_line, remainder_line};
 use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
-use super::obstacles::explain_while;
-use super::signals::{is_interrupted, unless_interrupted, wait_for_signal};
+use super::obstacles::Obstacles;
+use super::signals::{unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short, write_remark};
@@ -216,11 +216,12 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
         prepared = preparing => prepared?,
         () = &mut interrupt => return Err(LocalnetError::Interrupted.into()),
     };
-    let progress = context.shell.confirmations();
+    let obstacles = Obstacles::new(context, &peer);
+    let progress = obstacles.progress();
     let wait = args.submit.confirmation_wait();
     let reservations = context.reservations();
     let paying = payments::pay(&peer, &wallet, &reservations, order, wait, interrupt, progress);
-    let receipt = await_receipt(context, &peer, paying).await?;
+    let receipt = obstacles.explain(paying).await?;
     warn_of_high_fee(order.fee, receipt.amount);
     context.shell.result(&receipt, || receipt_text(&receipt, &recipient));
     Ok(())
@@ -273,13 +274,14 @@ async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandEr
     let (tx, peer) = unless_interrupted(read_for(context, &args.file, &args.peer)).await?;
     let timeout = args.timeout.unwrap_or(TIMEOUT_DEFAULT);
     let wait = args.wait.map(|confirmations| ConfirmationWait { confirmations, timeout });
-    let progress = context.shell.confirmations();
+    let obstacles = Obstacles::new(context, &peer);
+    let progress = obstacles.progress();
     let reservations = context.reservations();
     let submitting = payments::submit(&peer, &tx, &reservations, wait, wait_for_signal(), progress);
     let mut receipt = tokio::select! {
-        receipt = await_receipt(context, &peer, submitting) => receipt.map_err(hint_at_spender)?,
+        receipt = obstacles.explain(submitting) => receipt.map_err(hint_at_spender)?,
         // Only the user can restore the quorum, and needs the prompt for that.
-        reason = quorum_lost(context, &peer), if wait.is_some() && args.timeout.is_none() => {
+        reason = obstacles.quorum_lost(), if wait.is_some() && args.timeout.is_none() => {
             return Err(LocalnetError::UnknownResult { id: tx.id(), reason }.into());
         }
     };
@@ -348,43 +350,6 @@ async fn read_for(
     let file = TransactionFile::read(path)?;
     let peer = context.reach(peer).await?;
     Ok((file.on_chain_of(&peer)?, peer))
-}
-
-/// Waits for a transaction, and tells the user what is in its way.
-async fn await_receipt(
-    context: &Context,
-    peer: &ReachablePeer,
-    work: impl Future<Output = Result<PaymentReceipt, LocalnetError>>,
-) -> Result<PaymentReceipt, LocalnetError> {
-    let mut result = explain_while(context.shell, peer, work).await;
-    if let Err(LocalnetError::UnknownResult { reason, .. }) = &mut result
-        && !is_interrupted()
-        && let Some(lack) = lack_of_quorum(context, peer).await
-    {
-        *reason = format!("{reason}\n{lack}");
-    }
-    result
-}
-
-/// Returns, with the reason, once the node reaches too few validators to confirm anything.
-async fn quorum_lost(context: &Context, peer: &ReachablePeer) -> String {
-    loop {
-        tokio::time::sleep(QUORUM_CHECK_INTERVAL).await;
-        if let Some(lack) = lack_of_quorum(context, peer).await {
-            return format!("it is pending at {}\n{lack}", peer.name);
-        }
-    }
-}
-
-/// The time between two checks for a quorum. A block that was under way when a fault began has
-/// arrived before the first.
-const QUORUM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-
-async fn lack_of_quorum(context: &Context, peer: &ReachablePeer) -> Option<String> {
-    let network = context.network().ok()?;
-    // A node that hangs must not hold up the command.
-    let asking = network.lack_of_quorum(&peer.name);
-    tokio::time::timeout(QUORUM_CHECK_INTERVAL, asking).await.ok()?
 }
 
 async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {

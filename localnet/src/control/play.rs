@@ -145,7 +145,9 @@ async fn pay_from_any(
         else {
             continue;
         };
-        match pay(peer, &wallet, &reservations, order, None, std::future::pending(), |_| {}).await {
+        match pay(peer, &wallet, &reservations, order, None, std::future::pending(), |_, _| {})
+            .await
+        {
             Err(error @ (LocalnetError::Funds { .. } | LocalnetError::CoinsInUse { .. })) => {
                 refusal = Some(error);
             }

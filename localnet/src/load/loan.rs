@@ -93,7 +93,7 @@ impl<'a> Loan<'a> {
             let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
             let stopped = pin!(stopped(self.stop.clone()));
             // The nodes keep what they have accepted. The wait only spares the next load this work.
-            let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_| {}).await;
+            let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_, _| {}).await;
         }
         Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
     }

@@ -186,7 +186,7 @@ pub(super) async fn await_block(
     stop: watch::Receiver<bool>,
 ) -> Result<(), LocalnetError> {
     let wait = ConfirmationWait { confirmations: 1, timeout: CONFIRMATION_TIMEOUT };
-    wait_unless_interrupted(peer, tx, Some(wait), pin!(stopped(stop)), |_| {}).await.map(drop)
+    wait_unless_interrupted(peer, tx, Some(wait), pin!(stopped(stop)), |_, _| {}).await.map(drop)
 }
 
 /// Completes when `stop` becomes true.

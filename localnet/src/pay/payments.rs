@@ -141,7 +141,7 @@ pub async fn submit(
     reservations: &Reservations,
     wait: Option<ConfirmationWait>,
     interrupt: impl Future<Output = ()>,
-    on_confirmations: impl FnMut(u64),
+    on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
     let id = tx.id();
@@ -170,8 +170,9 @@ pub async fn submit(
 }
 
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
-/// `on_confirmations` is called repeatedly with their current number. Transactions that are made at
-/// once from one wallet spend different UTXOs, also if other processes make them.
+/// `on_confirmations` is called repeatedly with the node at which the wait is, and their number
+/// there. Transactions that are made at once from one wallet spend different UTXOs, also if other
+/// processes make them.
 ///
 /// If `interrupt` completes, the error tells the state of the transaction:
 /// [`LocalnetError::Interrupted`] before it was submitted, [`LocalnetError::UnknownResult`] before
@@ -183,7 +184,7 @@ pub async fn pay(
     order: PaymentOrder,
     wait: Option<ConfirmationWait>,
     interrupt: impl Future<Output = ()>,
-    on_confirmations: impl FnMut(u64),
+    on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
@@ -311,7 +312,7 @@ pub(crate) async fn wait_unless_interrupted(
     tx: &Tx,
     wait: Option<ConfirmationWait>,
     interrupt: Pin<&mut impl Future<Output = ()>>,
-    on_confirmations: impl FnMut(u64),
+    on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<(ReachablePeer, Option<TransactionInfo>), LocalnetError> {
     let mut peer = peer.clone();
     let Some(wait) = wait.filter(|wait| wait.confirmations > 0) else { return Ok((peer, None)) };
@@ -327,7 +328,7 @@ async fn wait_confirmed(
     peer: &mut ReachablePeer,
     tx: &Tx,
     wait: ConfirmationWait,
-    mut on_confirmations: impl FnMut(u64),
+    mut on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let deadline = Instant::now() + wait.timeout;
     let mut has_moved = false;
@@ -347,7 +348,7 @@ async fn wait_at(
     has_moved: bool,
     wait: ConfirmationWait,
     deadline: Instant,
-    on_confirmations: &mut impl FnMut(u64),
+    on_confirmations: &mut impl FnMut(&ReachablePeer, u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let id = tx.id();
     loop {
@@ -362,7 +363,7 @@ async fn wait_at(
             // its block yet.
             Ok(info) if info.replies.is_some() => return Ok(info),
             Ok(info) => {
-                on_confirmations(info.confirmations);
+                on_confirmations(peer, info.confirmations);
                 let timeout = format_duration(wait.timeout);
                 format!(
                     "{} of {} confirmations after {timeout}",

@@ -101,7 +101,7 @@ pub async fn change_stake(
     order: StakeOrder,
     wait: Option<ConfirmationWait>,
     interrupt: impl Future<Output = ()>,
-    on_confirmations: impl FnMut(u64),
+    on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<StakeReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
     if !draws_by_stake(&peer.status.chain.engine) {
