@@ -121,7 +121,7 @@ def real_chains(summary: Json) -> list[str]:
     return [
         paragraph(answer["opening"]["conditions"]),
         *report_table(answer["opening"]["table"]),
-        paragraph("These are all published points, with times in seconds:"),
+        paragraph("These are the published and derived points, with times in seconds:"),
         table(["Chain", "Metric", "Published", "Simulated", "Verdict"], rows),
     ]
 
