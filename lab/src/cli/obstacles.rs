@@ -60,7 +60,10 @@ impl<'a> Obstacles<'a> {
         loop {
             tokio::time::sleep(QUORUM_CHECK_INTERVAL).await;
             let name = self.peer_name();
-            if let Some(lack) = self.lack_of_quorum(&name).await {
+            // The wait may change nodes during the check.
+            if let Some(lack) = self.lack_of_quorum(&name).await
+                && name == self.peer_name()
+            {
                 return format!("it is pending at {name}\n{lack}");
             }
         }

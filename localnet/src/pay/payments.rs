@@ -384,7 +384,10 @@ async fn wait_at(
                 if has_moved && error.is(ErrorCode::UnknownTransaction) =>
             {
                 match peer.client.submit(tx).await {
-                    Ok(_) => format!("{} has only just accepted it", peer.name),
+                    Ok(_) => {
+                        on_confirmations(peer, 0);
+                        format!("{} has only just accepted it", peer.name)
+                    }
                     Err(refusal) => peer.error(refusal).to_string(),
                 }
             }
