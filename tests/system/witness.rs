@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use nix::sys::signal::Signal;
 use serde_json::Value;
 
 use crate::membership::watchers::Watcher;
@@ -130,7 +131,7 @@ async fn commands_that_run_follow_the_majority_when_their_peer_is_cut_off() {
     .await;
 
     let pid = nix::unistd::Pid::from_raw(load.0.id().cast_signed());
-    nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGTERM).expect("the load runs");
+    nix::sys::signal::kill(pid, Signal::SIGTERM).expect("the load runs");
     load.0.wait().expect("the load ends");
     let report: Value = serde_json::from_str(&output("load")).expect("a report");
     assert!(report["confirmed"].as_u64() > Some(earlier as u64), "{report}");
@@ -166,10 +167,12 @@ async fn a_wait_that_has_left_a_peer_without_a_quorum_does_not_blame_that() {
     wait("a peer to accept the transaction", async || apis.iter().any(pending)).await;
     let cut_off = apis.iter().position(pending).expect("it stays pending") + 1;
 
+    // The wait follows this block. It is paused, so that `mine` cannot confirm its transaction too.
+    payer.signal(Signal::SIGSTOP);
     net.run(&format!("fault partition peer{cut_off}"));
     net.run("tx send --from carol --to dave --amount 1");
-    // The wait follows this block, and no other one confirms the transaction.
     net.run("mine");
+    payer.signal(Signal::SIGCONT);
     assert_eq!(payer.exit_code().await, Some(9));
     let error = payer.last().to_string();
     assert!(error.contains("0 of 1 confirmations") && !error.contains("no quorum"), "{error}");

@@ -35,7 +35,7 @@ async fn a_foreground_up_lists_the_present_nodes_outlasts_a_reset_and_stops_them
     for report in up.values() {
         assert!(list(&report["peers"]).iter().all(|peer| peer["state"] == "ready"), "{report}");
     }
-    up.interrupt();
+    up.signal(Signal::SIGINT);
     assert_eq!(up.exit_code().await, Some(0));
     assert!(find_peers(&net.path.canonicalize().expect("the network exists")).is_empty());
 }
@@ -92,7 +92,7 @@ async fn a_load_leaves_its_removed_node_and_sends_to_added_ones() {
     net.run("node add");
     wait("peer3 to get transactions", async || acknowledged().contains("peer3")).await;
 
-    load.interrupt();
+    load.signal(Signal::SIGINT);
     load.exit_code().await;
     let report = load.last();
     assert_eq!(report["accepted"], acknowledged().lines().count(), "{report}");
@@ -172,9 +172,9 @@ impl Watcher {
         wait(&format!("the output `{words}`"), async || self.printed().contains(words)).await;
     }
 
-    fn interrupt(&self) {
+    pub(crate) fn signal(&self, signal: Signal) {
         let pid = Pid::from_raw(self.process.0.id().cast_signed());
-        kill(pid, Signal::SIGINT).expect("the command runs");
+        kill(pid, signal).expect("the command runs");
     }
 
     pub(crate) async fn exit_code(&mut self) -> Option<i32> {
