@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn new_keys_delay_a_due_one_no_longer_if_peers_return_meanwhile() {
+    fn a_returning_peer_does_not_restart_the_wait_of_an_overdue_key() {
         let (start, overdue) = (Instant::now(), Bytes([199; 32]));
         let mut publisher = with_backlog(start, PACE);
         assert_eq!(publisher.pop_due(start), Some(overdue));
