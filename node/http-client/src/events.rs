@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use axum::body::Bytes;
 use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use synod_node_api_types::ApiEvent;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::ClientError;
-use super::http::Response;
+use super::http::{HttpError, Response};
 
 /// One node's events, in the order in which they happened.
 #[derive(Debug)]
@@ -20,7 +22,8 @@ pub struct Events<T = ApiEvent> {
 
 impl<T: DeserializeOwned> Events<T> {
     pub(super) fn new(url: String, response: Response) -> Self {
-        let stream = EventStream { url, response, buffer: Vec::new(), data: String::new() };
+        let chunks = read_ahead(response);
+        let stream = EventStream { url, chunks, buffer: Vec::new(), data: String::new() };
         Self { stream, parse: |data| serde_json::from_str(data) }
     }
 
@@ -38,7 +41,7 @@ impl<T: DeserializeOwned> Events<T> {
 #[derive(Debug)]
 struct EventStream {
     url: String,
-    response: Response,
+    chunks: Chunks,
     buffer: Vec<u8>,
     /// The `data` lines of an event that is not complete yet.
     data: String,
@@ -53,12 +56,8 @@ impl EventStream {
                         return Ok(Some(data));
                     }
                 }
-                let bytes = self
-                    .response
-                    .chunk(Instant::now() + SILENCE_TIMEOUT)
-                    .await
-                    .map_err(|error| error.at(&self.url))?;
-                let Some(bytes) = bytes else { return Ok(None) };
+                let Some(chunk) = self.chunks.recv().await else { return Ok(None) };
+                let bytes = chunk.map_err(|error| error.at(&self.url))?;
                 if self.buffer.len() + self.data.len() + bytes.len() > EVENT_BYTES_MAX {
                     return Err(self.protocol_error("an event is longer than 1 MiB"));
                 }
@@ -90,6 +89,38 @@ impl EventStream {
         ClientError::Protocol { url: self.url.clone(), reason: reason.to_owned() }
     }
 }
+
+/// The pieces of a body. An error is the last one.
+type Chunks = mpsc::Receiver<Result<Bytes, HttpError>>;
+
+/// Reads the body in a task of its own, which ends when the receiver is dropped.
+///
+/// Each event is a chunk, and the connection decodes the next only after the last was taken. A
+/// reader on another thread would wait for the scheduler after each, and so fall far behind on a
+/// busy machine.
+fn read_ahead(mut response: Response) -> Chunks {
+    let (sender, chunks) = mpsc::channel(CHUNKS_AHEAD_MAX);
+    tokio::spawn(async move {
+        let reading = async {
+            while let Some(chunk) =
+                response.chunk(Instant::now() + SILENCE_TIMEOUT).await.transpose()
+            {
+                let has_failed = chunk.is_err();
+                if sender.send(chunk).await.is_err() || has_failed {
+                    break;
+                }
+            }
+        };
+        tokio::select! {
+            () = reading => {}
+            () = sender.closed() => {}
+        }
+    });
+    chunks
+}
+
+/// The maximum number of chunks that are read before anybody asks for them.
+const CHUNKS_AHEAD_MAX: usize = 256;
 
 /// The stream has failed if nothing arrives for this long, because the node sends a comment every
 /// ten seconds.

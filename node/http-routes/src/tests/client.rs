@@ -197,3 +197,23 @@ async fn the_client_parses_valid_events_and_refuses_invalid_ones() {
         }
     }
 }
+
+#[tokio::test]
+async fn dropping_a_stream_closes_its_connection_although_the_server_is_silent() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let client = Client::new(&listener.local_addr().expect("bound").to_string());
+    let answering = async {
+        let (mut socket, _) = listener.accept().await.expect("a caller");
+        let read = socket.read(&mut [0; 4_096]).await.expect("a request");
+        assert!(read > 0, "the caller must send a request");
+        socket.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.expect("the caller reads");
+        socket
+    };
+    let (events, mut socket) = tokio::join!(client.events(), answering);
+    drop(events.expect("a stream"));
+
+    // After 35 s, the client would end the stream because of the silence.
+    let mut rest = Vec::new();
+    let end = tokio::time::timeout(Duration::from_secs(30), socket.read_to_end(&mut rest)).await;
+    end.expect("the client closes the connection").expect("it ends without an error");
+}
