@@ -167,10 +167,10 @@ async fn a_wait_that_has_left_a_peer_without_a_quorum_does_not_blame_that() {
     wait("a peer to accept the transaction", async || apis.iter().any(pending)).await;
     let cut_off = apis.iter().position(pending).expect("it stays pending") + 1;
 
-    // The wait follows this block. It is paused, so that `mine` cannot confirm its transaction too.
-    payer.signal(Signal::SIGSTOP);
     net.run(&format!("fault partition peer{cut_off}"));
     net.run("tx send --from carol --to dave --amount 1");
+    // The wait follows this block. It is paused, so that `mine` cannot confirm its transaction too.
+    payer.signal(Signal::SIGSTOP);
     net.run("mine");
     payer.signal(Signal::SIGCONT);
     assert_eq!(payer.exit_code().await, Some(9));
