@@ -28,7 +28,7 @@ impl<T: DeserializeOwned> Events<T> {
     }
 
     /// Waits for the next event. Returns `Ok(None)` after the node has ended the stream, which it
-    /// does when it stops.
+    /// does when it stops. The stream also ends after an error of the connection.
     pub async fn next(&mut self) -> Result<Option<T>, ClientError> {
         let Some(data) = self.stream.next_data().await? else { return Ok(None) };
         (self.parse)(&data)
