@@ -85,7 +85,7 @@ pub struct EraCounts {
     pub span: EraSpan,
     /// Whether a confirmed transaction was final.
     pub is_final: bool,
-    /// Transactions that were due and acknowledged in it.
+    /// Acknowledged transactions that were due in it, or in the pause after it.
     pub accepted: u64,
     /// Those of them that were pending at its end.
     pub carried_over: u64,

@@ -104,7 +104,9 @@ impl RunLog {
     /// The transactions and blocks of one era, without counters. Its throughput includes the
     /// earlier transactions that its engine has committed.
     pub fn of_era(&self, era: &LoggedEra) -> Self {
-        let in_era = |tx: &LoggedTx| tx.in_era(&era.span);
+        let pause = self.pauses().find(|pause| pause.start == era.span.end);
+        let next_start = pause.map_or(Time::MAX, |pause| pause.end);
+        let in_era = |tx: &LoggedTx| tx.in_era(&era.span, next_start);
         let transactions = self.transactions.as_ref();
         Self {
             window: era.within(&self.window),
@@ -131,9 +133,11 @@ impl RunLog {
 }
 
 impl LoggedTx {
-    /// What counts of it in the era with this span.
-    fn in_era(&self, span: &Range<Time>) -> Option<Self> {
-        if !self.submitted.or(self.accepted).is_some_and(|at| span.contains(&at)) {
+    /// What counts of it in the era with this span. One that was sent in the pause after the era,
+    /// which ends at `next_start`, belongs to the era too, so that each belongs to exactly one.
+    fn in_era(&self, span: &Range<Time>, next_start: Time) -> Option<Self> {
+        let sent_at = self.submitted.or(self.accepted);
+        if !sent_at.is_some_and(|at| (span.start..next_start).contains(&at)) {
             // What is committed at the very start, the switch has made final.
             let committed = self.committed.filter(|at| span.start < *at && *at < span.end)?;
             return Some(Self { committed: Some(committed), ..Self::default() });
@@ -144,7 +148,14 @@ impl LoggedTx {
         };
         let is_in_time = |took: &Duration| self.submitted.is_some_and(|at| at + *took < span.end);
         let client_latency = self.client_latency.filter(is_in_time);
-        Some(Self { client_latency, is_carried_over, ..*self })
+        let mut tx = Self { client_latency, is_carried_over, ..*self };
+        if self.accepted.is_some_and(|at| at >= span.end) {
+            // It counts at the era's last moment. The wait for its acknowledgement is no latency
+            // of this engine.
+            tx.submitted = None;
+            tx.accepted = Some(span.end - Duration::from_nanos(1));
+        }
+        Some(tx)
     }
 }
 
@@ -191,10 +202,22 @@ mod tests {
     fn an_era_has_the_commits_of_its_engine_and_the_latencies_that_lie_within_it() {
         let log = log(&TIMES);
         let [work, pbft] = [0, 1].map(|index| log.of_era(&log.eras[index]));
-        assert_eq!((latencies(&work), work.carried_over_count()), (vec![4], 2));
+        assert_eq!((latencies(&work), work.carried_over_count()), (vec![4], 3));
         assert_eq!((latencies(&pbft), pbft.carried_over_count()), (vec![1], 0));
         assert_eq!([work, pbft].map(|it| it.throughput_by(Throughput::InWindow)), [0.1, 0.3]);
         assert_eq!(log.span_of(&log.eras[1]).pause_seconds, 5.0);
+    }
+
+    #[test]
+    fn each_accepted_transaction_belongs_to_one_era() {
+        let mut log = log(&TIMES);
+        // The old nodes stopped before they answered, and a new one did.
+        log.transactions.as_mut().expect("the log has them")[2].accepted =
+            Some(Time::from_secs(16));
+        let [work, pbft] = [0, 1].map(|index| log.of_era(&log.eras[index]));
+        assert_eq!((log.accepted_count(), work.accepted_count(), pbft.accepted_count()), (5, 4, 1));
+        assert_eq!(work.carried_over_count(), 3);
+        assert_eq!(work.acceptance_latencies().count(), 2);
     }
 
     #[test]
