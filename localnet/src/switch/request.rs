@@ -238,8 +238,10 @@ impl ValidatorChange {
                     usable.retain(|index| !named.contains(index));
                     &format!("to let others vote, run {}", network.commands_to_go_on_with(&usable))
                 }
-                _ if network.nodes().full().len() < min => "first run `synod node add`",
-                _ => "name more with `--validators`",
+                _ => &match add_command(min.saturating_sub(network.nodes().full().len())) {
+                    Some(add) => format!("run {add}, and then switch with `--validators {min}`"),
+                    None => format!("choose more, as with `--validators {min}`"),
+                },
             };
             return Err(invalid(format!(
                 "{} needs at least {}, and would have {}; {remedy}",
@@ -258,12 +260,13 @@ impl ValidatorChange {
         match self {
             Self::Keep if !present.is_empty() => Ok(present),
             Self::Count(0) | Self::Keep => Ok(full.into_iter().take(VALIDATORS_MAX).collect()),
-            Self::Count(count) => full.get(..*count).map(Vec::from).ok_or_else(|| {
-                invalid(format!(
-                    "`--validators {count}`: the network has {}; first run `synod node add`",
+            Self::Count(count) => match add_command(count.saturating_sub(full.len())) {
+                None => Ok(full[..*count].to_vec()),
+                Some(add) => Err(invalid(format!(
+                    "`--validators {count}`: the network has {}; first run {add}",
                     counted(full.len(), "full node")
-                ))
-            }),
+                ))),
+            },
             Self::Add { nodes, .. } | Self::List(nodes) | Self::Remove(nodes) => {
                 network.full_nodes_in(nodes)
             }
@@ -290,11 +293,19 @@ impl Network {
         let names =
             Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
         let switch = format!("`synod switch --validators {}`", names.join(","));
-        match missing {
-            0 => switch,
-            1 => format!("`synod node add` and then {switch}"),
-            _ => format!("`synod node add --count {missing}` and then {switch}"),
+        match add_command(missing) {
+            None => switch,
+            Some(add) => format!("{add} and then {switch}"),
         }
+    }
+}
+
+/// The command that adds so many nodes; `None` for none.
+fn add_command(missing: usize) -> Option<String> {
+    match missing {
+        0 => None,
+        1 => Some("`synod node add`".to_owned()),
+        _ => Some(format!("`synod node add --count {missing}`")),
     }
 }
 

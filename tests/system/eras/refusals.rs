@@ -14,6 +14,18 @@ fn pids(net: &NetDir) -> Vec<Value> {
 }
 
 #[test]
+fn the_advice_for_too_few_validators_leads_to_the_switch() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --consensus raft");
+    let advice = "run `synod node add --count 2`, and then switch with `--validators 4`";
+    assert_refused(&net, "switch pbft", advice);
+    net.run("node add --count 2");
+    assert_refused(&net, "switch pbft", "choose more, as with `--validators 4`");
+    net.run("switch pbft --validators 4");
+    assert_eq!(list(&net.run("validator list")["validators"]).len(), 4);
+}
+
+#[test]
 fn a_wrong_request_stops_no_node() {
     let net = NetDir::new();
     net.up("--nodes 3 --light-clients 1 --consensus raft --validators 1 --payments leader");
@@ -31,6 +43,7 @@ fn a_wrong_request_stops_no_node() {
         ("switch --hash-rate 1k", "no effect on raft"),
         ("switch --param pace=1", "unknown parameter `pace`"),
         ("switch --validators 3", "has 2 full nodes"),
+        ("switch --validators 5", "first run `synod node add --count 3`"),
         ("validator add peer1", "a validator already"),
         ("validator add peer2", "synod fault restart peer2"),
         ("validator add peer2 --stake 3", "one vote"),
