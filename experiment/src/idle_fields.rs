@@ -21,8 +21,9 @@ use crate::{Experiment, presets};
 pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
     let mut warnings = of_experiment(experiment, cells, platform);
     warnings.extend(of_workload(experiment, cells));
-    let built_in = built_in_degree(&experiment.name);
-    warnings.extend(cells.iter().filter_map(|cell| of_degree(cell, built_in)).collect_set());
+    // The degree of `consensus` stands for all links, also in a copy with another name.
+    let built_in = [&experiment.name, "consensus"].map(built_in_degree);
+    warnings.extend(cells.iter().filter_map(|cell| of_degree(cell, &built_in)).collect_set());
     warnings
 }
 
@@ -122,7 +123,7 @@ fn built_in_degree(name: &str) -> Option<i64> {
 }
 
 /// The grid fits the degree of a regular topology to each number of nodes.
-fn of_degree(cell: &GridCell, built_in: Option<i64>) -> Option<String> {
+fn of_degree(cell: &GridCell, built_in: &[Option<i64>]) -> Option<String> {
     let Scenario { peers, topology, .. } = cell.scenario()?;
     let asked = get(&cell.given, "topology.degree")?.as_integer()?;
     let degree = if let Topology::RandomRegular { degree } = topology {
@@ -130,7 +131,7 @@ fn of_degree(cell: &GridCell, built_in: Option<i64>) -> Option<String> {
     } else {
         matches!(topology, Topology::Complete {}).then(|| peers - 1)?
     };
-    (i64::from(degree) != asked && built_in != Some(asked)).then(|| {
+    (i64::from(degree) != asked && !built_in.contains(&Some(asked))).then(|| {
         format!("`topology.degree = {asked}` does not fit {peers} nodes; each gets {degree} links")
     })
 }

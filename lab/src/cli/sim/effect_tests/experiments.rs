@@ -114,6 +114,8 @@ fn a_number_that_is_capped_or_rounded_gets_a_warning() {
     );
     let saved = file("peers = 4").replace("'a'", "'censorship'");
     assert_eq!(warnings(&saved), [""; 0]);
+    // A copy of `consensus` has this degree, under whatever name.
+    assert_eq!(warnings(&file("peers = 4").replace("degree = 4", "degree = 127")), [""; 0]);
     assert_eq!(
         warnings("name = 'a'\nattack = { kind = 'validators', share = 0.35 }"),
         ["`attack.share = 0.35` gives the attacker 3 of 10 validators, which is 30 %"]
