@@ -84,6 +84,12 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
         }
         _ => {}
     }
+    // The story of the first attempt has told its reason.
+    if report.runs.iter().skip(1).any(|run| run.outcome == Outcome::Undelivered) {
+        conclusion += " `not delivered` means that the payment lost, or the attacker stopped, \
+                       before the merchant had its confirmations. With `--json`, each attack's \
+                       `timeline` has the reason.";
+    }
     if report.is_on_copy {
         conclusion += " The attack ran on a copy; your network is as it was.";
     }
