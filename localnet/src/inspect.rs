@@ -3,6 +3,7 @@
 pub mod balances;
 pub mod block_tree;
 pub(crate) mod conflicts;
+pub mod fork;
 pub mod ids;
 pub mod stakes;
 pub mod status;

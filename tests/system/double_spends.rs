@@ -73,7 +73,27 @@ fn a_forked_network_starts_again_and_says_that_it_has_forked() {
     let shown = printed(&net, &format!("tx show {payment} --peer peer4"));
     assert!(shown.contains("final on its side of a fork"), "{shown}");
     assert!(shown.contains("peer4 has halted because of it."), "{shown}");
+    assert!(!shown.contains(FORK_WARNING), "it is told once: {shown}");
+
+    for line in ["wallet balance bob", "wallet balance --all", "tx list", "validator list"] {
+        let shown = printed(&net, line);
+        assert_eq!(shown.matches(FORK_WARNING).count(), 1, "{line}: {shown}");
+    }
+    let refused = synod_in(&net.path, &Vec::from_iter(REFUSED_PAYMENT.split(' ')));
+    let error = String::from_utf8_lossy(&refused.stderr);
+    assert!(!refused.status.success() && error.contains(FORK_WARNING), "{refused:?}");
+    for line in ["status", "validator list"] {
+        let output = synod_in(&net.path, &Vec::from_iter(line.split(' ')));
+        let table = String::from_utf8_lossy(&output.stdout);
+        let row = table.lines().find(|row| row.starts_with("peer4"));
+        assert!(row.is_some_and(|row| row.contains("halted")), "{line}: {table}");
+    }
+    assert_eq!(net.run("validator list")["validators"][3]["state"], "ready");
+    assert!(printed(&net, "validator list").contains("there is no quorum"));
 }
+
+const FORK_WARNING: &str = "warning: the chain has forked at height 1";
+const REFUSED_PAYMENT: &str = "tx send --from alice --to bob --amount 1 --peer peer4";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_of_four_fork_tendermint_and_one_does_not() {

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::outside::{NetDir, get, list};
 use crate::play_with_faults::{pay, payment};
+use crate::states::printed;
 use crate::support::wait;
 
 /// A field of each peer's line in `synod status`.
@@ -201,4 +202,17 @@ fn an_interrupted_return_is_completed_without_its_snapshot() {
     fs::rename(begun.join("peer1.redb"), net.path.join("peer1/data/store.redb")).expect("a file");
     net.up("");
     assert_eq!(of_peers(&net, "/status/height"), [1, 1]);
+}
+
+#[test]
+fn a_return_to_a_state_without_a_quorum_says_so() {
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft --mine on-demand");
+    net.run("snapshot save whole");
+    net.run("fault crash peer3,peer4");
+    net.run("snapshot save halved");
+    let shown = printed(&net, "snapshot revert whole");
+    assert!(!shown.contains("warning"), "{shown}");
+    let shown = printed(&net, "snapshot revert halved");
+    assert!(shown.contains("warning: no quorum: a block needs 3 of the 4 validators"), "{shown}");
 }

@@ -348,12 +348,17 @@ def test_commits_without_a_certificate_are_no_agreement() -> None:
     edit("mine.py", "block.author == self.leader(block.round)", "True")
     assert "two blocks are final at height 1" in synod(f"{MINE} sim run small.toml", 5)
     synod(f"{MINE} {UP}")
-    synod(f"{MINE} tx send --from alice --to bob --amount 1")
+    sent = synod_json(f"{MINE} tx send --from alice --to bob --amount 1")
     wait(lambda: "conflicting blocks at height 1" in synod(f"{MINE} logs peer1"))
     assert "conflicting blocks at height 1" in synod(f"{MINE} status", 5)
     status = synod_json(f"{MINE} status", 5)
     assert not status["agree"]
     assert all(peer["status"] for peer in status["peers"])
+    for line in ("chain", "chain --tree"):
+        assert "conflicting blocks at height 1" in synod(f"{MINE} {line}", 5)
+    assert "warning: nodes have conflicting commits" in synod(f"{MINE} wallet balance bob")
+    shown = synod_json(f"{MINE} tx show {sent['id']}")
+    assert "conflicting blocks at height 1" in shown["conflicting_commits"]
 
 
 def test_a_commit_beside_the_chain_fails_a_run() -> None:

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_localnet::inspect::block_tree::BlockTree;
-use synod_localnet::inspect::status::SafetyViolation;
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::inspect::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
@@ -103,7 +103,7 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
     if args.tree {
         return show_tree(context, &args).await;
     }
-    let peer = context.reach(&args.peer).await?;
+    let peer = context.reach_without_warning(&args.peer).await?;
     let limit = args.limit.unwrap_or(LIMIT);
     let query = ChainQuery { before: args.before, limit: Some(limit) };
     let blocks = peer.client.chain(query).await.map_err(|error| peer.error(error))?;
@@ -120,15 +120,15 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
             note = format!("\na node lists no more blocks at once; go on with --before {last}");
         }
     }
-    let violation = peer.violation();
+    let fork = peer.fork();
     let eras = peer.eras().await?;
     let text = || chain_table(context, &blocks, &eras) + &note + &era_table(context, &eras, limit);
-    Ok(show(context, value, &eras, violation.as_ref(), text))
+    Ok(show(context, value, &eras, fork.as_ref(), text))
 }
 
 async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandError> {
     let peers = match &args.peer.peer {
-        Some(_) => vec![context.reach(&args.peer).await?],
+        Some(_) => vec![context.reach_without_warning(&args.peer).await?],
         None => {
             let peers = context.reachable().await?;
             super::absent::note_left_out(context);
@@ -137,28 +137,26 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
     };
     let tree = BlockTree::of(&peers, args.depth.or(args.limit).unwrap_or(LIMIT)).await?;
     let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();
-    let violation = SafetyViolation::find(peers.iter().map(|peer| &peer.status));
+    let fork = Fork::find(&Vec::from_iter(peers.iter().map(|peer| &peer.status)));
     let value = json!({ "tips": tips, "nodes": tree.blocks() });
     let eras = peers[0].eras().await?;
-    Ok(show(context, value, &eras, violation.as_ref(), || tree::draw(&tree, &eras)))
+    Ok(show(context, value, &eras, fork.as_ref(), || tree::draw(&tree, &eras)))
 }
 
-/// Prints a result, and the safety violation if nodes report one. Returns the exit code.
+/// Prints a result, and the fork if there is one. Returns the exit code.
 fn show(
     context: &Context,
     mut value: Value,
     eras: &[EraInfo],
-    violation: Option<&SafetyViolation>,
+    fork: Option<&Fork>,
     text: impl FnOnce() -> String,
 ) -> Exit {
     if !eras.is_empty() {
         value["eras"] = json!(eras);
     }
-    if let Some(violation) = violation {
-        value["violation"] = json!(violation.proof);
-    }
-    context.shell.result(&value, || violation::append(text(), violation));
-    violation::exit(violation)
+    violation::add_to_json(&mut value, fork);
+    context.shell.result(&value, || violation::append(text(), fork));
+    violation::exit(fork)
 }
 
 pub(super) async fn block(context: &Context, command: BlockCommand) -> Result<(), CommandError> {

@@ -10,6 +10,7 @@ use synod_localnet::pay::reservations::Reservations;
 use synod_localnet::pay::wallets::{UnlockedWallet, Wallets};
 
 use super::outputs::Outputs;
+use super::violation;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{Shell, warn_once};
@@ -83,8 +84,19 @@ impl Context {
         PeerArg { peer: name.or_else(|| selected.peer.clone()) }
     }
 
-    /// Connects to the API of the selected node, or else of the witness.
+    /// Connects to the API of the selected node, or else of the witness. Warns if the chain has
+    /// forked, because the node's answers then hold only for its side.
     pub(super) async fn reach(&self, selected: &PeerArg) -> Result<ReachablePeer, CommandError> {
+        let peer = self.reach_without_warning(selected).await?;
+        violation::warn(peer.fork().as_ref());
+        Ok(peer)
+    }
+
+    /// The same for a command whose result tells of a fork.
+    pub(super) async fn reach_without_warning(
+        &self,
+        selected: &PeerArg,
+    ) -> Result<ReachablePeer, CommandError> {
         let selected = &self.by_name(selected);
         if let Some(address) = selected.address() {
             return Ok(ReachablePeer::at(address).await?);

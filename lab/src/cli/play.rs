@@ -20,9 +20,10 @@ use synod_text::counted;
 use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
 use super::tx::show::Subject;
+use super::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{render, short, write_remark};
+use crate::shell::{render, short, warn_once, write_remark};
 use crate::units;
 
 /// `synod mine`.
@@ -214,6 +215,10 @@ pub(super) async fn snapshot(
         SnapshotCommand::Revert { name } => {
             let returned = network.return_to(&name, RETURN_TIME_MAX).await?;
             context.shell.result(&returned, || returned_text(&returned));
+            warn_once(&returned.lack_of_quorum);
+            if !network.validators().is_empty() {
+                violation::warn(network.status().await.fork().as_ref());
+            }
         }
         SnapshotCommand::List => {
             let list = network.snapshots()?;

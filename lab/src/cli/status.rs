@@ -6,6 +6,7 @@ use clap::Args;
 use comfy_table::{Cell, Color};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::inspect::stakes::NodeStake;
 use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
 use synod_localnet::inspect::waiting;
@@ -45,10 +46,7 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
     if !args.watch {
         let status = network.status_with_stakes().await;
         context.shell.result(&status, || table(context.shell, &status));
-        if status.conflict.is_some() {
-            return Ok(Exit::Check);
-        }
-        return Ok(violation::exit(status.violation().as_ref()));
+        return Ok(violation::exit(status.fork().as_ref()));
     }
     let watching = async {
         let mut screen = Screen::new(context.shell, Shell::print);
@@ -100,13 +98,16 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         }
         (_, None) => "no node answers".to_owned(),
     };
-    let agreement = match &network.conflict {
-        Some(conflict) if network.violation().is_none() => violation::conflict_text(conflict),
-        _ => agreement,
+    let fork = network.fork();
+    // Nodes can have the same tip although their commits conflict.
+    let agreement = match fork {
+        Some(Fork::Unproven(_)) => None,
+        Some(Fork::Proven(_)) | None => Some(agreement),
     };
     let paused = network.peers.iter().filter(|peer| peer.state == "paused");
     let paused = Vec::from_iter(paused.map(|peer| peer.name.as_str()));
-    let lines: Vec<String> = std::iter::once(agreement)
+    let lines: Vec<String> = agreement
+        .into_iter()
         .chain(network.cut.then(|| CUT.to_owned()))
         .chain(network.has_other_faults.then(|| FAULTS.to_owned()))
         .chain(absent::paused_line(&paused, ""))
@@ -120,7 +121,8 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         .chain(remedy(network))
         .chain(network.machines.iter().map(machines::status_line))
         .collect();
-    violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
+    let text = format!("{table}\n\n{}", lines.join("\n"));
+    violation::append(text.trim_end().to_owned(), fork.as_ref())
 }
 
 /// The damage that has stopped nodes, and what to do about it.
@@ -153,11 +155,8 @@ pub(super) fn era_line(network: &NetworkStatus) -> Option<String> {
     }
 }
 
-/// What revives a network whose commits conflict, or whose quorum is down.
+/// What revives a network whose quorum is down.
 fn remedy(network: &NetworkStatus) -> Option<String> {
-    if network.conflict.is_some() && network.violation().is_none() {
-        return Some(violation::REMEDY.to_owned());
-    }
     let mut reports = network.peers.iter().filter_map(|it| it.status.as_ref()?.waiting.as_ref());
     let lacks_quorum = reports.any(|waiting| waiting.reason == WaitingFor::Quorum);
     let commands = network.without_stopped.as_ref().filter(|_| lacks_quorum)?;
@@ -218,9 +217,10 @@ fn joined_row(node: &JoinedNode) -> Vec<Cell> {
 }
 
 fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
-    let color = match peer.state {
+    let state = if peer.has_seen_violation() { violation::HALTED } else { peer.state };
+    let color = match state {
         "ready" if peer.status.is_some() => Color::Green,
-        "stopped" | "unreachable" => Color::Red,
+        violation::HALTED | "stopped" | "unreachable" => Color::Red,
         _ => Color::Yellow,
     };
     let role = peer.status.as_ref().and_then(|status| match status.light {
@@ -230,8 +230,7 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
             ["recovering", "retired"].contains(&role).then_some(role)
         }),
     });
-    let state =
-        role.map_or_else(|| peer.state.to_owned(), |role| format!("{}, {role}", peer.state));
+    let state = role.map_or_else(|| state.to_owned(), |role| format!("{state}, {role}"));
     let mut cells = vec![Cell::new(&peer.name), shell.cell(state, color)];
     let Some(status) = &peer.status else {
         // The address and the last six columns are unknown.

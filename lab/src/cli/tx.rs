@@ -271,7 +271,7 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
 }
 
 async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandError> {
-    let (tx, peer) = unless_interrupted(read_for(context, &args.file, &args.peer)).await?;
+    let (tx, peer) = unless_interrupted(read_for(&args.file, context.reach(&args.peer))).await?;
     let timeout = args.timeout.unwrap_or(TIMEOUT_DEFAULT);
     let wait = args.wait.map(|confirmations| ConfirmationWait { confirmations, timeout });
     let obstacles = Obstacles::new(context, &peer);
@@ -341,14 +341,13 @@ impl OrderArgs {
     }
 }
 
-/// Reads a signed transaction, and reaches a node of its chain.
+/// Reads a signed transaction, and then reaches a node, which must be of its chain.
 async fn read_for(
-    context: &Context,
     path: &Path,
-    peer: &PeerArg,
+    reaching: impl Future<Output = Result<ReachablePeer, CommandError>>,
 ) -> Result<(Tx, ReachablePeer), CommandError> {
     let file = TransactionFile::read(path)?;
-    let peer = context.reach(peer).await?;
+    let peer = reaching.await?;
     Ok((file.on_chain_of(&peer)?, peer))
 }
 

@@ -15,6 +15,7 @@ use synod_text::{capitalised, counted, percent};
 
 use super::context::Context;
 use super::switch::{self, TimeoutArg};
+use super::violation;
 use crate::error::CommandError;
 use crate::hints::LOST_DISK;
 use crate::shell::{Shell, render};
@@ -156,6 +157,8 @@ struct ListedValidator {
     state: &'static str,
     /// The role that its node reports, such as `retired`.
     role: Option<String>,
+    #[serde(skip)]
+    has_seen_violation: bool,
 }
 
 impl ListedValidator {
@@ -164,16 +167,19 @@ impl ListedValidator {
     }
 
     fn votes(&self) -> bool {
-        self.state == "ready" && !self.has_lost_disk()
+        self.state == "ready" && !self.has_seen_violation && !self.has_lost_disk()
     }
 }
 
 async fn list(shell: Shell, network: &Network) -> Result<(), CommandError> {
     let chain = network.chain()?;
     let mut validators = Vec::new();
-    for (index, peer) in network.indices().into_iter().zip(network.status().await.peers) {
+    let status = network.status().await;
+    violation::warn(status.fork().as_ref());
+    for (index, peer) in network.indices().into_iter().zip(status.peers) {
         let Some(id) = network.validators().id_of(index) else { continue };
         validators.push(ListedValidator {
+            has_seen_violation: peer.has_seen_violation(),
             name: peer.name,
             stake: as_given(&chain, chain.stakes().of(id)),
             state: peer.state,
@@ -189,6 +195,7 @@ async fn list(shell: Shell, network: &Network) -> Result<(), CommandError> {
                 stake: as_given(&chain, chain.stakes().of(id)),
                 state: "removed",
                 role: None,
+                has_seen_violation: false,
             });
         }
     }
@@ -213,7 +220,8 @@ fn list_text(shell: Shell, list: &ValidatorList) -> String {
         return format!("{engine} has no validators; `synod switch pbft` lets the nodes vote");
     };
     let mut table = shell.table(&["VALIDATOR", "#STAKE", "#SHARE", "STATE", "ROLE"]);
-    for ListedValidator { name, stake, state, role } in validators {
+    for ListedValidator { name, stake, state, role, has_seen_violation } in validators {
+        let state = if *has_seen_violation { violation::HALTED } else { state };
         let share = percent(*stake as f64 / quorum.total_stake as f64);
         let role = role.as_deref().unwrap_or("-");
         table.add_row([name.as_str(), &stake.to_string(), &share, state, role]);

@@ -3,17 +3,19 @@
 
 use std::fmt::Write as _;
 
+use serde_json::{Value, json};
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::inspect::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
 use synod_text::{escape, list};
 
 use crate::exit::Exit;
-use crate::shell::short;
+use crate::shell::{short, warn_once};
 
 /// The exit code of a command that shows the state of a chain: [`Exit::Check`] if there is a safety
 /// violation.
-pub(super) const fn exit(violation: Option<&SafetyViolation>) -> Exit {
-    match violation {
+pub(super) const fn exit(fork: Option<&Fork>) -> Exit {
+    match fork {
         Some(_) => Exit::Check,
         None => Exit::Ok,
     }
@@ -59,17 +61,47 @@ pub(super) fn conflict_text(conflict: &str) -> String {
     format!("Safety is violated: {conflict}")
 }
 
-/// Appends the violation to a command's output, if there is one.
-pub(super) fn append(output: String, violation: Option<&SafetyViolation>) -> String {
-    let Some(SafetyViolation { peers, proof }) = violation else { return output };
-    let verb = if peers.len() == 1 { "has" } else { "have" };
-    let halted = format!("{} {verb} halted because of it.", list(peers, "and"));
-    format!("{output}\n\n{}\n{}\n{REMEDY}", text(proof), escape::line(&halted))
+/// Appends the fork to a command's output, if there is one.
+pub(super) fn append(output: String, fork: Option<&Fork>) -> String {
+    let story = match fork {
+        None => return output,
+        Some(Fork::Proven(SafetyViolation { peers, proof })) => {
+            let verb = if peers.len() == 1 { "has" } else { "have" };
+            let halted = format!("{} {verb} halted because of it.", list(peers, "and"));
+            format!("{}\n{}", text(proof), escape::line(&halted))
+        }
+        Some(Fork::Unproven(conflict)) => conflict_text(conflict),
+    };
+    format!("{output}\n\n{story}\n{REMEDY}")
 }
 
+/// Adds the fork to a command's JSON, if there is one.
+pub(super) fn add_to_json(value: &mut Value, fork: Option<&Fork>) {
+    match fork {
+        None => {}
+        Some(Fork::Proven(violation)) => value["violation"] = json!(violation.proof),
+        Some(Fork::Unproven(conflict)) => value["conflicting_commits"] = json!(conflict),
+    }
+}
+
+/// Warns of a fork on standard error, for a command whose result does not tell of it.
+pub(super) fn warn(fork: Option<&Fork>) {
+    let finding = match fork {
+        None => return,
+        Some(Fork::Proven(violation)) => {
+            format!("the chain has forked at height {}", violation.proof.height)
+        }
+        Some(Fork::Unproven(_)) => "nodes have conflicting commits".to_owned(),
+    };
+    warn_once([format!("{finding}, so safety is violated; `synod status` says how to go on")]);
+}
+
+/// The state of a node that has seen a violation, in tables. In JSON it stays `ready`, because its
+/// API answers.
+pub(super) const HALTED: &str = "halted";
+
 /// How a chain goes on after a violation.
-pub(super) const REMEDY: &str =
-    "`synod switch --at BLOCK --yes` goes on from one side, and drops the other.";
+const REMEDY: &str = "`synod switch --at BLOCK --yes` goes on from one side, and drops the other.";
 
 #[cfg(test)]
 mod tests {

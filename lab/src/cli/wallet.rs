@@ -10,6 +10,7 @@ use serde_json::json;
 use synod_ledger::{Address, OutputKind, SecretKey};
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::balances::{BalanceAnswer, balances};
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::inspect::utxos::UtxoList;
 use synod_localnet::pay::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
 use synod_machine::{Bytes, text};
@@ -19,6 +20,7 @@ use synod_text::{counted, escape};
 use zeroize::Zeroizing;
 
 use super::context::{Context, PeerArg};
+use super::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
@@ -212,6 +214,8 @@ async fn balance(
     let mut wallets = Vec::new();
     if all {
         let mut peers = context.reach_all().await?;
+        let statuses = Vec::from_iter(peers.iter().flatten().map(|peer| &peer.status));
+        violation::warn(Fork::find(&statuses).as_ref());
         // Light clients have no balances.
         peers.retain(|peer| peer.as_ref().map_or(true, |peer| !peer.status.light));
         for Named { wallet, address } in named {

@@ -42,13 +42,8 @@ pub async fn double_spend(
     on_progress: &mut dyn FnMut(AttackProgress<'_>),
 ) -> Result<DoubleSpendReport, LocalnetError> {
     network.check_honest()?;
-    let status = network.network.status().await;
-    if let Some(violation) = status.violation() {
-        return Err(violation.error());
-    }
-    if let Some(conflict) = status.conflict {
-        let what = format!("{conflict}; `synod switch --at BLOCK --yes` goes on from one side");
-        return Err(LocalnetError::Check { what });
+    if let Some(fork) = network.network.status().await.fork() {
+        return Err(fork.error());
     }
     let mut series = Series::new(network, attack, options).await?;
     let empty = DoubleSpendReport::new(&series.attack, options, &series.attackers, Vec::new());

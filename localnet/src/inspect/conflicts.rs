@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_consensus::engine;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::Status;
 
@@ -26,7 +27,8 @@ fn compare(statuses: &[&Status]) -> Option<String> {
     let mut heights: BTreeMap<Height, BTreeMap<BlockId, Vec<&str>>> = BTreeMap::new();
     for status in statuses {
         let uncertified = status.commits.iter().flat_map(|commits| &commits.uncertified);
-        for block in status.last_final.iter().chain(uncertified) {
+        let binding = uncertified.filter(|_| !may_be_overruled(status));
+        for block in status.last_final.iter().chain(binding) {
             let blocks = heights.entry(block.height).or_default();
             blocks.entry(block.id).or_default().push(&status.name);
         }
@@ -35,4 +37,9 @@ fn compare(statuses: &[&Status]) -> Option<String> {
     let parts = blocks.iter().map(|(block, names)| format!("{block} by {}", names.join(", ")));
     let parts = Vec::from_iter(parts).join("; ");
     Some(format!("nodes have committed conflicting blocks at height {height}: {parts}"))
+}
+
+/// Under a probabilistic protocol, a commit without a certificate can still lose.
+fn may_be_overruled(status: &Status) -> bool {
+    engine::find(&status.chain.engine).is_some_and(|about| about.profile().is_probabilistic)
 }

@@ -10,6 +10,7 @@ use synod_node::api::types::{ConnectedPeer, Faults, Status, ViolationInfo};
 
 use crate::error::LocalnetError;
 use crate::inspect::conflicts;
+use crate::inspect::fork::Fork;
 use crate::inspect::stakes::NodeStake;
 use crate::machines::MachineStatus;
 use crate::nodes::network::{Network, PeerState};
@@ -232,6 +233,19 @@ impl NetworkStatus {
     /// The safety violation that nodes report, if any does.
     pub fn violation(&self) -> Option<SafetyViolation> {
         SafetyViolation::find(reported(&self.peers))
+    }
+
+    /// That violation, or else the conflicting commits of the nodes.
+    pub fn fork(&self) -> Option<Fork> {
+        Fork::find(&Vec::from_iter(reported(&self.peers)))
+    }
+}
+
+impl PeerStatus {
+    /// Whether the node has seen two final blocks of one height. It then answers, but takes no more
+    /// blocks or transactions.
+    pub fn has_seen_violation(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.violation.is_some())
     }
 }
 

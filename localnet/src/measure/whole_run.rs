@@ -13,8 +13,8 @@ use super::figures::{Scope, WindowCounters};
 use super::searches::RealSearches;
 use super::{Options, figures, on_network};
 use crate::error::LocalnetError;
-use crate::inspect::conflicts;
-use crate::inspect::status::{NetworkStatus, SafetyViolation};
+use crate::inspect::fork::Fork;
+use crate::inspect::status::NetworkStatus;
 use crate::nodes::lifecycle::StartProgress;
 use crate::scenario::{RealScenario, RunningScenario};
 
@@ -115,8 +115,10 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
 fn violation(run: &RunningScenario<'_>, status: &NetworkStatus) -> Option<String> {
     let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
     let statuses = honest.filter_map(|(_, peer)| peer.status.as_ref());
-    let certified = SafetyViolation::find(statuses.clone()).map(|it| it.error().to_string());
-    certified.or_else(|| conflicts::find(statuses))
+    Some(match Fork::find(&Vec::from_iter(statuses))? {
+        Fork::Proven(violation) => violation.error().to_string(),
+        Fork::Unproven(conflict) => conflict,
+    })
 }
 
 fn is_honest(run: &RunningScenario<'_>, index: usize) -> bool {

@@ -24,7 +24,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::inspect::status::SafetyViolation;
+use crate::inspect::fork::Fork;
 use crate::nodes::network::Network;
 use crate::nodes::reach::{NO_PEERS, ReachablePeer};
 
@@ -43,7 +43,7 @@ pub(crate) struct Choice {
     candidates: Vec<Candidate>,
     /// The names of those that no partition separated from the witness.
     side: BTreeSet<String>,
-    violation: Option<SafetyViolation>,
+    fork: Option<Fork>,
 }
 
 impl Network {
@@ -119,8 +119,8 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
     }
     let side = sides.iter().filter(|side| side.contains(&index)).flatten();
     let side = side.map(|index| answers[*index].peer.name.clone()).collect();
-    let violation = SafetyViolation::find(answers.iter().map(|answer| &answer.peer.status));
-    peer.choice = Some(Arc::new(Choice { candidates, side, violation }));
+    let fork = Fork::find(&Vec::from_iter(answers.iter().map(|answer| &answer.peer.status)));
+    peer.choice = Some(Arc::new(Choice { candidates, side, fork }));
     Ok(peer)
 }
 
@@ -130,10 +130,10 @@ impl ReachablePeer {
         self.choice.as_ref().is_some_and(|choice| !choice.side.contains(name))
     }
 
-    /// The safety violation that this node reports or, if it is a witness, that any node does.
-    pub fn violation(&self) -> Option<SafetyViolation> {
-        let of_all = self.choice.as_ref().and_then(|choice| choice.violation.clone());
-        of_all.or_else(|| SafetyViolation::find(std::iter::once(&self.status)))
+    /// The fork that this node reports or, if it is a witness, that all nodes show together.
+    pub fn fork(&self) -> Option<Fork> {
+        let of_all = self.choice.as_ref().and_then(|choice| choice.fork.clone());
+        of_all.or_else(|| Fork::find(&[&self.status]))
     }
 
     fn chooses_head(&self) -> bool {

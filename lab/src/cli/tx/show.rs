@@ -7,7 +7,8 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
 use synod_collections::{Collect, SharedSort};
-use synod_ledger::{Address, Height, TxId};
+use synod_ledger::{Address, TxId};
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
 use synod_localnet::nodes::reach::ReachablePeer;
 use synod_node::api::types::{
@@ -57,11 +58,11 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     let network = if args.peer.peer.is_none() { context.network().ok() } else { None };
     let (report, peer) = match &args.transaction {
         Subject::File(path) => {
-            let (tx, peer) = read_for(context, path, &args.peer).await?;
+            let (tx, peer) = read_for(path, context.reach_without_warning(&args.peer)).await?;
             (Inquiry::new(&peer, network.as_ref()).by_content(&tx).await?, peer)
         }
         Subject::Id(id) => {
-            let peer = context.reach(&args.peer).await?;
+            let peer = context.reach_without_warning(&args.peer).await?;
             (Inquiry::new(&peer, network.as_ref()).by_id(id).await?, peer)
         }
     };
@@ -75,20 +76,17 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     if let Some(parent) = parent {
         value["conflicted_parent"] = json!(parent);
     }
-    let violation = peer.violation();
-    if let Some(violation) = &violation {
-        value["violation"] = json!(violation.proof);
-    }
-    let fork = violation.as_ref().map(|violation| violation.proof.height);
+    let fork = peer.fork();
+    violation::add_to_json(&mut value, fork.as_ref());
     context.shell.result(&value, || {
-        let mut lines = outcome_lines(&report, era, &peer.name, fork);
+        let mut lines = outcome_lines(&report, era, &peer.name, fork.as_ref());
         if let Some(parent) = parent {
             let text = format!("it spends an output of {}, which is conflicted", short(parent));
             lines.push(("cause", text));
         }
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
         let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
-        violation::append(lines.collect::<Vec<_>>().join("\n"), violation.as_ref())
+        violation::append(lines.collect::<Vec<_>>().join("\n"), fork.as_ref())
     });
     Ok(())
 }
@@ -135,12 +133,11 @@ fn to_json(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Val
 /// A label and its text.
 type Line = (&'static str, String);
 
-/// `fork` is the height at which two blocks have become final, if they have.
 fn outcome_lines(
     report: &TransactionReport,
     era: Option<&EraInfo>,
     node: &str,
-    fork: Option<Height>,
+    fork: Option<&Fork>,
 ) -> Vec<Line> {
     let info = &report.info;
     let mut lines =
@@ -184,8 +181,12 @@ fn outcome_lines(
     lines
 }
 
-fn status(report: &TransactionReport, node: &str, fork: Option<Height>) -> String {
-    let is_disputed = fork.is_some() && report.info.height >= fork;
+fn status(report: &TransactionReport, node: &str, fork: Option<&Fork>) -> String {
+    // Only a block that is known to lie below the fork is safe.
+    let is_disputed = fork.is_some_and(|fork| match (report.info.height, fork.height()) {
+        (Some(height), Some(fork_height)) => height >= fork_height,
+        (None, _) | (_, None) => true,
+    });
     let text = match report.outcome {
         Outcome::Confirmed => "confirmed, but not final: a reorganisation could still reverse it",
         Outcome::Conflicted if report.conflict.is_some() => {

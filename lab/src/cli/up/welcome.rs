@@ -2,6 +2,7 @@
 
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
+use synod_localnet::inspect::fork::Fork;
 use synod_localnet::nodes::network::Network;
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::format_hash_rate;
@@ -50,14 +51,11 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
         text += &format!("Wallets with coins: {}{more}.\n", names.join(", "));
     }
     // The usual suggestions would fail on a chain that has forked.
-    if let Some(violation) = started.network.violation() {
-        if !is_detached {
+    if let Some(fork) = started.network.fork() {
+        if !is_detached && matches!(fork, Fork::Proven(_)) {
             return text + "After a fork, only `synod up --detach` keeps it running.\n";
         }
-        return violation::append(text.trim_end().to_owned(), Some(&violation)) + "\n";
-    }
-    if let Some(conflict) = &started.network.conflict {
-        return format!("{text}\n{}\n{}\n", violation::conflict_text(conflict), violation::REMEDY);
+        return violation::append(text.trim_end().to_owned(), Some(&fork)) + "\n";
     }
     text += "Try next:\n  synod status\n";
     if let Some(payer) = wallets.first() {

@@ -50,6 +50,9 @@ pub struct Returned {
     /// The snapshot's era, if the network was in another.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub entered_era: Option<ReturnedEra>,
+    /// Why no side of the running network has a quorum, if that is so.
+    #[serde(skip)]
+    pub lack_of_quorum: Option<String>,
 }
 
 /// An era that a snapshot has brought back.
@@ -106,6 +109,7 @@ impl Network {
             snapshot: about.snapshot,
             dropped,
             entered_era,
+            lack_of_quorum: None,
         };
         if running.is_empty() {
             // In the foreground, a network goes on even if all its peers were killed.
@@ -129,7 +133,9 @@ impl Network {
             return Ok(returned);
         }
         // A snapshot without faults, from an earlier release, may have had a better branch.
-        let status = self.side().await?.first().status_now().await?;
+        let side = self.side().await?;
+        returned.lack_of_quorum = side.check_quorum(self).err().map(|lack| lack.to_string());
+        let status = side.first().status_now().await?;
         returned.snapshot.height = status.height;
         returned.snapshot.tip = status.tip;
         Ok(returned)

@@ -1,0 +1,45 @@
+//! Finds out from the statuses of nodes whether safety is violated.
+
+use synod_ledger::Height;
+use synod_node::api::types::Status;
+
+use crate::error::LocalnetError;
+use crate::inspect::conflicts;
+use crate::inspect::status::SafetyViolation;
+
+/// A violation of safety: honest nodes have decided on blocks that conflict.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Fork {
+    /// Nodes have seen both certificates, and have halted.
+    Proven(SafetyViolation),
+    /// The nodes' commits conflict, as this sentence says, but none has both certificates. They
+    /// keep running.
+    Unproven(String),
+}
+
+impl Fork {
+    /// The fork that these statuses show, if there is one.
+    pub fn find(statuses: &[&Status]) -> Option<Self> {
+        let proven = SafetyViolation::find(statuses.iter().copied()).map(Self::Proven);
+        proven.or_else(|| conflicts::find(statuses.iter().copied()).map(Self::Unproven))
+    }
+
+    /// The height of the two blocks. Without a proof it is unknown, because nodes report only their
+    /// latest commits.
+    pub const fn height(&self) -> Option<Height> {
+        match self {
+            Self::Proven(violation) => Some(violation.proof.height),
+            Self::Unproven(_) => None,
+        }
+    }
+
+    /// The fork as an error, which says how to go on.
+    pub(crate) fn error(&self) -> LocalnetError {
+        match self {
+            Self::Proven(violation) => violation.error(),
+            Self::Unproven(conflict) => LocalnetError::Check {
+                what: format!("{conflict}; `synod switch --at BLOCK --yes` goes on from one side"),
+            },
+        }
+    }
+}
