@@ -240,7 +240,15 @@ impl ValidatorChange {
                 }
                 _ => &match add_command(min.saturating_sub(network.nodes().full().len())) {
                     Some(add) => format!("run {add}, and then switch with `--validators {min}`"),
-                    None => format!("choose more, as with `--validators {min}`"),
+                    None => {
+                        let mut chosen = network.nodes().full();
+                        chosen.retain(|it| !matches!(network.state(*it), PeerState::Stopped));
+                        if chosen.len() < min {
+                            chosen = network.nodes().full();
+                        }
+                        let names = network.nodes().list(&chosen[..min]);
+                        format!("choose more, as with `--validators {names}`")
+                    }
                 },
             };
             return Err(invalid(format!(
@@ -260,6 +268,9 @@ impl ValidatorChange {
         match self {
             Self::Keep if !present.is_empty() => Ok(present),
             Self::Count(0) | Self::Keep => Ok(full.into_iter().take(VALIDATORS_MAX).collect()),
+            Self::Count(count) if *count > VALIDATORS_MAX => Err(invalid(format!(
+                "`--validators {count}`: a chain has at most {VALIDATORS_MAX} validators"
+            ))),
             Self::Count(count) => match add_command(count.saturating_sub(full.len())) {
                 None => Ok(full[..*count].to_vec()),
                 Some(add) => Err(invalid(format!(

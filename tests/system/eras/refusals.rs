@@ -20,7 +20,7 @@ fn the_advice_for_too_few_validators_leads_to_the_switch() {
     let advice = "run `synod node add --count 2`, and then switch with `--validators 4`";
     assert_refused(&net, "switch pbft", advice);
     net.run("node add --count 2");
-    assert_refused(&net, "switch pbft", "choose more, as with `--validators 4`");
+    assert_refused(&net, "switch pbft", "as with `--validators peer1,peer2,peer3,peer4`");
     net.run("switch pbft --validators 4");
     assert_eq!(list(&net.run("validator list")["validators"]).len(), 4);
 }
@@ -43,6 +43,7 @@ fn a_wrong_request_stops_no_node() {
         ("switch --hash-rate 1k", "no effect on raft"),
         ("switch --param pace=1", "unknown parameter `pace`"),
         ("switch --validators 3", "has 2 full nodes"),
+        ("switch --validators 1000", "at most 128 validators"),
         ("switch --validators 5", "first run `synod node add --count 3`"),
         ("validator add peer1", "a validator already"),
         ("validator add peer2", "synod fault restart peer2"),
