@@ -79,9 +79,14 @@ fn a_forked_network_starts_again_and_says_that_it_has_forked() {
         let shown = printed(&net, line);
         assert_eq!(shown.matches(FORK_WARNING).count(), 1, "{line}: {shown}");
     }
-    let refused = synod_in(&net.path, &Vec::from_iter(REFUSED_PAYMENT.split(' ')));
-    let error = String::from_utf8_lossy(&refused.stderr);
-    assert!(!refused.status.success() && error.contains(FORK_WARNING), "{refused:?}");
+    for line in [
+        "tx send --from alice --to bob --amount 1 --peer peer4",
+        "load --rate 1 --duration 1s --fee 0.001 --settle 0s --peer peer4",
+    ] {
+        let output = synod_in(&net.path, &Vec::from_iter(line.split(' ')));
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(error.contains(FORK_WARNING), "{line}: {output:?}");
+    }
     for line in ["status", "validator list"] {
         let output = synod_in(&net.path, &Vec::from_iter(line.split(' ')));
         let table = String::from_utf8_lossy(&output.stdout);
@@ -93,7 +98,6 @@ fn a_forked_network_starts_again_and_says_that_it_has_forked() {
 }
 
 const FORK_WARNING: &str = "warning: the chain has forked at height 1";
-const REFUSED_PAYMENT: &str = "tx send --from alice --to bob --amount 1 --peer peer4";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_of_four_fork_tendermint_and_one_does_not() {

@@ -359,6 +359,9 @@ def test_commits_without_a_certificate_are_no_agreement() -> None:
     assert "warning: nodes have conflicting commits" in synod(f"{MINE} wallet balance bob")
     shown = synod_json(f"{MINE} tx show {sent['id']}")
     assert "conflicting blocks at height 1" in shown["conflicting_commits"]
+    assert "goes on from a block in `synod chain --tree" in synod(f"{MINE} status", 5)
+    synod(f"{MINE} switch pbft --at 0 --yes")
+    assert "warning" not in synod(f"{MINE} wallet balance bob")
 
 
 def test_a_commit_beside_the_chain_fails_a_run() -> None:

@@ -121,9 +121,11 @@ fn transaction_bytes(text: &str) -> Result<u32, String> {
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &context.by_name(&args.peer))?;
     let wallets = wallets(context, &args)?;
+    // This also warns of a fork. With `--fee`, the load itself reports that no node answers.
+    let peer = context.reach(&args.peer).await;
     let fee = match args.fee {
         Some(fee) => fee,
-        None => context.reach(&args.peer).await?.status.chain.fee_min,
+        None => peer?.status.chain.fee_min,
     };
     let network = own_network(context, &args.peer)?;
     if args.payers.is_some() && network.as_ref().is_some_and(mines_on_demand) {

@@ -110,7 +110,7 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
     let (network, _lock) = unless_interrupted(locked_network(context)).await?;
-    let side = unless_interrupted(async { Ok(network.side().await?) }).await?;
+    let side = unless_interrupted(side_of(&network)).await?;
     let given_up = async {
         wait_for_signal().await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
@@ -140,7 +140,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
     let (network, _lock) = locked_network(context).await?;
-    let side = network.side().await?;
+    let side = side_of(&network).await?;
     let replaced = match args.replace {
         Some(Subject::File(path)) => {
             let id = TransactionFile::read(&path)?.on_chain_of(side.first())?.id();
@@ -159,7 +159,7 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
     let (network, _lock) = locked_network(context).await?;
-    let side = network.side().await?;
+    let side = side_of(&network).await?;
     let paid = play::fund(&network, &side, to, args.amount).await;
     if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
         write_remark(
@@ -193,7 +193,7 @@ pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), 
             context.shell.result(&time, || text(time));
         }
         TimeCommand::Show => {
-            let side = network.side().await?;
+            let side = side_of(&network).await?;
             let peer = side.first();
             let time = peer.client.chain_time().await.map_err(|error| peer.error(error))?;
             report(context, &side, &time, || text(time));
@@ -232,6 +232,13 @@ pub(super) async fn snapshot(
         },
     }
     Ok(())
+}
+
+/// The side on which the command acts. Warns if its nodes show a fork.
+async fn side_of(network: &Network) -> Result<Side, CommandError> {
+    let side = network.side().await?;
+    violation::warn(side.fork().as_ref());
+    Ok(side)
 }
 
 /// The devnet, as it is when this command gets its turn.

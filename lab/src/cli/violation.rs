@@ -63,16 +63,16 @@ pub(super) fn conflict_text(conflict: &str) -> String {
 
 /// Appends the fork to a command's output, if there is one.
 pub(super) fn append(output: String, fork: Option<&Fork>) -> String {
+    let Some(fork) = fork else { return output };
     let story = match fork {
-        None => return output,
-        Some(Fork::Proven(SafetyViolation { peers, proof })) => {
+        Fork::Proven(SafetyViolation { peers, proof }) => {
             let verb = if peers.len() == 1 { "has" } else { "have" };
             let halted = format!("{} {verb} halted because of it.", list(peers, "and"));
             format!("{}\n{}", text(proof), escape::line(&halted))
         }
-        Some(Fork::Unproven(conflict)) => conflict_text(conflict),
+        Fork::Unproven(conflict) => conflict_text(conflict),
     };
-    format!("{output}\n\n{story}\n{REMEDY}")
+    format!("{output}\n\n{story}\n{}.", fork.remedy())
 }
 
 /// Adds the fork to a command's JSON, if there is one.
@@ -99,9 +99,6 @@ pub(super) fn warn(fork: Option<&Fork>) {
 /// The state of a node that has seen a violation, in tables. In JSON it stays `ready`, because its
 /// API answers.
 pub(super) const HALTED: &str = "halted";
-
-/// How a chain goes on after a violation.
-const REMEDY: &str = "`synod switch --at BLOCK --yes` goes on from one side, and drops the other.";
 
 #[cfg(test)]
 mod tests {

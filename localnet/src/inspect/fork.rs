@@ -33,13 +33,26 @@ impl Fork {
         }
     }
 
+    /// How the chain goes on.
+    pub const fn remedy(&self) -> &'static str {
+        match self {
+            Self::Proven(_) => {
+                "`synod switch --at BLOCK --yes` goes on from one side, and drops the other"
+            }
+            // A commit without a certificate is on no node's chain.
+            Self::Unproven(_) => {
+                "`synod switch --at BLOCK --yes` goes on from a block in `synod chain --tree`"
+            }
+        }
+    }
+
     /// The fork as an error, which says how to go on.
     pub(crate) fn error(&self) -> LocalnetError {
         match self {
             Self::Proven(violation) => violation.error(),
-            Self::Unproven(conflict) => LocalnetError::Check {
-                what: format!("{conflict}; `synod switch --at BLOCK --yes` goes on from one side"),
-            },
+            Self::Unproven(conflict) => {
+                LocalnetError::Check { what: format!("{conflict}; {}", self.remedy()) }
+            }
         }
     }
 }

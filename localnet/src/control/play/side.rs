@@ -12,6 +12,7 @@ use synod_node::api::types::{Faults, MempoolInfo, MempoolQuery, Shape, Status, T
 
 use crate::control::faults;
 use crate::error::LocalnetError;
+use crate::inspect::fork::Fork;
 use crate::nodes::network::{Network, POLL, PeerState};
 use crate::nodes::reach::{ReachablePeer, UnreachablePeer};
 use crate::pay::resubmit::{self, branch_payments};
@@ -90,6 +91,11 @@ impl Side {
     /// The network's other nodes, each with the reason.
     pub fn left_out(&self) -> &[UnreachablePeer] {
         &self.left_out
+    }
+
+    /// The fork that its nodes showed when they were reached, if there is one.
+    pub fn fork(&self) -> Option<Fork> {
+        Fork::find(&Vec::from_iter(self.peers.iter().map(|peer| &peer.status)))
     }
 
     /// Whether the node called `name` is on it.
