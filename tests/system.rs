@@ -47,6 +47,8 @@ mod command_line;
 mod committees;
 #[path = "system/conformance.rs"]
 mod conformance;
+#[path = "system/crash.rs"]
+mod crash;
 #[path = "system/damage.rs"]
 mod damage;
 #[path = "system/double_spends.rs"]

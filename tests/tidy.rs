@@ -2,6 +2,8 @@
 
 #[path = "tidy/book.rs"]
 mod book;
+#[path = "tidy/crash_points.rs"]
+mod crash_points;
 #[path = "tidy/versions.rs"]
 mod versions;
 
@@ -11,7 +13,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
 /// Every crate may depend on `collections`.
-const EDGES: [(&str, &[&str]); 43] = [
+const EDGES: [(&str, &[&str]); 44] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
         "classics",
@@ -105,6 +107,7 @@ const EDGES: [(&str, &[&str]); 43] = [
         "localnet",
         &[
             "consensus",
+            "crash",
             "dht",
             "experiment",
             "files",
@@ -126,6 +129,7 @@ const EDGES: [(&str, &[&str]); 43] = [
         "node",
         &[
             "consensus",
+            "crash",
             "dht",
             "files",
             "ledger",
@@ -149,6 +153,7 @@ const EDGES: [(&str, &[&str]); 43] = [
     ),
     ("support/allocator", &[]),
     ("support/collections", &[]),
+    ("support/crash", &[]),
     ("support/formats", &[]),
     ("support/parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),

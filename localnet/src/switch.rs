@@ -158,6 +158,7 @@ impl Network {
             entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
             switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
             pause.report_states(&mut switched);
+            synod_crash::point("switch/nodes-started");
         }
         switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
         let warning = entered.map_err(|cause| switched.start_error(cause))?;
@@ -175,6 +176,7 @@ async fn begin_era(
     on_step: &(dyn Fn(String) + Sync),
 ) -> Result<Switched, LocalnetError> {
     pause.stop().await?;
+    synod_crash::point("switch/nodes-stopped");
     let network = pause.network();
     on_step("reading the stores".to_owned());
     let planned = plan.active();
@@ -190,6 +192,7 @@ async fn begin_era(
     tokio::task::yield_now().await;
     on_step("copying the blocks that nodes lack".to_owned());
     copies.make(network).await?;
+    synod_crash::point("switch/blocks-copied");
     tokio::task::yield_now().await;
     if request.at.is_some() {
         network.note_chosen_terminal(genesis.era_id())?;

@@ -110,6 +110,7 @@ impl Store {
         first_writes: &[Write],
     ) -> Result<Self, StoreError> {
         draft::create_or_upgrade(path, identity, first_writes)?;
+        synod_crash::point("store/upgraded");
         let damage = FirstDamage::default();
         damage.catch(|| {
             drop(files::check(path, identity, Depth::Bounded, &damage)?);

@@ -1,6 +1,7 @@
 //! `synod attack` and `synod merchant` on networks of real processes: double spends, equivocation,
 //! nothing at stake, floods.
 
+use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -284,8 +285,8 @@ async fn ctrl_c_cleans_up_an_attack_and_networks_with_foreign_nodes_are_refused(
     let dir = net.network.dir().to_owned();
     let mut command = std::process::Command::new(crate::support::program());
     command.args(["attack", "double-spend", "--share", "0.3", "-z", "1000"]).env("SYNOD_DIR", &dir);
-    let mut attack =
-        Running(command.stderr(std::process::Stdio::null()).spawn().expect("the program runs"));
+    command.stdout(Stdio::null()).stderr(Stdio::null());
+    let mut attack = Running(command.spawn().expect("the program runs"));
     let cut_count = async || net.client(0).faults().await.expect("the peer answers").cut.len();
     let peer_count = async || net.client(0).peers().await.expect("the peer answers").len();
     // The attacker's node joins, and then disconnects to mine in secret.
@@ -305,7 +306,7 @@ async fn ctrl_c_cleans_up_an_attack_and_networks_with_foreign_nodes_are_refused(
     net.synod_json(&["node", "init", "--out", foreign_dir]);
     let config = format!("{foreign_dir}/node.toml");
     let mut command = std::process::Command::new(crate::support::program());
-    let command = command.args(["node", "--config", &config]).stderr(std::process::Stdio::null());
+    command.args(["node", "--config", &config]).stdout(Stdio::null()).stderr(Stdio::null());
     let foreign_node = Running(command.spawn().expect("the program runs"));
     wait("the foreign node to join", async || peer_count().await == 3).await;
     let output = net.synod(&["attack", "double-spend"]);

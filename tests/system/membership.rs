@@ -30,13 +30,11 @@ pub(crate) mod under_load;
 pub(crate) mod watchers;
 
 use std::fs;
-use std::process::{Command, Stdio};
-use std::time::Instant;
 
 use serde_json::Value;
 
 use crate::outside::{NetDir, get, list, text};
-use crate::support::{PATIENCE, Running, program, wait};
+use crate::support::{Running, wait};
 
 /// The names of the nodes, as `status` lists them.
 pub(crate) fn names(net: &NetDir) -> Vec<String> {
@@ -71,21 +69,7 @@ pub(crate) async fn wait_confirmed(net: &NetDir, name: &str, id: &str) {
 
 /// Starts a command without waiting for it.
 pub(crate) fn spawn(net: &NetDir, line: &str) -> Running {
-    let mut command = Command::new(program());
-    command.args(line.split_whitespace()).env("SYNOD_DIR", &net.path);
-    command.stdin(Stdio::null()).stdout(Stdio::null());
-    Running(command.spawn().expect("the program can be started"))
-}
-
-/// Runs a command, and kills it as soon as it is seen at a step. On a busy machine it may get
-/// further, or to its end.
-pub(crate) fn kill_when(net: &NetDir, line: &str, is_at_step: impl Fn() -> bool) {
-    let mut command = spawn(net, line);
-    let start = Instant::now();
-    while !is_at_step() && command.0.try_wait().expect("a child").is_none() {
-        assert!(start.elapsed() < PATIENCE, "`{line}` neither gets there nor ends");
-        std::thread::yield_now();
-    }
+    Running(net.command(line).spawn().expect("the program can be started"))
 }
 
 /// Stops and starts the network, and checks that it has all its nodes, and nothing of other nodes

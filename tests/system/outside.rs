@@ -4,11 +4,12 @@
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::path::PathBuf;
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::support::{PATIENCE, json, synod_in};
+use crate::support::{PATIENCE, json, program, synod_in};
 
 /// The directory of a network, which is stopped and removed when the value is dropped.
 pub(crate) struct NetDir {
@@ -36,6 +37,14 @@ impl NetDir {
     pub(crate) fn run(&self, command: &str) -> Value {
         let args: Vec<&str> = command.split_whitespace().chain(["--json"]).collect();
         json(&args, &synod_in(&self.path, &args))
+    }
+
+    /// A command on this network, which has no input and shows only its errors.
+    pub(crate) fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(program());
+        command.args(line.split_whitespace()).env("SYNOD_DIR", &self.path);
+        command.stdin(Stdio::null()).stdout(Stdio::null());
+        command
     }
 
     /// Runs a command, which must fail without a panic, and returns the error's message.

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use synod_consensus::Chain;
@@ -14,28 +13,24 @@ use synod_consensus::engine::ValidatorId;
 use synod_localnet::setup::ports;
 use synod_node::config::load_genesis;
 
+use crate::crash::stop_at;
 use crate::membership::logs::assert_logs_name_nodes;
 use crate::membership::reset::assert_resets;
 use crate::outside::{NetDir, get, list, text};
-use crate::support::{PATIENCE, Running, program};
+use crate::support::program;
 
 #[test]
 fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() {
     for (name, next) in [("overlays", "raft"), ("pbft", "pow"), ("pos", "pbft"), ("pow", "pos")] {
         assert_switches(name, next);
-        for kills in [0, 8] {
+        for is_killed in [false, true] {
             let net = unpack(&sample(&format!("{name}.tar.gz")));
-            let store = net.path.join("peer1/data/store.redb");
-            let stored = fs::read(&store).expect("a store");
-            (1..=kills).for_each(|writes| kill_after_writes(&net.path.join("peer1"), writes));
-            assert_eq!(
-                fs::read(&store).expect("a store") != stored,
-                kills > 0,
-                "killed peers have written"
-            );
+            if is_killed {
+                kill_migration(&net.path.join("peer1"));
+            }
             assert_whole(&net, name);
             net.run("tx send --from alice --to bob --amount 1 --wait 1");
-            if kills == 0 {
+            if !is_killed {
                 assert_takes_a_node(&net, name);
                 assert_resets(&net);
             }
@@ -60,7 +55,7 @@ fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
     let net = unpack(&sample("../schema-7/killed.tar.gz"));
     for peer in net.path.read_dir().expect("a folder").flatten().map(|entry| entry.path()) {
         if peer.join("node.toml").exists() {
-            (1..=4).for_each(|writes| kill_after_writes(&peer, writes));
+            kill_migration(&peer);
         }
     }
     assert_whole(&net, "../schema-7/killed");
@@ -114,30 +109,21 @@ fn assert_has_blocks(api: &str, name: &str) {
     }
 }
 
-/// Starts a peer and kills it once its store was seen to change so often, or once it is ready.
-fn kill_after_writes(peer: &Path, mut writes: usize) {
-    let changed_at = || {
-        fs::metadata(peer.join("data/store.redb"))
-            .and_then(|file| file.modified())
-            .expect("a store")
-    };
-    let mut last = changed_at();
-    let ready = peer.join("data/run.json");
-    let start = Instant::now();
-    let _ = fs::remove_file(&ready);
-    let mut command = Command::new(program());
-    command
-        .args(["node", "--config"])
-        .arg(peer.join("node.toml"))
-        .stdout(Stdio::null())
-        .stderr(Stdio::inherit());
-    let mut node = Running(command.spawn().expect("the program can be started"));
-    // The peer ends by itself if its port is in use. It has opened its store by then.
-    while writes > 0 && !ready.exists() && node.0.try_wait().expect("a child").is_none() {
-        assert!(start.elapsed() < PATIENCE, "the peer neither writes nor starts");
-        let now = changed_at();
-        writes -= usize::from(std::mem::replace(&mut last, now) != now);
-        std::thread::sleep(Duration::from_micros(100));
+/// Starts a node again and again, and kills it one step later in the migration of its store.
+fn kill_migration(peer: &Path) {
+    let store = || fs::read(peer.join("data/store.redb")).expect("a store");
+    let released = store();
+    for (point, is_replaced) in [
+        ("store/drafted", false),
+        ("store/upgraded", true),
+        ("store/log-replayed", true),
+        ("store/log-begun", true),
+        ("store/schema-raised", true),
+    ] {
+        let mut node = Command::new(program());
+        node.args(["node", "--config"]).arg(peer.join("node.toml")).stdout(Stdio::null());
+        drop(stop_at(node, point));
+        assert_eq!(store() != released, is_replaced, "killed at {point}");
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::crash::crash_at;
 use crate::outside::{NetDir, get, list};
 use crate::play_with_faults::{pay, payment};
 use crate::states::printed;
@@ -197,11 +198,22 @@ fn an_interrupted_return_is_completed_without_its_snapshot() {
     for command in ["mine", "snapshot save start", "mine", "down"] {
         net.run(command);
     }
-    let begun = net.path.join(".reverting");
-    fs::rename(net.path.join("snapshots/start"), &begun).expect("a folder");
-    fs::rename(begun.join("peer1.redb"), net.path.join("peer1/data/store.redb")).expect("a file");
+    crash_at(&net, "snapshot revert start", "revert/store-installed");
+    fs::remove_dir_all(net.path.join("snapshots/start")).expect("our folder");
     net.up("");
     assert_eq!(of_peers(&net, "/status/height"), [1, 1]);
+}
+
+#[test]
+fn a_killed_save_leaves_no_snapshot_and_can_be_repeated() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand");
+    crash_at(&net, "snapshot save start", "snapshot/drafted");
+    assert_eq!(net.run("snapshot list"), json!({ "snapshots": [] }));
+    net.run("mine");
+    net.run("snapshot save start");
+    net.run("mine");
+    assert_eq!(net.run("snapshot revert start")["height"], 1);
 }
 
 #[test]

@@ -11,6 +11,8 @@ use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::process::{PeerProcess, find_peers};
 use tempfile::TempDir;
 
+use crate::crash::crash_at;
+use crate::outside::NetDir;
 use crate::support::{Net, Running, json, program, synod_in, wait};
 
 /// A directory for a network, which is stopped when the value is dropped.
@@ -52,6 +54,18 @@ fn shell(dir: &Path, script: &str) -> Output {
     let mut command = Command::new("sh");
     command.args(["-c", script, "sh"]).arg(program()).env("SYNOD_DIR", dir).env("NO_COLOR", "1");
     command.output().expect("the shell can be started")
+}
+
+#[test]
+fn a_first_up_that_is_killed_leaves_no_network_or_a_whole_one() {
+    for (point, exists) in [("create/drafted", false), ("start/spawned", true)] {
+        let net = NetDir::new();
+        crash_at(&net, "up --nodes 2 --detach", point);
+        assert_eq!(net.path.exists(), exists, "killed at {point}");
+        assert_eq!(net.up("--nodes 2").len(), 2);
+        let dir = net.path.canonicalize().expect("the network exists");
+        assert_eq!(find_peers(&dir).len(), 2, "killed at {point}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

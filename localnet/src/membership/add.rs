@@ -149,6 +149,7 @@ impl Network {
         copy_passphrase(self.dir(), &staging)?;
         for &index in indices {
             make_key(&staging, &mut new.nodes[index], new.deployment.key_seed())?;
+            synod_crash::point("add/key-made");
         }
         let first = Vec::from_iter(contacts.iter().flat_map(|index| new.addresses(*index)));
         for &index in indices {

@@ -118,13 +118,16 @@ impl Network {
         if !removal.running {
             on_step("starting the nodes for the handover".to_owned());
             awake.start_network(&plan.staying, plan.limit).await?;
+            synod_crash::point("remove/network-started");
         }
         let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
         handover.drain(on_step).await?;
+        synod_crash::point("remove/drained");
         checks::check_miners(handover.awake.network, &handover.plan)?;
         let stakes = checks::check_stakes(handover.awake.network, &handover.plan);
         handover.removal.idle_stakes = stakes.await?;
         handover.copy(on_step).await?;
+        synod_crash::point("remove/handed-over");
         Ok(handover)
     }
 }
@@ -168,6 +171,7 @@ impl Handover<'_> {
             return Ok(Removal { switch: Some(switched), ..self.removal });
         }
         network.stop(leaving, STOP_GRACE).await?;
+        synod_crash::point("remove/stopped");
         network.forget_links(staying, leaving).await;
         self.awake.undo();
         self.removal.stale = self.awake.network.commit(&self.lock, new).await?;

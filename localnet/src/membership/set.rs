@@ -76,6 +76,7 @@ impl Network {
         // If this command is killed, no process may mint with a stake that counts as free.
         self.note_restart_begun(&restarted)?;
         self.stop(&restarted, STOP_GRACE).await?;
+        synod_crash::point("set/stopped");
         let mut stale = self.commit(&lock, new).await?;
         stale.retain(|node| indices.contains(&node.index));
         if let Some(minter) = minter {

@@ -405,6 +405,7 @@ impl Network {
         let child = child.map_err(|error| LocalnetError::io(&self.program, error))?;
         let pid = child.id();
         self.children.insert(index, child);
+        synod_crash::point("start/spawned");
         crate::setup::files::write(&self.pid_path(index), format!("{pid}\n").as_bytes())
     }
 
@@ -424,6 +425,7 @@ impl Network {
         self.ask_each::<()>(indices, Request::Start)?;
         for index in self.own(indices) {
             self.start(index, attached)?;
+            synod_crash::point("start/node-started");
             // Starting many processes takes a while, in which the caller wants to hear signals.
             tokio::task::yield_now().await;
         }

@@ -85,6 +85,7 @@ impl Network {
             return Err(LocalnetError::InvalidRequest { message });
         }
         save_genesis(&changes.staging()?, &genesis)?;
+        synod_crash::point("reset/genesis-staged");
 
         // A `synod up` in the foreground holds this lock, and watches the nodes itself.
         let mut start = if was_running { self.lock().ok() } else { None };
@@ -92,6 +93,7 @@ impl Network {
             lock.note_start(false).map_err(|error| LocalnetError::io(self.dir(), error))?;
         }
         self.end_old_nodes().await?;
+        synod_crash::point("reset/nodes-killed");
         repairs.iter().try_for_each(|repair| repair.write(self.dir()))?;
         self.commit(changes, new).await?;
         Ok(Reset { was_running, repaired, _start: start })

@@ -128,6 +128,7 @@ impl Network {
                 let era = Some(chain.era).filter(|era| *era > 1);
                 let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
                 About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
+                synod_crash::point("snapshot/drafted");
                 draft.rename(&path)?;
                 return Ok(snapshot);
             }

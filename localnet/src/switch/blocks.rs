@@ -91,6 +91,7 @@ impl Copies {
             network.on_stores(nodes, &task).into_iter().try_for_each(|answer| answer.map(drop))
         };
         on_each(&self.new_stores, StoreTask::Create)?;
+        synod_crash::point("switch/stores-created");
         for (parts, receivers) in &self.receivers {
             for Part { source, blocks } in parts {
                 let mut rest = &blocks[..];

@@ -48,6 +48,7 @@ fn replace(
         let draft = File::create(&draft_path).map_err(StoreError::from_io)?;
         fill(CheckedPages::create(files::open_file(&draft_path)?).map_err(StoreError::from_io)?)?;
         draft.sync_all().map_err(StoreError::from_io)?;
+        synod_crash::point("store/drafted");
         fs::rename(&draft_path, path).map_err(StoreError::from_io)
     };
     write().inspect_err(|_| {

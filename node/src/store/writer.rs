@@ -42,6 +42,7 @@ impl Writer {
             }
             tables.write(&layer, None)?;
         }
+        synod_crash::point("store/log-replayed");
         log.prepare()?;
         // A random number sets the new frames apart from all that these files may hold.
         let generation = getrandom::u64().map_err(|error| {
@@ -52,7 +53,9 @@ impl Writer {
         let mut writer =
             Self { tables, log, next, generation_bytes, checkpoint: None, has_failed: false };
         writer.begin_generation(generation)?;
+        synod_crash::point("store/log-begun");
         writer.tables.write(&Layer::default(), Some(generation))?;
+        synod_crash::point("store/schema-raised");
         Ok(writer)
     }
 

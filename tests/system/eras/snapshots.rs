@@ -5,7 +5,8 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{assert_refused, confirm, era, switch};
-use crate::membership::{assert_whole, kill_when, node};
+use crate::crash::crash_at;
+use crate::membership::{assert_whole, node};
 use crate::outside::{NetDir, list};
 
 /// Checks that all nodes are at a snapshot, and that the engine makes a block from there.
@@ -101,13 +102,20 @@ fn a_return_that_is_killed_at_any_step_leaves_one_era_with_its_stores() {
     switch(&net, "raft");
     net.run("fund bob 1");
     let votes = net.run("snapshot save votes");
-    for step in [".draft", ".change/.reverting", "net.toml.new", ".reverting"] {
-        kill_when(&net, "snapshot revert work", || net.path.join(step).exists());
+    for (point, saved, engine) in [
+        ("revert/file-copied", &votes, "raft"),
+        ("revert/copied", &votes, "raft"),
+        ("revert/nodes-killed", &votes, "raft"),
+        ("change/staged", &votes, "raft"),
+        ("change/committed", &work, "pow"),
+        ("change/file-moved", &work, "pow"),
+        ("revert/committed", &work, "pow"),
+        ("revert/store-installed", &work, "pow"),
+    ] {
+        println!("killed at {point}");
+        crash_at(&net, "snapshot revert work", point);
         assert_whole(&net);
-        match era(&net) {
-            1 => assert_goes_on_from(&net, &work, "pow"),
-            _ => assert_goes_on_from(&net, &votes, "raft"),
-        }
+        assert_goes_on_from(&net, saved, engine);
         net.run("snapshot revert votes");
     }
 }

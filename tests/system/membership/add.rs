@@ -9,7 +9,8 @@ use nix::unistd::Pid;
 use serde_json::json;
 use synod_localnet::setup::ports;
 
-use super::{api, assert_whole, kill_when, names, node, pay_through, spawn, wait_confirmed};
+use super::{api, assert_whole, names, node, pay_through, spawn, wait_confirmed};
+use crate::crash::crash_at;
 use crate::outside::{NetDir, get, list, text};
 use crate::support::wait;
 
@@ -86,34 +87,33 @@ async fn an_added_node_joins_one_side_even_if_the_other_is_down() {
 
 #[test]
 fn a_network_is_whole_after_an_addition_was_killed_at_its_commit() {
-    assert_survives_kills(&["net.toml.new"]);
+    assert_survives_kills(&[("change/committed", 1)]);
 }
 
 #[test]
 fn a_network_is_whole_after_an_addition_was_killed_at_each_step() {
     assert_survives_kills(&[
-        ".change",
-        ".change/NODE/data/identity.key",
-        ".change/NODE/node.toml",
-        "net.toml.new",
-        "NODE",
-        "NODE/node.log",
-        "NODE/node.pid",
-        "NODE/data/run.json",
+        ("add/key-made", 0),
+        ("change/staged", 0),
+        ("change/committed", 1),
+        ("change/file-moved", 1),
+        ("change/configs-updated", 1),
+        ("change/manifest-replaced", 1),
+        ("change/nodes-told", 1),
+        ("start/spawned", 1),
+        ("start/node-started", 1),
     ]);
 }
 
-/// Each step is named by the file that it creates.
-fn assert_survives_kills(steps: &[&str]) {
+/// Each step has a crash point, and the number of nodes that are added after a crash there.
+fn assert_survives_kills(steps: &[(&str, usize)]) {
     let net = NetDir::new();
     net.up("--nodes 1 --mine payments");
-    for step in steps {
+    for (point, added) in steps {
         let before = names(&net).len();
-        let file = net.path.join(step.replace("NODE", &format!("peer{}", before + 1)));
-        kill_when(&net, "node add", || file.exists());
+        crash_at(&net, "node add", point);
         let after = assert_whole(&net);
-        let is_undone = step.starts_with(".change") && after.len() == before;
-        assert!(is_undone || after.len() == before + 1, "{step}: {after:?}");
+        assert_eq!(after.len(), before + added, "{point}: {after:?}");
         let last = after.last().expect("a node");
         net.run(&format!("wallet show miner-{last}"));
         pay_through(&net, last);

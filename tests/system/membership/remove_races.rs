@@ -8,7 +8,8 @@ use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::MineRequest;
 
 use super::remove::{mine_at, send};
-use super::{assert_whole, kill_when, names, spawn, wait_confirmed};
+use super::{assert_whole, names, spawn, wait_confirmed};
+use crate::crash::crash_at;
 use crate::outside::{NetDir, get, text};
 use crate::support::wait;
 
@@ -61,20 +62,19 @@ async fn a_drained_miner_makes_no_blocks_and_commands_ask_another_node() {
 async fn a_network_is_whole_after_a_removal_was_killed_at_each_step() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand");
-    let exists = |path: &str| net.path.join(path).exists();
-    let read = |path: &str| fs::read_to_string(net.path.join(path)).unwrap_or_default();
-    let is_drained = |name: &str| read(&format!("{name}/node.log")).contains("drained");
-    let steps: [&dyn Fn(&str) -> bool; 7] = [
-        &|_| exists("peer1/data/run.json"),
-        &is_drained,
-        &|name| is_drained(name) && !exists(&format!("{name}/data/run.json")),
-        &|_| exists(".change"),
-        &|_| exists("net.toml.new"),
-        &|name| !exists(&format!("{name}/node.toml")),
-        &|name| !exists(name) && !exists("net.toml.new"),
+    let points = [
+        ("remove/network-started", false),
+        ("remove/drained", false),
+        ("remove/handed-over", false),
+        ("remove/stopped", false),
+        ("change/staged", false),
+        ("change/committed", true),
+        ("change/node-deleted", true),
+        ("change/manifest-replaced", true),
     ];
-    for is_stopped in [false, true] {
-        for is_at_step in steps {
+    // Only a stopped network is started for the handover.
+    for (is_stopped, points) in [(false, &points[1..]), (true, &points[..])] {
+        for &(point, is_committed) in points {
             let name = text(&net.run("node add")["added"][0]["name"]).to_owned();
             net.run(&format!("fault partition {name}"));
             let id = send(&net, "alice", &name);
@@ -82,11 +82,16 @@ async fn a_network_is_whole_after_a_removal_was_killed_at_each_step() {
                 net.run("down");
             }
             let command = format!("node remove {name}");
-            kill_when(&net, &command, || is_at_step(&name));
+            crash_at(&net, &command, point);
+            if point == "change/committed" {
+                // One call deletes the node's folder, so no point can stand in the middle of it.
+                fs::remove_file(net.path.join(&name).join("node.toml")).expect("it is left");
+            }
             if is_stopped {
                 net.run("up --detach");
             }
-            if assert_whole(&net).contains(&name) {
+            assert_eq!(assert_whole(&net).contains(&name), !is_committed, "killed at {point}");
+            if !is_committed {
                 net.run(&command);
             }
             assert_eq!(names(&net), ["peer1", "peer2"]);

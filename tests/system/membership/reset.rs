@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
-use super::{api, assert_whole, kill_when, names, node, pay_through, spawn};
+use super::{api, assert_whole, names, node, pay_through, spawn};
+use crate::crash::crash_at;
 use crate::outside::{NetDir, get, list, text};
 use crate::support::{synod_in, wait};
 
@@ -102,64 +103,56 @@ fn a_reset_that_is_killed_at_any_step_leaves_the_wallets_and_one_chain() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand");
     let keys = wallets(&net);
-    // Each step creates, changes or deletes one of these files.
-    for file in [
-        ".change/genesis.toml",
-        "lock",
-        "net.toml.new",
-        "genesis.toml",
-        "peer1/data/chain.id",
-        "peer2/data/identity.unused",
-        "net.toml",
-        "peer1/node.pid",
-        "peer2/node.pid",
+    for (point, is_committed) in [
+        ("reset/genesis-staged", false),
+        ("reset/nodes-killed", false),
+        ("change/staged", false),
+        ("change/committed", true),
+        ("change/file-moved", true),
+        ("reset/key-marked", true),
+        ("reset/store-deleted", true),
+        ("reset/store-deleted#2", true),
+        ("change/manifest-replaced", true),
+        ("start/spawned", true),
+        ("start/node-started", true),
+        ("start/node-started#2", true),
     ] {
         let height = net.run("mine")["blocks"][0]["height"].as_u64().expect("a height");
         let old = chain_id(&net);
-        let read = || fs::read(net.path.join(file)).ok();
-        let before = read();
-        kill_when(&net, "reset --yes", || read() != before);
+        crash_at(&net, "reset --yes", point);
         // `up` refuses only a network whose nodes all run.
         let up = synod_in(&net.path, &["up", "--detach"]);
         let error = String::from_utf8_lossy(&up.stderr);
-        assert!(up.status.success() || error.contains("2 of 2 nodes"), "{file}: {error}");
-        let expected = if chain_id(&net) == old { height } else { 0 };
-        assert_eq!(heights(&net), [expected; 2], "killed at {file}");
-        assert_eq!(wallets(&net), keys, "killed at {file}");
+        assert!(up.status.success() || error.contains("2 of 2 nodes"), "{point}: {error}");
+        assert_eq!(chain_id(&net) != old, is_committed, "killed at {point}");
+        assert_eq!(heights(&net), [if is_committed { 0 } else { height }; 2], "killed at {point}");
+        assert_eq!(wallets(&net), keys, "killed at {point}");
     }
     assert_whole(&net);
 }
 
-/// A kill rarely hits these states on a busy machine, so the test makes them.
 #[test]
 fn a_half_done_reset_is_completed_and_a_store_that_comes_back_is_deleted() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand");
-    let path = |name| net.path.join(name);
-    let rename = |from, to| fs::rename(path(from), path(to)).expect("a file");
-    // The reset has only been committed; has cleared one node; has missed one node.
-    for step in 0..3 {
+    let assert_new_chain_after = |case: &str, reset: &dyn Fn()| {
         net.run("mine");
+        let old = chain_id(&net);
         net.run("down");
-        let old = read_files(&net.path);
-        let restore = |name| fs::write(path(name), &old[&path(name)]).expect("a writable folder");
-        let [first, second] = ["peer1/data", "peer2/data"].map(|it| read_files(&path(it)));
-        let reset = net.run("reset --yes");
-        put_back(&path("peer2/data"), &second);
-        if step < 2 {
-            fs::create_dir(path(".change")).expect("a new folder");
-            rename("net.toml", "net.toml.new");
-            restore("net.toml");
-        }
-        if step < 1 {
-            rename("genesis.toml", ".change/genesis.toml");
-            restore("genesis.toml");
-            put_back(&path("peer1/data"), &first);
-        }
+        reset();
         net.up("");
-        assert_eq!(chain_id(&net), reset["chain_id"], "step {step}");
-        assert_eq!(heights(&net), [0, 0], "step {step}");
+        assert_ne!(chain_id(&net), old, "{case}");
+        assert_eq!(heights(&net), [0, 0], "{case}");
+    };
+    for point in ["change/committed", "reset/store-deleted"] {
+        assert_new_chain_after(point, &|| crash_at(&net, "reset --yes", point));
     }
+    assert_new_chain_after("a backup", &|| {
+        let data = net.path.join("peer2/data");
+        let backup = read_files(&data);
+        net.run("reset --yes");
+        put_back(&data, &backup);
+    });
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use serde_json::json;
 
 use super::{api, assert_whole, node};
+use crate::crash::crash_at;
 use crate::outside::{NetDir, get};
 use crate::support::{synod_in, wait};
 
@@ -34,6 +35,10 @@ fn a_node_restarts_to_mint_with_another_stake() {
     let net = NetDir::new();
     net.up("--nodes 2 --consensus pos");
     assert!(net.refuse("node set all --miner alice").contains("only one node can mint"));
+    let minter = node(&net, "peer2")["status"]["mints_for"].clone();
+    crash_at(&net, "node set peer2 --miner alice", "set/stopped");
+    net.run("fault restart peer2");
+    assert_eq!(node(&net, "peer2")["status"]["mints_for"], minter, "nothing was committed");
     assert_eq!(net.run("node set peer2 --miner alice")["restarted"], json!(["peer2"]));
     assert_eq!(node(&net, "peer2")["status"]["mints_for"], net.run("wallet show alice")["address"]);
     assert!(net.refuse("node set peer1 --miner alice").contains("peer2"));

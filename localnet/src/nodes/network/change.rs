@@ -23,6 +23,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use nix::sys::signal::Signal;
+use synod_collections::SharedSort as _;
 use synod_files::Durability;
 
 pub(crate) use self::lock::ATTACK_LOCK;
@@ -84,6 +85,7 @@ impl Network {
             }
         }
         sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
+        synod_crash::point("change/staged");
         new.save(&self.dir.join(PENDING))?;
         self.apply_change(new)?;
         self.announce_change().await
@@ -144,19 +146,23 @@ impl Network {
 
     /// Steps 3 and 4, for the description in [`PENDING`].
     fn apply_change(&mut self, new: Description) -> Result<(), LocalnetError> {
+        synod_crash::point("change/committed");
         self.move_staged()?;
         if new.chain.resets != self.description.chain.resets {
             self.discard_chain(&new.chain.id)?;
         }
         self.update_configs(&new)?;
+        synod_crash::point("change/configs-updated");
         for index in self.indices() {
             if !new.nodes.contains(index) {
                 self.delete_node(index)?;
+                synod_crash::point("change/node-deleted");
             }
         }
         let path = self.dir.join(MANIFEST);
         fs::rename(self.dir.join(PENDING), &path)
             .map_err(|error| LocalnetError::io(&path, error))?;
+        synod_crash::point("change/manifest-replaced");
         self.description = new;
         self.is_changed_for_now = false;
         self.sync_dir()
@@ -178,6 +184,7 @@ impl Network {
         let mut stale = self.reload_nodes().await;
         stale.retain(|node| untold.iter().all(|other| other.index != node.index));
         stale.extend(untold);
+        synod_crash::point("change/nodes-told");
         remove(&self.dir.join(STAGING))?;
         Ok(stale)
     }
@@ -207,10 +214,12 @@ impl Network {
 }
 
 /// Moves the content of the folder `from` into `to`. Folders merge, and files replace others.
-/// Hidden files stay, because they are locks.
+/// Hidden files stay, because they are locks. Files move in the order of their names, so a crash
+/// leaves the same states on every file system.
 fn move_into(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
+    let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
+    entries.shared_sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
         let name = entry.file_name();
         let target = to.join(&name);
         let is_dir = entry.file_type()?.is_dir();
@@ -223,6 +232,7 @@ fn move_into(from: &Path, to: &Path) -> io::Result<()> {
                 }
                 moved => moved?,
             }
+            synod_crash::point("change/file-moved");
         }
     }
     synod_files::sync(to)

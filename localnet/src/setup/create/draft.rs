@@ -31,6 +31,7 @@ pub(crate) fn create_with(
         check_empty(dir)?;
         remove_files(&draft)?;
         fill(&draft)?;
+        synod_crash::point("create/drafted");
         // A rename replaces an empty directory and fails on any other, so nothing is ever
         // overwritten.
         fs::rename(&draft, dir).map_err(|error| LocalnetError::io(dir, error))

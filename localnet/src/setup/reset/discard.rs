@@ -34,6 +34,7 @@ impl Network {
             let data = self.data_path(index);
             if data.exists() {
                 clear(&data)?;
+                synod_crash::point("reset/store-deleted");
                 stamp(&data, new_id)?;
             }
         }
@@ -86,6 +87,7 @@ fn clear(data: &Path) -> Result<(), LocalnetError> {
     remove(&RunFile::path(data))?;
     // Otherwise a validator would take itself for one that has lost its disk, and not vote.
     mark_key_unused(data)?;
+    synod_crash::point("reset/key-marked");
     let store = data.join(STORE);
     log_paths(&store).iter().try_for_each(|log| remove(log))?;
     remove(&store)?;

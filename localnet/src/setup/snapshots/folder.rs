@@ -128,6 +128,7 @@ impl Network {
                 if copy_file(&folder.join(name), &to.join(name))? != *digest {
                     return Err(changed(&folder.join(name)));
                 }
+                synod_crash::point("revert/file-copied");
             }
         } else {
             for name in &stores {

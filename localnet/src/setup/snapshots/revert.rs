@@ -81,11 +81,13 @@ impl Network {
         self.check_files(&self.indices())?;
         let draft = self.draft()?;
         let (about, era) = self.copy_checked(&folder, draft.path())?;
+        synod_crash::point("revert/copied");
         let mut running = self.indices();
         running.retain(|index| self.state(*index) != PeerState::Stopped);
         for &index in &running {
             self.kill(index).await?;
         }
+        synod_crash::point("revert/nodes-killed");
         let dropped = match self.record_dropped(draft.path()) {
             Ok(dropped) => dropped,
             Err(error) => {
@@ -99,6 +101,7 @@ impl Network {
             Some(era) => entered_era = Some(self.commit_era(&lock, era, draft).await?),
             None => draft.rename(&self.dir().join(REVERTING))?,
         }
+        synod_crash::point("revert/committed");
         self.complete_return()?;
         let names = |indices: Vec<usize>| {
             indices.into_iter().map(|index| self.nodes()[index].name.clone()).collect()
@@ -160,6 +163,7 @@ impl Network {
         }
         for (index, entry) in self.nodes().iter() {
             install(&folder, entry, &self.data_path(index))?;
+            synod_crash::point("revert/store-installed");
         }
         // UTXOs that were being spent are free again.
         remove(Reservations::of(self.dir()).path())?;
