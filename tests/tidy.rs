@@ -13,7 +13,7 @@ use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
 /// Every crate may depend on `collections`.
-const EDGES: [(&str, &[&str]); 44] = [
+const EDGES: [(&str, &[&str]); 45] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
         "classics",
@@ -177,6 +177,7 @@ const EDGES: [(&str, &[&str]); 44] = [
     ("support/text", &[]),
     ("support/files", &[]),
     ("support/tables", &["text"]),
+    ("tests", &[]),
     (
         "view",
         &[
@@ -303,6 +304,30 @@ fn protocol_crates_are_no_std() {
     }
 }
 
+/// rustdoc takes seconds to find that a crate has no example.
+#[test]
+fn exactly_the_crates_with_examples_in_their_documentation_have_doctests() {
+    let sources = our_files("rs");
+    for (krate, _) in EDGES.into_iter().filter(|(krate, _)| *krate != "tests") {
+        let folder = root().join(krate);
+        let mut own = sources.iter().filter(|(path, _)| path.starts_with(folder.join("src")));
+        let has_examples = own.any(|(_, text)| has_example(text));
+        let manifest = manifest(&folder.join("Cargo.toml"));
+        let doctest = manifest.get("lib").and_then(|lib| lib.get("doctest")?.as_bool());
+        assert_eq!(doctest.unwrap_or(true), has_examples, "`doctest` in {krate}/Cargo.toml");
+    }
+}
+
+/// Whether a doc comment in this source file has a block of Rust.
+fn has_example(source: &str) -> bool {
+    let fences = source.lines().map(str::trim).filter_map(|line| {
+        let comment = line.strip_prefix("///").or(line.strip_prefix("//!"))?;
+        comment.trim().strip_prefix("```")
+    });
+    let mut languages = fences.step_by(2);
+    languages.any(|language| !["console", "json", "sh", "text", "toml"].contains(&language))
+}
+
 #[test]
 fn only_the_wire_module_uses_bincode() {
     // The string is split so that this file does not match. Comments may mention bincode without
@@ -361,7 +386,9 @@ fn no_crate_includes_a_file_from_outside_its_folder() {
     for (path, text) in our_files("rs") {
         // Crates may be nested, and a file belongs to the innermost.
         let folders = EDGES.iter().map(|(krate, _)| root().join(krate));
-        let Some(folder) = folders.filter(|folder| path.starts_with(folder)).max() else {
+        let folder = folders.filter(|folder| path.starts_with(folder)).max();
+        // `synod-tests` is never packaged.
+        let Some(folder) = folder.filter(|folder| *folder != root().join("tests")) else {
             continue;
         };
         for opening in ["include!(", "include_bytes!(", "include_str!(", "#[path ="] {

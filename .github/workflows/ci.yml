@@ -15,7 +15,7 @@ jobs:
       matrix:
         include:
           - { os: ubuntu-latest, script: .ci/run }
-          - { os: macos-latest, script: scripts/test }
+          - { os: macos-latest, script: scripts/test --all }
     runs-on: ${{ matrix.os }}
     timeout-minutes: 180
     steps:
