@@ -91,13 +91,6 @@ impl Network {
         Ok(read_lines(&self.episode_path())?.into_iter().filter_map(since_start).collect())
     }
 
-    /// Whether a node was wiped since the episode or the era began.
-    pub(crate) fn has_wipe_in_era(&self) -> bool {
-        let entries = read_lines(&self.episode_path()).unwrap_or_default();
-        let mut recent = entries.iter().rev().take_while(|it| !matches!(it, Entry::Era { .. }));
-        recent.any(|entry| matches!(entry, Entry::Action { action: Action::Wipe { .. }, .. }))
-    }
-
     /// Forgets the last episode, and notes the nodes with which the next begins.
     pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
         for index in self.indices() {

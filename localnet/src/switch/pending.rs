@@ -1,4 +1,4 @@
-//! Hands on the pending transactions of nodes that were wiped, or stay down.
+//! Saves the pending transactions that no running full node has on its disk.
 //!
 //! A transaction is only on the disk of the node that has acknowledged it. So before the running
 //! nodes stop, they acknowledge what they have only in memory. What only a crashed node has is safe
@@ -16,7 +16,7 @@ use synod_ledger::{Tx, TxId};
 use synod_machine::wire;
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::submit::decode;
-use synod_node::api::types::{MempoolInfo, MempoolQuery, hex};
+use synod_node::api::types::{MempoolEntry, MempoolPage, hex};
 use synod_node::store::{Store, StoreError, StoreIdentity, wait_unlocked};
 use synod_peer::Record;
 use synod_text::counted;
@@ -40,15 +40,14 @@ pub(super) struct Pending {
 
 impl Pending {
     /// Makes an honest node on each side of a partition store what that side has only in memory.
-    /// Asks no node unless one is down or paused, or was wiped in this era.
+    /// It always asks, because only the nodes know whether a store was lost.
     pub(super) async fn save(network: &Network, plan: &Plan, limit: Duration) -> Self {
         let mut pending = Self { unstored: read_unstored(network, plan), warnings: Vec::new() };
         let answers = |index: &usize| {
             let node = &plan.nodes[index];
             node.has_process() && !node.is_paused()
         };
-        let is_whole = plan.nodes.keys().all(answers);
-        if !plan.is_running || is_whole && !network.has_wipe_in_era() {
+        if !plan.is_running {
             return pending;
         }
         for mut side in plan.sides() {
@@ -166,22 +165,38 @@ fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<usize, Vec<Tx>> {
     unstored
 }
 
-/// The longest list that the API gives, with the highest fee rates.
+/// The entries of a node's mempool, from all its pages.
+struct Listing {
+    entries: Vec<MempoolEntry>,
+    /// Whether the mempool changed between two pages, so that entries may be missing.
+    has_shifted: bool,
+}
+
 async fn list_mempool(
     network: &Network,
     index: usize,
-) -> Result<(ReachablePeer, MempoolInfo), LocalnetError> {
+) -> Result<(ReachablePeer, Listing), LocalnetError> {
     let peer = network.reach(index).await?;
-    let mempool = peer.client.mempool(MempoolQuery { limit: Some(u32::MAX) }).await;
-    let mempool = mempool.map_err(|error| peer.error(error))?;
-    Ok((peer, mempool))
+    let mut entries = Vec::new();
+    let mut sizes = BTreeSet::new();
+    loop {
+        let skip = Some(entries.len() as u32);
+        let page = MempoolPage { limit: Some(u32::MAX), skip, ..MempoolPage::default() };
+        let mempool = peer.client.mempool_page(page).await.map_err(|error| peer.error(error))?;
+        sizes.insert(mempool.payments);
+        let is_empty = mempool.entries.is_empty();
+        entries.extend(mempool.entries);
+        if is_empty || entries.len() as u64 >= mempool.payments {
+            return Ok((peer, Listing { entries, has_shifted: sizes.len() > 1 }));
+        }
+    }
 }
 
 /// Submits a node's transactions to itself, but for those that are `saved`. However this ends,
 /// `unstored` has those that were read and may not be on its disk.
 async fn save_mempool(
     peer: &ReachablePeer,
-    mempool: &MempoolInfo,
+    mempool: &Listing,
     saved: &mut BTreeSet<TxId>,
     unstored: &mut Vec<Tx>,
 ) -> Result<(), LocalnetError> {
@@ -201,9 +216,8 @@ async fn save_mempool(
     if let Ok(refused) = submit(peer, unstored.clone()).await {
         *unstored = refused.into_iter().map(|(tx, _)| tx).collect();
     }
-    let listed = mempool.entries.len();
-    if (listed as u64) < mempool.payments {
-        let what = format!("it lists only {listed} of {}", mempool.payments);
+    if mempool.has_shifted {
+        let what = "its mempool changed while it was listed".to_owned();
         return Err(LocalnetError::Check { what });
     }
     Ok(())

@@ -1,5 +1,7 @@
 //! Pending transactions outlive the nodes that have acknowledged them.
 
+use std::fs;
+
 use serde_json::json;
 
 use super::switch;
@@ -44,4 +46,22 @@ async fn a_switch_hands_on_the_transactions_of_wiped_and_crashed_nodes_but_not_a
     for id in [&in_memory, &of_paused, &on_disk] {
         wait_confirmed(&net, "peer1", id).await;
     }
+}
+
+/// The hint for a damaged store says to do this, and no journal knows of it.
+#[tokio::test]
+async fn a_switch_saves_the_transaction_of_a_node_whose_store_was_deleted_by_hand() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 2 --mine on-demand");
+    let sent = net.run("tx send --from alice --to bob --amount 1 --peer peer2");
+    let path = format!("/v1/transactions/{}", text(&sent["id"]));
+    let is_pending = || get(&apis[0], &path)["status"] == "pending";
+    wait("peer1 to get the transaction", async || is_pending()).await;
+    net.run("fault crash peer2");
+    for file in ["store.redb", "store.log0", "store.log1"] {
+        fs::remove_file(net.path.join("peer2/data").join(file)).expect("a killed node has it");
+    }
+    net.run("fault restart peer2");
+    switch(&net, "");
+    assert!(is_pending());
 }
