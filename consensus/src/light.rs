@@ -387,21 +387,26 @@ impl Protocol for Light {
     type Event = Event;
     type Record = Record;
 
-    /// Restores the block tree. All other records of a replica are left on disk unchanged, except
-    /// those of a past era's engine.
+    /// Restores the block tree and the relayed transactions. All other records of a replica are
+    /// left on disk unchanged, except those of a past era's engine.
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
         let Params { chain, limits } = params;
         let mut headers = Vec::new();
+        let mut tx_relay = TxRelay::new(limits);
         let mut era = DiskEra::default();
         for (key, record) in disk {
             era.read(&key, &record);
             if let Record::Header(stored) = record {
                 headers.push(stored);
+            } else if let Record::Payment(tx) = record
+                && key == Record::relayed_key(tx.id())
+            {
+                tx_relay.restore(tx);
             }
         }
         let is_followed = |status| status != BlockStatus::Invalid;
         Self {
-            tx_relay: TxRelay::new(limits),
+            tx_relay,
             headers: Headers::restore(chain.clone(), headers, &era, is_followed),
             entrance: era.entrance(&chain),
             downloader: Downloader::default(),
@@ -409,13 +414,14 @@ impl Protocol for Light {
         }
     }
 
-    fn start(&mut self, _: Time, out: &mut Out<Self>) {
+    fn start(&mut self, now: Time, out: &mut Out<Self>) {
         if let Some(entrance) = self.entrance.take() {
             entrance.persist(out);
         }
         self.derive_era_headers(out);
         self.report_tip(out);
         self.report_violation(out);
+        self.resume_relaying(now, out);
     }
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {

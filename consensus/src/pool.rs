@@ -80,11 +80,13 @@ pub(crate) struct PaymentPool {
     /// While the transactions of this node's user are held back ([`play`](crate::play)): all
     /// others. The engine sees only these.
     released: Option<Box<Mempool>>,
+    /// Until the start: those in `local` that this node has acknowledged as a light client.
+    relayed: Vec<Tx>,
 }
 
 impl PaymentPool {
     /// A pool with the transactions of this node's user, which are not in the mempool yet.
-    pub(crate) fn restore(mempool: Mempool, local: LocalTxs) -> Self {
+    pub(crate) fn restore(mempool: Mempool, local: LocalTxs, relayed: Vec<Tx>) -> Self {
         Self {
             mempool,
             has_forgotten: local.len() >= CONFIRMED_MAX,
@@ -98,6 +100,16 @@ impl PaymentPool {
             timer_at: None,
             unoffered: Vec::new(),
             released: None,
+            relayed,
+        }
+    }
+
+    /// Moves the records of a light client's transactions to those of a full node.
+    pub(crate) fn adopt_relayed(&mut self, out: &mut Out<Replica>) {
+        for tx in core::mem::take(&mut self.relayed) {
+            let id = tx.id();
+            out.persist(Record::payment_key(id), Record::Payment(tx));
+            out.forget(Record::relayed_key(id));
         }
     }
 

@@ -24,6 +24,7 @@ const KEYSPACE_SIGNED: u8 = 0x0f;
 const KEYSPACE_PLAY_TIME: u8 = 0x10;
 const KEYSPACE_OTHER: u8 = 0x11;
 pub(crate) const KEYSPACE_ERA: u8 = 0x12;
+const KEYSPACE_RELAYED: u8 = 0x13;
 const KEYSPACE_BODY: u8 = Key::COLD;
 const KEYSPACE_UNDO: u8 = Key::COLD + 1;
 const KEYSPACE_COIN: u8 = Key::COLD + 2;
@@ -180,6 +181,12 @@ impl Record {
     /// The key of an acknowledged transaction.
     pub const fn payment_key(id: TxId) -> Key {
         Key::new(KEYSPACE_PAYMENT, id.0)
+    }
+
+    /// The key of a transaction that a light client has acknowledged. It deletes these after a
+    /// while, and must leave those alone that it has acknowledged as a full node.
+    pub(crate) const fn relayed_key(id: TxId) -> Key {
+        Key::new(KEYSPACE_RELAYED, id.0)
     }
 
     /// Whether this is the key of an acknowledged transaction.

@@ -667,6 +667,7 @@ impl Protocol for Replica {
         let mut stakes = None;
         let mut decided = Vec::new();
         let mut play_time = Time::ZERO;
+        let mut relayed = Vec::new();
         let mut era = DiskEra::default();
         for (key, record) in disk {
             era.read(&key, &record);
@@ -681,7 +682,12 @@ impl Protocol for Replica {
                 }
                 Record::Header(stored) => headers.push(stored),
                 Record::Decided(stored) => decided = stored,
-                Record::Payment(tx) => local_txs.insert(tx),
+                Record::Payment(tx) => {
+                    if !Record::is_payment_key(&key) {
+                        relayed.push(tx.clone());
+                    }
+                    local_txs.insert(tx);
+                }
                 Record::PlayTime(time) => play_time = time,
                 Record::Snapshot(stored) => snapshot = Some(*stored),
                 Record::Stakes(stored) => stakes = Some(*stored),
@@ -699,7 +705,7 @@ impl Protocol for Replica {
         let mut store = ChainStore::restore(headers, &params.limits, snapshot);
         store.play_time = play_time;
         let mempool = Mempool::new(params.limits.mempool).with_bundling(params.chain.bundling());
-        let mut pool = PaymentPool::restore(mempool, local_txs);
+        let mut pool = PaymentPool::restore(mempool, local_txs, relayed);
         // The host tells when transactions may go, and none may go before.
         pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());
         Self {
@@ -726,6 +732,7 @@ impl Protocol for Replica {
         if let Some(entrance) = self.entrance.take() {
             entrance.persist(out);
         }
+        self.pool.adopt_relayed(out);
         self.store.derive_era_blocks(out);
         self.tell(now, ChainEvent::Start, out);
         self.activate_best_chain(now, out);

@@ -6,7 +6,8 @@
 //!
 //! Without UTXOs, a light client can check only the form and the signatures of a transaction. It
 //! also does not see whether the transaction is confirmed. So it sends each transaction several
-//! times, to different peers in turn, and then forgets the transaction.
+//! times, to different peers in turn, and then forgets the transaction. Until then the transaction
+//! is on its disk, and a restart begins the time of relaying anew.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -16,7 +17,7 @@ use synod_ledger::{PublicKey, Tx, TxId, check_without_coins};
 use synod_machine::{Out, PeerId, Time};
 
 use super::{Light, Limits, Timer};
-use crate::{Message, PaymentRoute, SubmitError};
+use crate::{Message, PaymentRoute, Record, SubmitError};
 
 /// For this long after it was first sent, a transaction is sent again and again. A full node may
 /// lose the transaction, or may not know yet the transaction whose output it spends.
@@ -59,6 +60,13 @@ impl TxRelay {
             due: None,
             last_sent: None,
             validators: BTreeSet::new(),
+        }
+    }
+
+    /// Takes a transaction from the disk. If the limit was lowered, the rest waits there.
+    pub(super) fn restore(&mut self, tx: Tx) {
+        if self.txs.len() < self.limits.payments_max {
+            self.txs.insert(tx.id(), RelayedTx { tx, until: None });
         }
     }
 
@@ -116,6 +124,9 @@ impl Light {
         if got >= expected && !self.tx_relay.txs.contains_key(&id) {
             return Err(SubmitError::TooMany { expected, got });
         }
+        if !self.is_relaying(&id) {
+            out.persist(Record::relayed_key(id), Record::Payment(tx.clone()));
+        }
         self.tx_relay.txs.insert(id, RelayedTx { tx, until: None });
         let is_requested = self.sends_requests();
         let next_inventory = self.tx_relay.last_sent.map_or(now, |sent| sent + INVENTORY_INTERVAL);
@@ -129,12 +140,26 @@ impl Light {
         Ok(id)
     }
 
+    /// Offers the transactions from the disk, once the neighbours have had time to connect.
+    pub(super) fn resume_relaying(&mut self, now: Time, out: &mut Out<Self>) {
+        if !self.tx_relay.txs.is_empty() {
+            self.set_offer_timer(now + INVENTORY_INTERVAL, out);
+        }
+    }
+
     pub(super) fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
         self.tx_relay.due = None;
-        let is_halted = self.headers.is_halted();
-        self.tx_relay
-            .txs
-            .retain(|_, relayed| !is_halted && relayed.until.is_none_or(|until| now < until));
+        if self.headers.is_halted() {
+            // They stay on disk, for the era with which a switch ends the fork.
+            self.tx_relay.txs.clear();
+        }
+        self.tx_relay.txs.retain(|id, relayed| {
+            let has_expired = relayed.until.is_some_and(|until| now >= until);
+            if has_expired {
+                out.forget(Record::relayed_key(*id));
+            }
+            !has_expired
+        });
         self.send_all_payments(now, out);
         if !self.tx_relay.txs.is_empty() {
             self.set_offer_timer(now + OFFER_INTERVAL, out);

@@ -190,6 +190,7 @@ fn records_have_fixed_keyspaces() {
     let keys = [
         Record::header_key(BlockId(hash(1))),
         Record::payment_key(TxId(hash(1))),
+        Record::relayed_key(TxId(hash(1))),
         Record::body_key(BlockId(hash(1))),
         Record::snapshot_key(),
         Record::decided_key(),
@@ -201,6 +202,7 @@ fn records_have_fixed_keyspaces() {
     let expected = [
         (0, false),
         (1, false),
+        (19, false),
         (128, true),
         (14, false),
         (13, false),

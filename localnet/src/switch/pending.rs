@@ -89,7 +89,7 @@ impl Pending {
         }
         let _ = fs::remove_file(unstored_path(network, plan));
         for (index, node) in plan.new.nodes.iter().filter(|_| plan.is_running) {
-            if plan.starting.contains(&index) || !plan.nodes[&index].is_honest || node.light {
+            if plan.starting.contains(&index) || !plan.nodes[&index].is_honest {
                 continue;
             }
             let Some(heir) = find_heir(plan, index) else { continue };

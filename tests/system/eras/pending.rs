@@ -65,3 +65,33 @@ async fn a_switch_saves_the_transaction_of_a_node_whose_store_was_deleted_by_han
     switch(&net, "");
     assert!(is_pending());
 }
+
+#[tokio::test]
+async fn a_light_clients_transaction_survives_its_crash_in_a_partition_and_a_switch() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --light-clients 1 --dht chord --hash-rate 0");
+    let file = net.path.with_file_name("signed.tx").display().to_string();
+    net.run(&format!("tx sign --from alice --to bob --amount 1 --out {file}"));
+    net.run("fault partition peer2");
+    let sent = net.run(&format!("tx submit {file} --peer peer2"));
+    for command in ["fault crash peer2", "fault heal", "fault restart peer2", "switch raft"] {
+        net.run(command);
+    }
+    wait_confirmed(&net, "peer1", text(&sent["id"])).await;
+}
+
+#[tokio::test]
+async fn a_transaction_survives_when_its_node_becomes_a_full_node_and_a_light_client_again() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --light-clients 1 --dht chord --hash-rate 0");
+    let file = net.path.with_file_name("signed.tx").display().to_string();
+    net.run(&format!("tx sign --from alice --to bob --amount 1 --out {file}"));
+    let sent = net.run(&format!("tx submit {file} --peer peer2"));
+    for light_clients in [0, 1, 0] {
+        net.run("down");
+        net.up(&format!("--light-clients {light_clients}"));
+    }
+    let path = format!("/v1/transactions/{}", text(&sent["id"]));
+    let api = api(&net, "peer2");
+    wait("peer2 to have it again", async || get(&api, &path)["status"] == "pending").await;
+}

@@ -8,11 +8,11 @@ use std::vec::Vec;
 use synod_ledger::{Amount, ChainId, Payment, Tx, TxError};
 use synod_machine::{Bytes, PeerId};
 
-use crate::light::{Limits, Params, Timer};
+use crate::light::{Light, Limits, Params, Timer};
 use crate::pbft::tests::validators;
-use crate::testing::test_peer::{P1, P2, P3, P4, TestLight};
+use crate::testing::test_peer::{P1, P2, P3, P4, TestLight, TestReplica, Tested as _};
 use crate::testing::{Branch, chain, claim, coin, pay};
-use crate::{Chain, Message};
+use crate::{Chain, Message, Record, Replica};
 
 /// A light client whose neighbours are full nodes, and three transactions.
 fn light_and_payments(
@@ -40,7 +40,8 @@ fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
     let limits = Limits { helpers: 2, ..Limits::default() };
     let (mut node, payments) = light_and_payments(&chain(), &[P1, P2, P3], limits);
     node.connect(P4); // P4 is a light client, because it claims no tip.
-    let expected = ["to [p1, p2]: pool tx1", "set Offer +15000 ms", "accepted tx1"];
+    let expected =
+        ["persist payment tx1", "to [p1, p2]: pool tx1", "set Offer +15000 ms", "accepted tx1"];
     assert_eq!(node.submit(&payments[0]), expected);
     assert_eq!(
         node.receive(P1, Message::GetPayments(vec![payments[0].id()])),
@@ -51,11 +52,12 @@ fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
     let mut sent_count = 2;
     loop {
         node.wait_secs(15);
-        if node.fire(Timer::Offer).is_empty() {
+        if node.fire(Timer::Offer)[0].starts_with("forget") {
             break;
         }
         sent_count += 1;
     }
+    assert!(node.restarted().start_effects().is_empty(), "the disk must not have it any more");
     assert_eq!(sent_count, 20, "a payment must be sent every fifteen seconds for five minutes");
     assert_eq!(
         node.receive(P1, Message::GetPayments(vec![payments[0].id()])),
@@ -67,8 +69,11 @@ fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
 fn payments_within_a_second_are_sent_in_one_inventory() {
     let (mut node, payments) = light_and_payments(&chain(), &[P1], Limits::default());
     node.submit(&payments[0]);
-    assert_eq!(node.submit(&payments[1]), ["set Offer +1000 ms", "accepted tx2"]);
-    assert_eq!(node.submit(&payments[2]), ["accepted tx3"]);
+    assert_eq!(
+        node.submit(&payments[1]),
+        ["persist payment tx2", "set Offer +1000 ms", "accepted tx2"]
+    );
+    assert_eq!(node.submit(&payments[2]), ["persist payment tx3", "accepted tx3"]);
     node.wait_secs(1);
     let effects = node.fire(Timer::Offer);
     let ids: Vec<&str> = effects[0].trim_start_matches("to [p1]: pool ").split(' ').collect();
@@ -80,13 +85,43 @@ fn payments_within_a_second_are_sent_in_one_inventory() {
 fn a_payment_waits_until_a_full_peer_connects() {
     let chain = chain();
     let (mut node, payments) = light_and_payments(&chain, &[], Limits::default());
-    assert_eq!(node.submit(&payments[0]), ["set Offer +15000 ms", "accepted tx1"]);
+    assert_eq!(
+        node.submit(&payments[0]),
+        ["persist payment tx1", "set Offer +15000 ms", "accepted tx1"]
+    );
     node.wait_secs(3_600);
     assert_eq!(node.fire(Timer::Offer), ["set Offer +15000 ms"]);
     node.connect(P1);
     node.receive(P1, claim(chain.block()));
     node.wait_secs(15);
     assert_eq!(node.fire(Timer::Offer), ["to [p1]: pool tx1", "set Offer +15000 ms"]);
+}
+
+#[test]
+fn a_transaction_is_offered_again_after_a_restart() {
+    let chain = chain();
+    let (mut node, payments) = light_and_payments(&chain, &[], Limits::default());
+    node.submit(&payments[0]);
+    let mut node = node.restarted();
+    assert_eq!(node.start_effects(), ["set Offer +1000 ms"]);
+    node.connect(P1);
+    node.receive(P1, claim(chain.block()));
+    node.wait_secs(1);
+    assert_eq!(node.fire(Timer::Offer), ["to [p1]: pool tx1", "set Offer +15000 ms"]);
+}
+
+#[test]
+fn a_transaction_that_a_full_node_has_taken_over_is_not_deleted_by_a_light_client() {
+    let chain = chain();
+    let (mut light, payments) = light_and_payments(&chain, &[], Limits::default());
+    let id = payments[0].id();
+    light.submit(&payments[0]);
+    assert!(light.disk.contains_key(&Record::relayed_key(id)));
+    let full = TestReplica::restored(Replica::params(&chain), light.disk);
+    assert!(full.disk.contains_key(&Record::payment_key(id)));
+    assert!(!full.disk.contains_key(&Record::relayed_key(id)));
+    let light = TestLight::restored(Light::params(&chain), full.disk);
+    assert!(!light.peer.is_relaying(&id), "it would delete it after five minutes");
 }
 
 #[test]
@@ -130,13 +165,14 @@ fn with_pbft_payments_are_sent_to_f_plus_one_validators() {
     let limits = Limits { helpers: 1, ..Limits::default() };
     let (mut node, payments) = light_and_payments(&chain, &[P1, P2, P3], limits);
     // Until a neighbour is known to be a validator, other full nodes pass it on.
-    let expected = ["to [p1, p2]: request tx1", "set Offer +15000 ms", "accepted tx1"];
+    let expected =
+        ["persist payment tx1", "to [p1, p2]: request tx1", "set Offer +15000 ms", "accepted tx1"];
     assert_eq!(node.submit(&payments[0]), expected);
     node.authenticate(P1, validators::validator_key(0).public());
     node.authenticate(P2, crate::testing::key(1).public());
     node.authenticate(P3, validators::validator_key(2).public());
     // With four validators, f + 1 is two.
-    let expected = ["to [p1, p3]: request tx2", "accepted tx2"];
+    let expected = ["persist payment tx2", "to [p1, p3]: request tx2", "accepted tx2"];
     assert_eq!(node.submit(&payments[1]), expected);
     node.disconnect(P1);
     node.wait_secs(15);
