@@ -40,3 +40,15 @@ fn a_stopped_network_finds_its_stakes_above_and_below_a_snapshot() {
     // No store has the first block of that era.
     switch(&net, "pos");
 }
+
+#[test]
+fn a_network_with_a_stake_above_2_to_the_63_can_still_be_changed() {
+    let one = 10_u64.pow(18);
+    let net = NetDir::new();
+    net.up(&format!("--nodes 2 --consensus tendermint --param stakes=[{one},{one}]"));
+    net.run(&format!("validator add peer2 --stake {}", 10 * one));
+    for command in ["status", "switch", "reset --yes", "down", "up --detach"] {
+        net.run(command);
+    }
+    assert_eq!(net.run("validator list")["validators"][1]["stake"], 10 * one);
+}

@@ -2,7 +2,7 @@
 //!
 //! A change touches many files, which cannot be replaced at once. It takes these steps:
 //!
-//! 1. New files are written to [`STAGING`], where nothing reads them.
+//! 1. New files are written to [`STAGING`], where no other command reads them.
 //! 2. The new manifest is written to [`PENDING`]. This is the commit point.
 //! 3. The staged files move to their places, and the nodes' folders follow the new manifest.
 //! 4. The new manifest replaces `net.toml`.
@@ -23,8 +23,10 @@ use std::path::Path;
 use std::time::Instant;
 
 use nix::sys::signal::Signal;
-use synod_collections::SharedSort as _;
+use synod_collections::{Collect as _, SharedSort as _};
+use synod_consensus::Chain;
 use synod_files::Durability;
+use synod_node::config::load_genesis;
 
 pub(crate) use self::lock::ATTACK_LOCK;
 pub use self::lock::ChangeLock;
@@ -84,6 +86,7 @@ impl Network {
                 save_config(&folder.join(CONFIG), config)?;
             }
         }
+        read_back(&staging, &new)?;
         sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
         synod_crash::point("change/staged");
         new.save(&self.dir.join(PENDING))?;
@@ -211,6 +214,23 @@ impl Network {
     fn sync_dir(&self) -> Result<(), LocalnetError> {
         synod_files::sync(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))
     }
+}
+
+/// Parses the staged genesis and the new manifest, so that a change which the next command could
+/// not read fails before its commit point.
+fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
+    let genesis = staging.join(GENESIS);
+    if genesis.exists() {
+        Chain::real(load_genesis(&genesis)?)
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    }
+    // It is hidden, so it does not move with the staged files.
+    let manifest = staging.join(format!(".{MANIFEST}"));
+    new.save(&manifest)?;
+    let mut read = Description::load_file(&manifest)?.expect("the manifest was just written");
+    let configs = new.nodes.indices().into_iter().map(|index| (index, new.node_config(index)));
+    read.follow_nodes(&configs.collect_map());
+    Ok(())
 }
 
 /// Moves the content of the folder `from` into `to`. Folders merge, and files replace others.

@@ -156,8 +156,7 @@ impl Settings {
         if self == actual {
             return Vec::new();
         }
-        let [recorded, actual] = [self, actual]
-            .map(|settings| synod_formats::to_toml_table(settings).unwrap_or_default());
+        let [recorded, actual] = [self, actual].map(Self::to_table);
         let none = toml::Value::from("none");
         let warning = |name: &String| {
             let [left, right] = [&recorded, &actual].map(|table| table.get(name).unwrap_or(&none));

@@ -94,15 +94,23 @@ impl Settings {
             validators: self.validators,
             ..new.clone()
         };
-        let table = |settings| {
-            toml::Value::Table(
-                synod_formats::to_toml_table(settings).expect("settings are a table"),
-            )
-        };
+        let table = |settings: &Self| toml::Value::Table(settings.to_table());
         match first_difference("", &table(self), &table(&new_fixed)) {
             Some((option, [expected, got])) => contradiction(&option, expected, got),
             None => Ok(()),
         }
+    }
+
+    /// The settings in a form that can be compared field by field. A stored parameter can be above
+    /// the largest integer of a table, and is then text.
+    pub(super) fn to_table(&self) -> toml::Table {
+        let mut settings = self.clone();
+        for value in settings.params.values_mut() {
+            if toml::Value::try_from(&*value).is_err() {
+                *value = value.to_string().into();
+            }
+        }
+        synod_formats::to_toml_table(&settings).expect("settings are a table")
     }
 }
 

@@ -92,3 +92,16 @@ async fn changes_and_attacks_exclude_each_other() {
     let error = network.lock_changes().await.expect_err("an attack runs").to_string();
     assert!(error.starts_with("an attack is running"), "{error}");
 }
+
+#[tokio::test]
+async fn a_change_that_cannot_be_read_back_is_not_committed() {
+    let (_base, mut network) = network();
+    let genesis = fs::read(network.genesis_path()).expect("a genesis");
+    let lock = network.lock_changes().await.expect("the lock is free");
+    let staged = lock.staging().expect("a writable directory").join(GENESIS);
+    fs::write(staged, "no genesis").expect("a writable directory");
+    let new = network.description().clone();
+    network.commit(&lock, new).await.expect_err("the genesis is not valid");
+    assert!(!network.has_pending_change());
+    assert_eq!(fs::read(network.genesis_path()).expect("a genesis"), genesis);
+}
