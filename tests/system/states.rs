@@ -147,3 +147,39 @@ pub(crate) fn printed(net: &NetDir, command: &str) -> String {
     assert!(output.status.success(), "{command}: {output:?}");
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
+
+/// Two copies of one network stand for the sides of a partition that have both decided.
+#[test]
+fn final_blocks_that_conflict_at_different_heights_are_a_violation() {
+    let [net, copy] = [NetDir::new(), NetDir::new()];
+    net.up("--nodes 2 --consensus raft --validators 1 --mine on-demand");
+    net.run("down");
+    copy.up(&format!("--copy-of {}", net.path.display()));
+    let pay = |net: &NetDir, to: &str| {
+        net.run(&format!("tx send --from alice --to {to} --amount 1"));
+        net.run("mine");
+    };
+    pay(&copy, "bob");
+    copy.run("down");
+    net.up("");
+    net.run("fault partition peer2");
+    net.run("fault crash peer2");
+    for _ in 0..2 {
+        pay(&net, "carol");
+    }
+    for log in ["peer2/data/store.log0", "peer2/data/store.log1"] {
+        fs::remove_file(net.path.join(log)).expect("a killed node has it");
+    }
+    let store = "peer2/data/store.redb";
+    fs::copy(copy.path.join(store), net.path.join(store)).expect("a closed store");
+    net.run("fault restart peer2");
+
+    let status = synod_in(&net.path, &["status"]);
+    let shown = String::from_utf8_lossy(&status.stdout);
+    assert!(shown.contains("conflicting blocks at height 1"), "{shown}");
+    assert_eq!(status.status.code(), Some(5));
+    for command in ["wallet balance bob", "node add"] {
+        let shown = printed(&net, command);
+        assert!(shown.contains("safety is violated"), "{command}: {shown}");
+    }
+}

@@ -137,7 +137,7 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
     };
     let tree = BlockTree::of(&peers, args.depth.or(args.limit).unwrap_or(LIMIT)).await?;
     let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();
-    let fork = Fork::find(&Vec::from_iter(peers.iter().map(|peer| &peer.status)));
+    let fork = Fork::among(&Vec::from_iter(&peers)).await;
     let value = json!({ "tips": tips, "nodes": tree.blocks() });
     let eras = peers[0].eras().await?;
     Ok(show(context, value, &eras, fork.as_ref(), || tree::draw(&tree, &eras)))

@@ -237,7 +237,7 @@ pub(super) async fn snapshot(
 /// The side on which the command acts. Warns if its nodes show a fork.
 async fn side_of(network: &Network) -> Result<Side, CommandError> {
     let side = network.side().await?;
-    violation::warn(side.fork().as_ref());
+    violation::warn(side.fork().await.as_ref());
     Ok(side)
 }
 

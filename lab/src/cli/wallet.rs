@@ -214,8 +214,7 @@ async fn balance(
     let mut wallets = Vec::new();
     if all {
         let mut peers = context.reach_all().await?;
-        let statuses = Vec::from_iter(peers.iter().flatten().map(|peer| &peer.status));
-        violation::warn(Fork::find(&statuses).as_ref());
+        violation::warn(Fork::among(&Vec::from_iter(peers.iter().flatten())).await.as_ref());
         // Light clients have no balances.
         peers.retain(|peer| peer.as_ref().map_or(true, |peer| !peer.status.light));
         for Named { wallet, address } in named {

@@ -1,12 +1,46 @@
-//! Finds conflicting commits that no two certificates prove, in the statuses of nodes.
+//! Finds conflicting commits that no two certificates prove.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use futures::future::join_all;
+use synod_collections::Collect;
 use synod_consensus::engine;
 use synod_ledger::{BlockId, Height};
-use synod_node::api::types::Status;
+use synod_node::api::client::Client;
+use synod_node::api::types::{BlockRef, Status};
+use tokio::time::timeout;
 
-/// A sentence that names conflicting commits of honest nodes, if there are any.
+/// Like [`find`], and also compares final blocks of different heights. For that it asks the node
+/// with the highest one for its chain, on which all others must be.
+pub(crate) async fn find_among(nodes: &[(&Client, &Status)]) -> Option<String> {
+    if let Some(conflict) = find(nodes.iter().map(|(_, status)| *status)) {
+        return Some(conflict);
+    }
+    let era = |status: &Status| status.era.as_ref().map(|era| era.number);
+    let last_final = |status: &Status| status.last_final.as_ref().map(|it| (it.height, it.id));
+    let honest = || nodes.iter().filter(|(_, status)| status.adversary.is_none());
+    let (client, highest) = honest().max_by_key(|(_, status)| (era(status), last_final(status)))?;
+    let mut lower: BTreeMap<(Height, BlockId), Vec<&str>> = BTreeMap::new();
+    // A switch may have dropped the final block of a node that has not entered the new era.
+    for (_, status) in honest().filter(|(_, status)| era(status) == era(highest)) {
+        if let Some(block) = last_final(status).filter(|it| Some(*it) != last_final(highest)) {
+            lower.entry(block).or_default().push(&status.name);
+        }
+    }
+    let checks = lower.into_iter().map(async |((height, id), names)| {
+        let headers =
+            timeout(ANSWER_TIME_MAX, client.headers(BlockRef::Height(height))).await.ok()?.ok()?;
+        let other = headers.iter().find(|header| header.is_final && header.id != id)?;
+        Some(describe(height, &[(id, names), (other.id, vec![&*highest.name])].collect_map()))
+    });
+    join_all(checks).await.into_iter().flatten().next()
+}
+
+/// The node has just sent its status. Commands must not hang if it stops answering then.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A sentence that names conflicting commits of honest nodes, if their statuses show any.
 ///
 /// Each node's word about its own commits is compared first. That also finds what no validator can
 /// know: a conflict across a partition, or with a single other validator, which might be Byzantine.
@@ -34,9 +68,13 @@ fn compare(statuses: &[&Status]) -> Option<String> {
         }
     }
     let (height, blocks) = heights.into_iter().find(|(_, blocks)| blocks.len() > 1)?;
+    Some(describe(height, &blocks))
+}
+
+fn describe(height: Height, blocks: &BTreeMap<BlockId, Vec<&str>>) -> String {
     let parts = blocks.iter().map(|(block, names)| format!("{block} by {}", names.join(", ")));
     let parts = Vec::from_iter(parts).join("; ");
-    Some(format!("nodes have committed conflicting blocks at height {height}: {parts}"))
+    format!("nodes have committed conflicting blocks at height {height}: {parts}")
 }
 
 /// Under a probabilistic protocol, a commit without a certificate can still lose.

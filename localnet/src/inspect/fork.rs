@@ -1,4 +1,4 @@
-//! Finds out from the statuses of nodes whether safety is violated.
+//! Finds out whether safety is violated.
 
 use synod_ledger::Height;
 use synod_node::api::types::Status;
@@ -6,6 +6,7 @@ use synod_node::api::types::Status;
 use crate::error::LocalnetError;
 use crate::inspect::conflicts;
 use crate::inspect::status::SafetyViolation;
+use crate::nodes::reach::ReachablePeer;
 
 /// A violation of safety: honest nodes have decided on blocks that conflict.
 #[derive(Clone, Debug, PartialEq)]
@@ -18,8 +19,18 @@ pub enum Fork {
 }
 
 impl Fork {
-    /// The fork that these statuses show, if there is one.
-    pub fn find(statuses: &[&Status]) -> Option<Self> {
+    /// The fork that these nodes showed when they were reached, if there is one.
+    pub async fn among(peers: &[&ReachablePeer]) -> Option<Self> {
+        if let Some(violation) = SafetyViolation::find(peers.iter().map(|peer| &peer.status)) {
+            return Some(Self::Proven(violation));
+        }
+        let nodes = Vec::from_iter(peers.iter().map(|peer| (&peer.client, &peer.status)));
+        conflicts::find_among(&nodes).await.map(Self::Unproven)
+    }
+
+    /// The fork that these statuses show by themselves. Final blocks of different heights cannot
+    /// be compared so.
+    pub(crate) fn find(statuses: &[&Status]) -> Option<Self> {
         let proven = SafetyViolation::find(statuses.iter().copied()).map(Self::Proven);
         proven.or_else(|| conflicts::find(statuses.iter().copied()).map(Self::Unproven))
     }

@@ -125,7 +125,9 @@ impl Network {
         let answering = Vec::from_iter(answering.map(|(index, _)| index));
         let (faults, joined) = join(self.first_faults(&answering), self.joined(&answering)).await;
         let tip = common_tip(&peers);
-        let conflict = conflicts::find(reported(&peers));
+        let clients = Vec::from_iter(answering.iter().map(|index| self.client(*index)));
+        let nodes = Vec::from_iter(clients.iter().zip(reported(&peers)));
+        let conflict = conflicts::find_among(&nodes).await;
         NetworkStatus {
             chain_id: self.description().chain.id.clone(),
             consensus: self.description().chain.consensus,
@@ -237,7 +239,7 @@ impl NetworkStatus {
 
     /// That violation, or else the conflicting commits of the nodes.
     pub fn fork(&self) -> Option<Fork> {
-        Fork::find(&Vec::from_iter(reported(&self.peers)))
+        self.violation().map(Fork::Proven).or_else(|| self.conflict.clone().map(Fork::Unproven))
     }
 }
 

@@ -119,7 +119,7 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
     }
     let side = sides.iter().filter(|side| side.contains(&index)).flatten();
     let side = side.map(|index| answers[*index].peer.name.clone()).collect();
-    let fork = Fork::find(&Vec::from_iter(answers.iter().map(|answer| &answer.peer.status)));
+    let fork = Fork::among(&Vec::from_iter(answers.iter().map(|answer| &answer.peer))).await;
     peer.choice = Some(Arc::new(Choice { candidates, side, fork }));
     Ok(peer)
 }

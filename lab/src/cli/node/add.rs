@@ -16,6 +16,7 @@ use super::set::mining;
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::violation;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{warn_once, write_remark};
@@ -95,6 +96,7 @@ async fn add(
     request: &NewNodes,
     limit: Duration,
 ) -> Result<AddReport, CommandError> {
+    violation::warn(network.status().await.fork().as_ref());
     let step = if network.is_changing() { "waiting for another command" } else { "starting" };
     let spinner = context.shell.spinner(step);
     let before = network.record_census().await;

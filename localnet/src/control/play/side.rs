@@ -94,8 +94,8 @@ impl Side {
     }
 
     /// The fork that its nodes showed when they were reached, if there is one.
-    pub fn fork(&self) -> Option<Fork> {
-        Fork::find(&Vec::from_iter(self.peers.iter().map(|peer| &peer.status)))
+    pub async fn fork(&self) -> Option<Fork> {
+        Fork::among(&Vec::from_iter(&self.peers)).await
     }
 
     /// Whether the node called `name` is on it.
