@@ -13,7 +13,7 @@ use super::outputs::Outputs;
 use super::violation;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{Shell, warn_once};
+use crate::shell::{Shell, warn_once, write_remark};
 
 /// The context that a command runs in.
 pub(super) struct Context {
@@ -46,6 +46,11 @@ impl Context {
     pub(super) fn network(&self) -> Result<Network, CommandError> {
         process::raise_open_files(); // Some commands connect to every node at once.
         let mut network = Network::open(&self.dir, &program()?)?;
+        match network.complete_abandoned_files() {
+            Ok(false) => {}
+            Ok(true) => write_remark("note", "completed the change of an interrupted command"),
+            Err(error) => warn_once([format!("an interrupted change is not complete: {error}")]),
+        }
         network.follow_nodes();
         warn_once(network.ignored_settings());
         Ok(network)

@@ -52,6 +52,19 @@ fn up_completes_a_committed_switch_whichever_files_have_moved() {
     }
 }
 
+#[test]
+fn after_a_switch_was_killed_behind_its_commit_point_commands_tell_the_new_era() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --consensus raft");
+    crash_at(&net, "switch tendermint", "change/committed");
+    let status = net.run("status");
+    assert_eq!((&status["era"], &status["consensus"]), (&2.into(), &"tendermint".into()));
+    assert_eq!(net.run("validator list")["engine"], "tendermint");
+    net.up("");
+    assert_eq!(era(&net), 2);
+    confirm(&net);
+}
+
 #[tokio::test]
 async fn two_switches_take_turns_and_ctrl_c_leaves_the_nodes_running() {
     let net = NetDir::new();

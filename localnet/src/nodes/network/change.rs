@@ -10,7 +10,7 @@
 //!
 //! The steps after the commit point can be repeated. The next command that changes or starts nodes
 //! completes an interrupted change if it was committed, and discards it otherwise. It also repeats
-//! step 5 if a machine that has missed it answers.
+//! step 5 if a machine that has missed it answers. Any other command completes steps 3 and 4.
 
 mod lock;
 #[cfg(test)]
@@ -119,6 +119,25 @@ impl Network {
             self.recover().await?;
         }
         Ok(())
+    }
+
+    /// Completes the files of a change whose command was killed behind its commit point, so that a
+    /// command which only reads describes the network that `synod up` would start.
+    /// Returns whether there was one.
+    pub fn complete_abandoned_files(&mut self) -> Result<bool, LocalnetError> {
+        if !self.has_pending_change() {
+            return Ok(false);
+        }
+        let Some(lock) = ChangeLock::if_free(&self.dir)? else { return Ok(false) };
+        // Its command may have ended just now.
+        let is_abandoned = self.has_pending_change();
+        self.reload()?;
+        if is_abandoned {
+            // By this folder, the next command that changes nodes knows that step 5 is left.
+            lock.staging()?;
+            self.apply_pending()?;
+        }
+        Ok(is_abandoned)
     }
 
     fn has_unfinished_change(&self) -> bool {
