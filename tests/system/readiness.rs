@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::process::Command;
 
-use crate::outside::NetDir;
+use crate::outside::{NetDir, get};
 use crate::support::{Running, program, synod_in, wait};
 
 #[test]
@@ -19,6 +19,18 @@ fn every_overlay_finds_an_item_right_after_a_start_and_after_each_kind_of_restar
     net.run("down");
     net.run("up --detach");
     net.run("find drawing");
+}
+
+#[test]
+fn restarted_nodes_are_connected_to_their_side_when_the_command_returns() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 4 --consensus pbft");
+    let peers = || Vec::from_iter(apis.iter().map(|api| get(api, "/v1/status")["peers"].clone()));
+    net.run("fault restart all");
+    assert_eq!(peers(), [3; 4]);
+    net.run("fault partition peer4");
+    net.run("fault restart all");
+    assert_eq!(peers(), [2, 2, 2, 0]);
 }
 
 #[test]

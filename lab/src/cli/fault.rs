@@ -19,7 +19,7 @@ use super::absent;
 use super::context::Context;
 use super::machines::warn_of_silent;
 use super::status::clock_lead_line;
-use super::up::wait_for_leader;
+use super::up::wait_back;
 use crate::error::CommandError;
 use crate::hints::LOST_DISK;
 use crate::shell::{render, write_remark};
@@ -411,8 +411,7 @@ async fn restart(
     let indices = network.parse_peers(peers)?;
     let bar = context.shell.spinner("restarting");
     network.restart(&indices, timeout).await?;
-    wait_for_leader(network, timeout).await;
-    super::overlay::warn_unformed(&network.wait_rejoined(&indices, timeout).await);
+    wait_back(network, &indices, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
     warn_of_lost_disks(network, &indices).await;

@@ -352,6 +352,12 @@ pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
     fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
 }
 
+/// Whether a node has faults beside cuts, which may keep it from connecting for any time.
+pub(crate) fn are_more_than_cuts(faults: &Faults) -> bool {
+    let Faults { cut, notice_ms, resting, .. } = faults.clone();
+    *faults != Faults { cut, notice_ms, resting, ..Faults::default() }
+}
+
 /// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
 /// nodes by their indices in `peers`.
 pub(crate) fn linked<'a>(

@@ -153,7 +153,7 @@ impl Nodes {
     }
 
     /// The names of these nodes as commands take them, such as `peer1,peer3`.
-    pub(crate) fn list(&self, indices: &[usize]) -> String {
+    pub fn list(&self, indices: &[usize]) -> String {
         Vec::from_iter(indices.iter().map(|index| self[*index].name.as_str())).join(",")
     }
 

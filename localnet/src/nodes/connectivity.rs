@@ -106,6 +106,29 @@ impl Network {
         }
     }
 
+    /// Waits until restarted nodes are connected to the running nodes that no partition separates
+    /// from them. Returns those that are not in time. Nodes with other faults are left out, because
+    /// a delay or a loss may keep them from connecting for any time.
+    pub async fn wait_reconnected(&self, indices: &[usize], limit: Duration) -> Vec<usize> {
+        let deadline = Instant::now() + limit.min(RECONNECT_TIME_MAX);
+        loop {
+            let mut cuts = self.cuts(&self.ready(&self.indices())).await;
+            cuts.retain(|_, faults| !faults::are_more_than_cuts(faults));
+            let restarted = indices.iter().filter(|index| cuts.contains_key(index));
+            let mut isolated = Vec::new();
+            for peer in join_all(restarted.map(|index| self.connections(*index))).await {
+                let linked = faults::linked(self.nodes(), &cuts, peer.index);
+                if peer.others.len() < linked.take(CONNECTIONS_MIN).count() {
+                    isolated.push(peer.index);
+                }
+            }
+            if isolated.is_empty() || Instant::now() >= deadline {
+                return isolated;
+            }
+            tokio::time::sleep(POLL.max(POLL_PER_PEER * cuts.len() as u32)).await;
+        }
+    }
+
     /// Waits until a node of a scenario is connected to its neighbours among `others`.
     pub(crate) async fn wait_linked(
         &self,
@@ -182,6 +205,8 @@ struct Tip {
 /// The minimum number of connections of each peer. A random graph in which each node has three
 /// neighbours is almost always connected.
 pub(crate) const CONNECTIONS_MIN: usize = 3;
+/// A node may never find the others, for example if it has lost their addresses with its store.
+const RECONNECT_TIME_MAX: Duration = Duration::from_secs(20);
 /// The interval between requests to the nodes.
 const POLL: Duration = Duration::from_millis(200);
 /// In a large network the interval is longer, so that the requests do not slow the nodes down.

@@ -87,8 +87,7 @@ impl NodeState {
 
     /// Whether it has faults beside cuts, which may keep it from connecting for any time.
     pub(super) fn is_impaired(&self) -> bool {
-        let Faults { cut, notice_ms, resting, .. } = self.folder.faults.clone();
-        self.folder.faults != Faults { cut, notice_ms, resting, ..Faults::default() }
+        faults::are_more_than_cuts(&self.folder.faults)
     }
 }
 

@@ -15,6 +15,7 @@ use synod_node::config::{load_genesis, parse_hash_rate};
 use super::report::{NodeReport, names};
 use crate::cli::context::Context;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::up::wait_back;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{warn_once, write_remark};
@@ -60,6 +61,14 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
     let nodes = args.nodes.join(",");
     let setting = async { Ok(network.set_nodes(&nodes, &change, RESTART_TIMEOUT).await?) };
     let changed = unless_interrupted(setting).await?;
+    if !changed.restarted.is_empty() {
+        let waiting = async {
+            wait_back(&network, &changed.restarted, RESTART_TIMEOUT).await;
+            Ok(())
+        };
+        // The change is made, so a signal only ends the wait.
+        let _ = unless_interrupted(waiting).await;
+    }
     spinner.finish_and_clear();
     warn_once(changed.stale.iter().map(ToString::to_string));
     if args.hash_rate.is_some() && network.description().total_hash_rate() == 0 {

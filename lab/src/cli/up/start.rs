@@ -88,3 +88,15 @@ pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) 
         write_remark("warning", &format!("{error}; transactions stay pending until there is one"));
     }
 }
+
+/// Waits until restarted nodes have their connections, a leader and their overlays, or warns of
+/// what they lack.
+pub(in crate::cli) async fn wait_back(network: &Network, restarted: &[usize], limit: Duration) {
+    let isolated = network.wait_reconnected(restarted, limit).await;
+    if !isolated.is_empty() {
+        let names = network.nodes().list(&isolated);
+        write_remark("warning", &format!("too few connections yet at {names}; see `synod peers`"));
+    }
+    wait_for_leader(network, limit).await;
+    overlay::warn_unformed(&network.wait_rejoined(restarted, limit).await);
+}
