@@ -122,8 +122,9 @@ pub enum Failure {
     /// None of the queried nodes has the value.
     #[error("not found on any queried node")]
     NotFound,
-    /// No queried node answered in time.
-    #[error("no queried node answered in time")]
+    /// A step got no answer in time. Earlier ones may have, as when a DHT returns the record of a
+    /// holder that has crashed.
+    #[error("a node that was needed did not answer in time")]
     Silence,
     /// Only `got` replicas answered, and the request requires `expected`.
     #[error("{got} replicas answered, but {expected} are required")]

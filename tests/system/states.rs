@@ -183,3 +183,16 @@ fn final_blocks_that_conflict_at_different_heights_are_a_violation() {
         assert!(shown.contains("safety is violated"), "{command}: {shown}");
     }
 }
+
+#[test]
+fn a_search_whose_holder_has_crashed_does_not_say_that_nobody_answered() {
+    let net = NetDir::new();
+    net.up("--nodes 5 --seed 7 --dht chord");
+    let file = net.path.with_file_name("song.txt");
+    fs::write(&file, "la la la").expect("a writable folder");
+    net.run(&format!("put {} --peer peer2", file.display()));
+    net.run("fault crash peer2");
+    let output = synod_in(&net.path, &["find", "--name", "song.txt", "--peer", "peer1"]);
+    let shown = String::from_utf8_lossy(&output.stdout);
+    assert!(shown.contains("chord: a node that was needed did not answer"), "{shown}");
+}
