@@ -6,6 +6,7 @@
 
 mod blocks;
 mod error;
+mod future;
 mod liveness;
 mod pause;
 mod pending;

@@ -2,6 +2,8 @@
 
 #[path = "eras/attacks.rs"]
 mod attacks;
+#[path = "eras/clocks.rs"]
+mod clocks;
 #[path = "eras/commands.rs"]
 mod commands;
 #[path = "eras/guests.rs"]

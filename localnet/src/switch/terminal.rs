@@ -9,6 +9,7 @@ use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
+use super::future::Objection;
 use super::plan::Plan;
 use super::stores::{StoreAnswer, StoreTask};
 use super::{SwitchError, quorum};
@@ -78,11 +79,12 @@ impl Stores {
         self.nodes.iter().copied().zip(&self.summaries)
     }
 
-    /// The best block of the honest nodes, or the one that the user has chosen.
+    /// The best block of the honest nodes that those which go on accept, or the one that the user
+    /// has chosen.
     pub(super) fn choose_terminal(
         &self,
         network: &Network,
-        plan: &Plan,
+        plan: &mut Plan,
         at: Option<&str>,
     ) -> Result<Terminal, SwitchError> {
         let has_blocks =
@@ -98,9 +100,23 @@ impl Stores {
         if let Some(text) = at {
             let chosen = eras::choose_terminal(&plan.old, stores, Some(find_block(stores, text)?));
             let chosen = chosen.map_err(|error| self.explain(network, error))?;
-            return check_choice(stores, &chosen, best.err()).map(|()| chosen);
+            check_choice(stores, &chosen, best.err())?;
+            if let Some(objection) = Objection::find(plan, &self.nodes, stores, &chosen) {
+                plan.warnings.push(objection.kept_warning(network.nodes(), &chosen));
+            }
+            return Ok(chosen);
         }
-        let best = best.map_err(|error| self.explain(network, error))?;
+        let mut best = best.map_err(|error| self.explain(network, error))?;
+        if let Some(objection) = Objection::find(plan, &self.nodes, stores, &best) {
+            if !plan.is_scheduled
+                && let Some(alternative) = objection.alternative(plan, stores, &best)
+            {
+                plan.warnings.push(objection.dropped_warning(network.nodes(), &best));
+                best = alternative;
+            } else {
+                plan.warnings.push(objection.kept_warning(network.nodes(), &best));
+            }
+        }
         let reason = match self.unreadable.iter().find(|(index, _)| plan.nodes[index].is_honest) {
             Some((index, error)) => format!(
                 "the store of {} may have a final block, but cannot be read: {error}",

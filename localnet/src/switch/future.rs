@@ -1,0 +1,122 @@
+//! Keeps a block from the future from ending an era.
+//!
+//! A node whose clock is ahead can have the heaviest branch, which the others refuse. If a switch
+//! made that branch final, they could make no block until their clocks had caught up.
+
+use std::slice;
+use std::time::Duration;
+
+use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
+use synod_ledger::Height;
+use synod_machine::Time;
+
+use super::plan::Plan;
+use crate::control::episode::now_unix_ms;
+use crate::description::Nodes;
+
+/// The nodes that go on after a switch, and for whose clocks a terminal block is in the future.
+pub(super) struct Objection {
+    nodes: Vec<usize>,
+    /// The latest time that all of them accept.
+    time_max: Time,
+    /// Whether at least half of the honest full nodes that go on would refuse its branch. A node
+    /// that follows blocks from the future itself does not count.
+    prevails: bool,
+}
+
+impl Objection {
+    /// `None` if all accept the block. `stores` are those from which it was chosen, and `owners`
+    /// their nodes.
+    pub(super) fn find(
+        plan: &Plan,
+        owners: &[usize],
+        stores: &[StoreSummary],
+        terminal: &Terminal,
+    ) -> Option<Self> {
+        // Blocks on demand have no rule against the future.
+        let early_max = plan.old.rule().early_max().filter(|_| !plan.old.genesis().is_play())?;
+        let mut going_on = 0;
+        let mut refusing = 0;
+        let mut nodes = Vec::new();
+        let mut time_max = terminal.time;
+        for (index, store) in owners.iter().zip(stores) {
+            if store.is_light() || !plan.starting.contains(index) {
+                continue;
+            }
+            going_on += 1;
+            let latest = clock_of(plan, *index) + early_max;
+            if terminal.time > latest {
+                nodes.push(*index);
+                time_max = time_max.min(latest);
+                if !has_tip_after(plan, store, latest) {
+                    refusing += 1;
+                }
+            }
+        }
+        let prevails = 2 * refusing >= going_on;
+        (!nodes.is_empty()).then_some(Self { nodes, time_max, prevails })
+    }
+
+    /// The block to take in place of `refused`: the tip of a node whose chain is not ahead, or the
+    /// last block of the refused branch that is not, whichever is higher. `None` if the objection
+    /// does not prevail, or if that would drop a final block.
+    pub(super) fn alternative(
+        &self,
+        plan: &Plan,
+        stores: &[StoreSummary],
+        refused: &Terminal,
+    ) -> Option<Terminal> {
+        if !self.prevails {
+            return None;
+        }
+        let at = |id| choose_terminal(&plan.old, stores, Some(id)).ok();
+        let holder = &stores[*refused.holders.first()?];
+        let heights = Vec::from_iter(plan.old.era_block().height().0..refused.height.0);
+        let at_height = |height: u64| at(holder.block_at(Height(height))?);
+        let accepted = heights
+            .partition_point(|it| at_height(*it).is_some_and(|block| block.time <= self.time_max));
+        let ancestor = at_height(*heights[..accepted].last()?)?;
+
+        let mut others = stores.to_vec();
+        others.retain(|store| !has_tip_after(plan, store, self.time_max));
+        let tip = choose_terminal(&plan.old, &others, None).ok().and_then(|best| at(best.id));
+        let terminal = tip.filter(|tip| tip.height >= ancestor.height).unwrap_or(ancestor);
+        (terminal.dropped_final == 0).then_some(terminal)
+    }
+
+    /// The warning if the block is left out.
+    pub(super) fn dropped_warning(&self, names: &Nodes, refused: &Terminal) -> String {
+        format!(
+            "blocks up to height {} are dropped, because they are ahead of the clocks of {}",
+            refused.height,
+            names.list(&self.nodes)
+        )
+    }
+
+    /// The warning if the block ends the era all the same.
+    pub(super) fn kept_warning(&self, names: &Nodes, terminal: &Terminal) -> String {
+        let wait = Duration::from_secs(terminal.time.since(self.time_max).as_secs() + 1);
+        format!(
+            "block {} is ahead of the clocks of {}, which may make and accept no block for {}; \
+             `synod fault clock` sets a clock, and `synod reset` begins a new chain",
+            terminal.height,
+            names.list(&self.nodes),
+            humantime::format_duration(wait)
+        )
+    }
+}
+
+fn has_tip_after(plan: &Plan, store: &StoreSummary, time: Time) -> bool {
+    let tip = choose_terminal(&plan.old, slice::from_ref(store), Some(store.tip().0));
+    tip.is_ok_and(|tip| tip.time > time)
+}
+
+/// The chain's time at a node. A clock that is behind counts as right, because that node would
+/// refuse even the blocks on which all others agree.
+fn clock_of(plan: &Plan, index: usize) -> Time {
+    let now_ms = now_unix_ms();
+    let error = plan.nodes[&index].folder.faults.clock;
+    let ahead_ms = error.map_or(0.0, |error| error.ahead_ms_at(now_ms as f64)).max(0.0) as u64;
+    let clock_ms = now_ms.saturating_add(ahead_ms);
+    Time::from_millis(clock_ms.saturating_sub(plan.old.genesis().time_unix_ms))
+}
