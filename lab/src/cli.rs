@@ -34,6 +34,7 @@ mod play;
 mod protocols;
 mod reset;
 mod scenario;
+mod shares;
 pub(crate) mod signals;
 mod sim;
 mod slow_build;

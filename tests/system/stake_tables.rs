@@ -12,6 +12,7 @@ use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::eras::assert_refused;
 use crate::outside::{NetDir, list};
+use crate::states::printed;
 use crate::support::synod_in;
 
 const TABLE: &str = "stake,region,city\n100M,eu-west-1,Cork\n50M,us-east-1,Rome\n\
@@ -129,4 +130,23 @@ fn real_nodes_take_tables_and_formulas_and_status_shows_their_stakes() {
     assert_refused(&net, &format!("switch jolteon {table}=2"), "in their regions");
     net.run("switch jolteon --validators 2 --param stakes=zipf");
     assert_eq!(stakes(&net), json!([100_000_000, 50_000_000, null]));
+}
+
+#[test]
+fn commands_that_set_stakes_tell_the_scale_the_shares_and_the_order() {
+    let net = NetDir::new();
+    let file = net.path.with_file_name("stakes.csv");
+    fs::write(&file, "stake\n32.5\n32.5\n").expect("a writable directory");
+    let up = "up --detach --consensus tendermint --nodes 3 --validators 2 --param stakes=";
+    for (command, expected) in [
+        (format!("{up}{}", file.display()), ["multiplied by 10\n", "peer1 50 %, peer2 50 %."]),
+        ("validator add peer3 --stake 350".to_owned(), ["peer2 32.5 %", "peer3 35 %."]),
+        (
+            "switch --validators peer3,peer1 --param stakes=[3,1]".to_owned(),
+            ["warning: `stakes` go to peer1", "peer1 75 %, peer3 25 %."],
+        ),
+    ] {
+        let shown = printed(&net, &command);
+        assert!(expected.iter().all(|text| shown.contains(text)), "{command}: {shown}");
+    }
 }

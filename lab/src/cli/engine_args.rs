@@ -15,7 +15,7 @@ use synod_scenario::input;
 
 use super::choices;
 use crate::error::CommandError;
-use crate::shell::warn_once;
+use crate::shell::{warn_once, write_remark};
 use crate::units;
 
 /// The options for an engine.
@@ -142,6 +142,11 @@ pub(super) fn read_stakes_in(
     let read = |name: &str| input::read_data(&folder.join(name));
     let table = read_stake_table(params, &read).map_err(CommandError::usage)?;
     warn_once(table.warnings);
+    if table.exponent != 0 {
+        let how = if table.exponent > 0 { "multiplied" } else { "divided" };
+        let factor = format!("1{}", "0".repeat(table.exponent.unsigned_abs() as usize));
+        write_remark("note", &format!("the stakes of the table are {how} by {factor}"));
+    }
     Ok(table.regions)
 }
 

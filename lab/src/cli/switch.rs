@@ -15,7 +15,7 @@ use super::context::Context;
 use super::engine_args::{EngineArgs, fields, pace, pace_warning};
 use super::signals::{is_interrupted, unless_interrupted};
 use super::validator::Quorum;
-use super::{choices, up};
+use super::{choices, shares, up};
 use crate::error::CommandError;
 use crate::shell::{short, warn_once, write_remark};
 use crate::units::{self, format_duration};
@@ -124,7 +124,11 @@ pub(super) async fn execute(
     let switched = result.inspect_err(|_| note_era(&network, old_era))?;
     warn_once(&switched.warnings);
     warn_once(pace_warning(network.description(), request.block_time));
-    context.shell.result(&switched, || text(&network, &switched));
+    let mut lines = vec![text(&network, &switched)];
+    if request.sets_stakes() {
+        lines.extend(shares::line(&network.status_with_stakes().await));
+    }
+    context.shell.result(&switched, || lines.join("\n"));
     Ok(())
 }
 

@@ -118,6 +118,7 @@ impl Plan {
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
+        plan.warnings.extend(request.order_warning(network));
         Ok(plan)
     }
 

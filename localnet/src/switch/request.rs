@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use synod_collections::SharedSort as _;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{EngineType, Makers, params_of};
 use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
@@ -93,6 +94,26 @@ impl From<&Switch> for SwitchRequest {
 }
 
 impl SwitchRequest {
+    /// Whether it gives some node a stake, or adds a validator, which gets a default one.
+    pub fn sets_stakes(&self) -> bool {
+        self.params.contains_key(STAKES) || matches!(self.validators, ValidatorChange::Add { .. })
+    }
+
+    /// The warning if stakes and nodes are listed in different orders. Stakes go to the nodes in
+    /// the order of their numbers, as released commands expect.
+    pub(super) fn order_warning(&self, network: &Network) -> Option<String> {
+        let ValidatorChange::List(list) = &self.validators else { return None };
+        self.params.get(STAKES)?;
+        let listed = list.split(',').filter_map(|name| network.parse_peers(name).ok()).flatten();
+        let mut listed = Vec::from_iter(listed);
+        if listed.is_sorted() {
+            return None;
+        }
+        listed.shared_sort();
+        let names = network.nodes().list(&listed);
+        Some(format!("`stakes` go to {names} in this order, not in that of `--validators`"))
+    }
+
     /// The engine of the next era.
     pub(super) fn engine(&self, current: Consensus) -> Result<Consensus, LocalnetError> {
         let named = self.action.as_ref().and_then(|action| action.engine.as_deref());

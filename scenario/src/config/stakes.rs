@@ -23,6 +23,8 @@ pub(crate) const STAKES: &str = "stakes";
 /// What a table gives beside its stakes.
 #[derive(Clone, Debug, Default)]
 pub struct StakeTable {
+    /// The power of ten by which its numbers were multiplied, to make whole ones.
+    pub exponent: i32,
     /// The region of each validator, if the user has chosen a column for them.
     pub regions: Vec<String>,
     /// What the file has and is not used.
@@ -70,7 +72,7 @@ pub fn read_stake_table(
     let table = table.map_err(|it| error(it.to_string()))?;
     params.insert(STAKES.into(), table.stakes.into());
     let warnings = table.warnings.iter().map(|warning| format!("{path}: {warning}")).collect();
-    Ok(StakeTable { regions: table.regions, warnings })
+    Ok(StakeTable { exponent: table.exponent, regions: table.regions, warnings })
 }
 
 const FORMS: &str =

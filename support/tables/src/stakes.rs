@@ -17,6 +17,8 @@ pub struct Stakes {
     /// Whole numbers from 1 to a billion, in the order and the proportions of the rows. A table
     /// that is cut begins with its largest.
     pub stakes: Vec<u64>,
+    /// The power of ten by which the table's numbers were multiplied for that.
+    pub exponent: i32,
     /// The region of each, if the user has chosen a column for them.
     pub regions: Vec<String>,
     /// What the file has and is not used.
@@ -64,13 +66,14 @@ pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Stakes
     }
     let share = cut.map(|cut| cut.finish(&mut entries));
     entries.iter().try_for_each(Entry::check)?;
-    let (stakes, is_rounded) = whole_numbers(&Vec::from_iter(entries.iter().map(|it| it.stake)));
+    let WholeNumbers { stakes, exponent, is_rounded } =
+        whole_numbers(&Vec::from_iter(entries.iter().map(|it| it.stake)));
     let rounded = is_rounded
         .then(|| format!("the stakes are rounded to the first {DIGITS_MAX} digits of the largest"));
     let unused = unused.warning().map(|warning| warning + region_hint(&columns, choices));
     let warnings = [table.title_warning(), unused, share, rounded].into_iter().flatten().collect();
     let regions = entries.into_iter().filter_map(|entry| entry.region).collect();
-    Ok(Stakes { stakes, regions, warnings })
+    Ok(Stakes { stakes, exponent, regions, warnings })
 }
 
 /// The row of a validator.
@@ -230,7 +233,7 @@ fn open<'a>(text: &'a str, choices: Choices<'_>) -> Result<Table<'a>, TableError
 
 /// Multiplies numbers by one power of ten, so that they are whole and have at most [`DIGITS_MAX`]
 /// digits. Also returns whether any had to be rounded.
-fn whole_numbers(numbers: &[Number]) -> (Vec<u64>, bool) {
+fn whole_numbers(numbers: &[Number]) -> WholeNumbers {
     const POINT: usize = 39;
     let digits = |it: &Number| format!("{:0POINT$}{:038}", it.whole, it.fraction);
     let all: Vec<String> = numbers.iter().map(digits).collect();
@@ -242,5 +245,15 @@ fn whole_numbers(numbers: &[Number]) -> (Vec<u64>, bool) {
         let kept: u64 = digits[first..end].parse().expect("these are a few digits");
         (kept + u64::from(digits[end..].starts_with(|next| next >= '5'))).max(1)
     };
-    (all.iter().map(whole).collect(), last >= end)
+    WholeNumbers {
+        stakes: all.iter().map(whole).collect(),
+        exponent: end as i32 - POINT as i32,
+        is_rounded: last >= end,
+    }
+}
+
+struct WholeNumbers {
+    stakes: Vec<u64>,
+    exponent: i32,
+    is_rounded: bool,
 }

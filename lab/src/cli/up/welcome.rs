@@ -10,7 +10,7 @@ use synod_text::{counted, escape};
 
 use super::UpReport;
 use crate::cli::engine_args::pace;
-use crate::cli::{machines, violation};
+use crate::cli::{machines, shares, violation};
 
 pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) -> String {
     let description = network.description();
@@ -25,6 +25,9 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
     if let Some(era) = started.network.era {
         text +=
             &format!("It is in era {era}, with {}.\n", description.chain.consensus.about().name);
+    }
+    if started.created && description.chain.params.contains_key("stakes") {
+        text.extend(shares::line(&started.network).map(|line| line + "\n"));
     }
     let first = &network.nodes()[network.nodes().first()];
     text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());

@@ -112,3 +112,15 @@ fn wrong_cuts_and_missing_regions_are_refused() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn the_exponent_tells_how_the_numbers_were_scaled() {
+    for (text, stakes, exponent) in [
+        ("32\n40", [32, 40], 0),
+        ("32.5\n32.25", [3_250, 3_225], 2),
+        ("32000000000\n1000", [320_000_000, 10], -2),
+    ] {
+        let read = choosing("", text).expect("a table");
+        assert_eq!((read.stakes, read.exponent), (stakes.to_vec(), exponent));
+    }
+}
