@@ -209,7 +209,9 @@ async fn a_node_is_added_only_where_another_has_all_blocks() {
         wait("more blocks", async || get(&api, "/v1/status")["height"].as_u64() > Some(height))
             .await;
     }
-    wait("peer1 to prune", async || get(&api, "/v1/blocks/1")["error"]["code"] == "pruned").await;
+    let of_peer2 = node(&net, "peer2")["status"]["height"].as_u64().expect("a height");
+    let lacking = format!("/v1/blocks/{}", of_peer2 + 1);
+    wait("peer1 to prune", async || get(&api, &lacking)["error"]["code"] == "pruned").await;
     net.run("node set peer1 --hash-rate 0");
     let error = net.refuse("node add");
     assert!(error.contains("no running node on the side of peer1 has all blocks"), "{error}");
