@@ -33,8 +33,10 @@ impl Objection {
         stores: &[StoreSummary],
         terminal: &Terminal,
     ) -> Option<Self> {
-        // Blocks on demand have no rule against the future.
-        let early_max = plan.old.rule().early_max().filter(|_| !plan.old.genesis().is_play())?;
+        if plan.old.genesis().is_play() {
+            return None; // Blocks on demand have no rule against the future.
+        }
+        let early_max = plan.old.rule().early_max()?;
         let mut going_on = 0;
         let mut refusing = 0;
         let mut nodes = Vec::new();
