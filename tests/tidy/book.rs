@@ -13,19 +13,18 @@ use crate::{our_files, root};
 fn the_summary_lists_exactly_the_pages_of_the_book() {
     let docs = root().join("docs");
     let summary = docs.join("SUMMARY.md");
+    // The decisions are for contributors, and are no part of the book.
+    let decisions = docs.join("decisions");
     let pages: BTreeSet<PathBuf> = our_files("md")
         .into_iter()
         .map(|(path, _)| path)
-        .filter(|path| path.starts_with(&docs) && *path != summary)
+        .filter(|path| path.starts_with(&docs) && !path.starts_with(&decisions) && *path != summary)
         .collect();
 
     let text = fs::read_to_string(&summary).expect("the file can be read");
     let mut listed = BTreeSet::new();
     for event in Parser::new(&text) {
-        // A link without a target only groups the pages below it.
-        if let Event::Start(Tag::Link { dest_url, .. }) = event
-            && !dest_url.is_empty()
-        {
+        if let Event::Start(Tag::Link { dest_url, .. }) = event {
             listed.insert(docs.join(&*dest_url));
         }
     }
