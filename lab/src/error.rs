@@ -168,7 +168,7 @@ impl CommandError {
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { source, .. } if source.to_string().contains("links.regions") => {
-                "docs/how-to/run-a-scenario-on-real-nodes.md has the formats of latencies, \
+                "docs/reference/tables.md has the formats of latencies, \
                  under \"Your own measurements\""
             }
             Self::Scenario { .. } => "`synod sim schema` describes the fields of a scenario",

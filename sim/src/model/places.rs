@@ -36,7 +36,7 @@ pub struct Processor {
     pub verify: Span,
     /// To check an aggregate certificate, however many have signed it. Without effect unless
     /// `chain.certificates` is `aggregate`. The default is what the library blst takes for
-    /// BLS12-381 on an Intel Xeon (docs/how-to/simulate-a-network.md).
+    /// BLS12-381 on an Intel Xeon (docs/reference/models.md).
     pub verify_aggregate: Span,
     /// To make a signature.
     pub sign: Span,

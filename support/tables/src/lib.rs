@@ -5,7 +5,7 @@
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
 //! ways is an error, unless a release has read it: then it causes a warning, as what is left out
 //! does.
-//! `docs/how-to/bring-your-own-data.md` has the rules.
+//! `docs/reference/tables.md` has the rules.
 //!
 //! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
 //! of synod, and its names may change.
