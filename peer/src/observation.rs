@@ -2,7 +2,7 @@
 //! timers.
 //!
 //! Real nodes and the simulator describe their peers by the same [`Observation`]s, so that one page
-//! shows both. `docs/how-to/use-the-http-api.md` has their JSON.
+//! shows both. `docs/reference/events.md` has their JSON.
 
 use alloc::borrow::Cow;
 use alloc::format;

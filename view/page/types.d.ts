@@ -1,4 +1,4 @@
-// The records of docs/how-to/use-the-http-api.md, and what the page's modules share.
+// The records of docs/reference/events.md, and what the page's modules share.
 /// <reference types="uplot" />
 
 declare const d3: typeof import("d3-force");

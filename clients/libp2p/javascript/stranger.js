@@ -1,6 +1,6 @@
 /**
  * Joins a synod network with js-libp2p, pays one coin, and prints blocks until one contains the transaction.
- * The formats are those of docs/how-to/join-with-libp2p.md.
+ * The formats are those of docs/reference/libp2p.md.
  *
  * Usage: WALLET_SECRET=HEX npm start -- API RECEIVER
  */
