@@ -1,4 +1,4 @@
-//! The commands of `docs/how-to/write-an-engine.md`, in the crate of `synod new overlay whisper`.
+//! The commands of `docs/how-to/write-an-overlay.md`, in the crate of `synod new overlay whisper`.
 
 mod support;
 
