@@ -50,13 +50,16 @@ export function explorer({ model }) {
     const place = placeAt(location.hash, requests.signal);
     const before = placeAt(left, requests.signal);
     if (!place.view && !before.view) return;
-    field("find").value = place.view === "find" ? place.id : "";
+    // The event comes late, so a reader who has just left the explorer may be typing the next search.
+    const isTyping = !place.view && document.activeElement === field("find");
+    if (!isTyping) field("find").value = place.view === "find" ? place.id : "";
     visits.set(left, currentVisit());
     if (visits.size > VISITS_MAX) visits.delete([...visits.keys()][0]);
     document.body.classList.toggle("exploring", isExploring());
     if (!place.view) {
       document.title = networkTitle;
-      return goTo(visits.get(location.hash));
+      if (!isTyping) goTo(visits.get(location.hash));
+      return;
     }
     document.body.classList.remove("lecture");
     if (!before.view) part("leave-explorer").setAttribute("href", left || "#");

@@ -131,6 +131,20 @@ test("the keyboard alone follows a UTXO across a switch of the engine", async ()
   }
 });
 
+test("a search that begins while the explorer closes keeps its text and the focus", async () => {
+  await lookUp("alice");
+  await title("Wallet alice");
+  await page.evaluate(() => {
+    const closed = new Promise((resolve) => addEventListener("hashchange", resolve));
+    document.querySelector("#leave-explorer").click();
+    document.querySelector("#find").focus();
+    document.querySelector("#find").value = "da";
+    return closed.then(() => {});
+  });
+  assert.equal(await page.inputValue("#find:focus"), "da");
+  await page.keyboard.press("Escape");
+});
+
 test("a list keeps its page and the focus while the ledger changes, and a node that is down is named", async () => {
   await lookUp("dave");
   await title("Wallet dave");
