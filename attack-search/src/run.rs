@@ -11,6 +11,7 @@ use synod_scenario::measure::{LoggedTx, Measurement, Throughput};
 use synod_scenario::{ScenarioPlan, Trial, advance};
 use synod_sim::{RunStatus, World};
 
+use crate::attempt::Attempt;
 use crate::target::Target;
 use crate::{Goal, liveness};
 
@@ -29,8 +30,9 @@ pub(crate) enum Length {
 }
 
 impl Length {
-    /// Whether the outcome of a run is settled. Its moves end with `last_round`.
-    fn is_reached(self, target: &Target, world: &World<Trial>, last_round: u64) -> bool {
+    /// Whether the outcome of a run is settled.
+    fn is_reached(self, target: &Target, world: &World<Trial>, attempt: &Attempt) -> bool {
+        let last_round = attempt.last_round();
         let trial = world.experiment();
         let history = trial.history();
         let end_of =
@@ -49,7 +51,7 @@ impl Length {
             }
             Self::Whole => return false,
         };
-        has_passed || history.fork.is_some() || is_deadlocked(target, world)
+        has_passed || history.fork.is_some() || is_deadlocked(target, world, attempt)
     }
 }
 
@@ -61,10 +63,10 @@ fn may_become_notable(target: &Target, world: &World<Trial>) -> bool {
     })
 }
 
-fn is_deadlocked(target: &Target, world: &World<Trial>) -> bool {
+fn is_deadlocked(target: &Target, world: &World<Trial>, attempt: &Attempt) -> bool {
     let trial = world.experiment();
     let stall = trial.standstill(world.net());
-    stall.is_some_and(|it| it.length() > liveness::patience(target, trial.history().moves))
+    stall.is_some_and(|it| it.length() > liveness::patience(target, attempt, trial.history().moves))
 }
 
 /// What has happened in a run.
@@ -109,12 +111,12 @@ pub(crate) struct Failure {
 const EVENTS_PER_LOOK: u64 = 20;
 
 impl Run {
-    /// Runs a plan whose moves end with `last_round`. `None` if it is stopped.
+    /// Runs the plan of an attempt. `None` if it is stopped.
     pub(crate) fn of(
         target: &Target,
         plan: ScenarioPlan,
         length: Length,
-        last_round: u64,
+        attempt: &Attempt,
         events_max: u64,
         is_stopped: &AtomicBool,
     ) -> Option<Self> {
@@ -127,7 +129,7 @@ impl Run {
                 Err(broken) => break Some(broken.reason),
                 _ if is_stopped.load(Ordering::Relaxed) => return None,
                 Ok(status) if status != RunStatus::Paused => break None,
-                Ok(_) if length.is_reached(target, &world, last_round) => break None,
+                Ok(_) if length.is_reached(target, &world, attempt) => break None,
                 Ok(_) if world.net().stats().events > events_max => {
                     break Some(format!("the run has not ended after {events_max} events"));
                 }
@@ -142,7 +144,7 @@ impl Run {
         if has_ended && run.fork.is_none() {
             let stall = world.experiment().standstill(world.net());
             run.stall = stall.filter(|it| it.length() >= liveness::notable(target));
-            run.is_deadlock = is_deadlocked(target, &world);
+            run.is_deadlock = is_deadlocked(target, &world, attempt);
         }
         Some(run)
     }

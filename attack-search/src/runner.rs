@@ -125,7 +125,7 @@ impl<'a> Runner<'a> {
             let draw = |seed| attempt.scenario(&target.network, seed).draw_in(seed, &target.folder);
             // Some seeds may draw no topology. The search's own was checked.
             let plan = draw(seed).or_else(|_| draw(target.seed)).expect("the attempt is valid");
-            let run = Run::of(target, plan, length, attempt.last_round(), events_max, is_stopped)?;
+            let run = Run::of(target, plan, length, &attempt, events_max, is_stopped)?;
             Some((attempt, run))
         };
         _ = self.threads.run(attempts, work, |result| {

@@ -107,7 +107,7 @@ fn attack(
     let (scenario, effects) = match run.stall {
         Some(stall) => {
             let mut scenario = replay(target, found, false);
-            let patience = liveness::patience(target, &run.changes);
+            let patience = liveness::patience(target, attempt, &run.changes);
             scenario.stall_max = Some(Span::from_millis(patience.as_millis() as u64));
             (scenario, liveness::effects(run, stall))
         }

@@ -45,10 +45,7 @@ pub(crate) struct Habits {
 
 impl Target {
     pub(crate) fn new(search: &Search) -> Result<Self, SearchError> {
-        let mut network = search.network.clone();
-        if search.goal == Goal::Liveness {
-            network.stop.time = liveness::length_max(network.stop.time);
-        }
+        let network = search.network.clone();
         let plan = network.draw_in(search.seed, &search.folder)?;
         check_network(search, &plan).map_err(SearchError::Unsuitable)?;
         let chain = plan.chain;
@@ -77,6 +74,9 @@ impl Target {
         };
         if tolerates_lies || !is_byzantine {
             target.tolerated = target.faulty_count();
+        }
+        if search.goal == Goal::Liveness {
+            target.network.stop.time = liveness::length_max(&target, search.network.stop.time);
         }
         target.given = search.faulty;
         target.check_faulty().map_err(SearchError::Unsuitable)?;

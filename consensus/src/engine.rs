@@ -152,6 +152,16 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// The longest time that the validators take to get past so many `faulty` leaders in a row,
+    /// after their timeouts have grown while the network was `disturbed`. The swarm and the search
+    /// for deadlocks wait for a multiple of it.
+    ///
+    /// Without an answer, they assume that each leader costs twice the sum of the
+    /// [`leader_timeout`](Self::leader_timeout) and the disturbance.
+    fn failover_time(_: &Self::Rule, _faulty: u32, _disturbed: Duration) -> Option<Duration> {
+        None
+    }
+
     /// If blocks become [final](Self::finalized) later than they are made: the mean time from a
     /// transaction until it is final in theory, if there are no faults.
     fn time_to_finality(_: &Self::Rule) -> Option<Duration> {

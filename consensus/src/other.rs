@@ -229,6 +229,7 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
         now: Time,
     ) -> Result<(), HeaderError>;
     fn earliest_time(&self, tree: &BlockTree, parent: &BlockId) -> Time;
+    fn failover_time(&self, faulty: u32, disturbed: Duration) -> Option<Duration>;
     fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId>;
     fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool;
     fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64>;
@@ -287,6 +288,10 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn earliest_time(&self, tree: &BlockTree, parent: &BlockId) -> Time {
         E::earliest_time(&self.0, tree, parent)
+    }
+
+    fn failover_time(&self, faulty: u32, disturbed: Duration) -> Option<Duration> {
+        E::failover_time(&self.0, faulty, disturbed)
     }
 
     fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {

@@ -321,6 +321,16 @@ impl Rule {
         }
     }
 
+    /// See [`Engine::failover_time`].
+    #[doc(hidden)]
+    pub fn failover_time(&self, faulty: u32, disturbed: Duration) -> Option<Duration> {
+        match self {
+            Self::Other(rule) => rule.erased.failover_time(faulty, disturbed),
+            Self::Pbft(rule) => PbftEngine::failover_time(rule, faulty, disturbed),
+            Self::Pos(_) | Self::Pow(_) => None,
+        }
+    }
+
     /// See [`Engine::VOTERS_DECIDE`].
     pub fn voters_decide(&self) -> bool {
         match self {

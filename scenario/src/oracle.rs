@@ -12,6 +12,7 @@ mod eras;
 pub(crate) mod headers;
 mod model;
 pub(crate) mod partitions;
+mod pause;
 mod payments;
 mod run;
 mod scope;
@@ -34,9 +35,9 @@ use synod_sim::World;
 pub(crate) use self::eras::{check_disk_loss, check_mining_tip};
 use self::headers::Wide;
 use self::model::Model;
-pub(crate) use self::run::{
-    CUT_SHORT, STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS, run_with_budget,
-};
+#[doc(hidden)]
+pub use self::pause::{notable_pause, pause_max};
+pub(crate) use self::run::{CUT_SHORT, run_with_budget, stretch_min};
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
 use self::scope::Scope;
 use self::validators::check_identities;

@@ -150,6 +150,11 @@ impl Engine for PbftEngine {
         Some(Duration::from_millis(rule.params().view_timeout_ms) / 2)
     }
 
+    fn failover_time(rule: &PbftRule, faulty: u32, disturbed: Duration) -> Option<Duration> {
+        let view_timeout = Duration::from_millis(rule.params().view_timeout_ms);
+        Some(super::timeouts::failover_time(view_timeout, faulty, disturbed))
+    }
+
     fn restore(rule: &PbftRule, params: &Params, _: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
         let settings = rule.settings();
         let rules = params.chain.voting_rules().expect("the chain has validators");

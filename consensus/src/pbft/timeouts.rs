@@ -36,6 +36,13 @@ const DOUBLINGS_AFTER_PROGRESS: u64 = 2;
 /// remained, a faulty primary could delay each request by almost the longer timeout.
 const RESET_AFTER: u32 = 16;
 
+/// How long the views of so many faulty primaries in a row can last. The view before them has the
+/// doublings that progress leaves, or those of a disturbance, and each of theirs is twice as long.
+pub(super) fn failover_time(view_timeout: Duration, faulty: u32, disturbed: Duration) -> Duration {
+    let before = view_timeout * (1 << DOUBLINGS_AFTER_PROGRESS) + disturbed;
+    before.saturating_mul(2_u32.saturating_pow(faulty + 1) - 2)
+}
+
 /// What the view timer runs for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Awaited {

@@ -21,7 +21,7 @@ use crate::blocks::Position;
 use crate::leaders::Leaders;
 use crate::message::{self, Message, MessageOf};
 use crate::oracle::Lemmas;
-use crate::pacemaker::Pacemaker;
+use crate::pacemaker::{self, Pacemaker};
 use crate::records::{Record, RecordOf};
 use crate::settings::{Policy, SettingsOf};
 use crate::step::{Core, NAMED_MAX};
@@ -124,6 +124,11 @@ impl<P: Ordering> Engine for Ordered<P> {
     /// Each validator is the leader for the transactions of its own clients.
     fn request_interval(config: &Self::Rule) -> Option<Duration> {
         Some(P::timeout(&config.params) * 2)
+    }
+
+    fn failover_time(config: &Self::Rule, faulty: u32, disturbed: Duration) -> Option<Duration> {
+        let rounds = faulty.saturating_mul(Policy::of::<P>(config).leader_rounds as u32);
+        Some(pacemaker::time_of_failures(P::timeout(&config.params), rounds, disturbed))
     }
 
     fn quorum(validators: usize) -> Option<usize> {

@@ -58,6 +58,15 @@ impl Parameters for TimeoutParams {
     }
 }
 
+/// How long so many failed `rounds` in a row can last, after rounds have failed while the network
+/// was `disturbed`.
+pub(crate) fn time_of_failures(base: Duration, rounds: u32, disturbed: Duration) -> Duration {
+    // Each failure adds half a timeout, so k failures take more than k² / 4 timeouts.
+    let earlier = (4 * disturbed.as_nanos() / base.as_nanos().max(1)).isqrt();
+    let mean_failures = u32::try_from(earlier).unwrap_or(u32::MAX).saturating_add(rounds / 2);
+    (base + base / 2 * mean_failures).saturating_mul(rounds)
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Pacemaker {
     pub(crate) base: Duration,

@@ -37,7 +37,7 @@ use self::network::{
     clocks_agree_at, has_no_minter, has_planned_height, highest_view, honest, is_agreed, is_behind,
     is_tied, last_common_block, pending_payments, validators,
 };
-pub(crate) use self::tolerance::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
+pub(crate) use self::tolerance::stretch_min;
 use super::eras::is_past_lost;
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork, is_idle, never_rests};

@@ -5,8 +5,9 @@
 //! Each choice has a random stream of its own, so that the rest of a seed's scenario stays as it
 //! is.
 
+use synod_consensus::Chain;
 use synod_consensus::engine::Faults;
-use synod_machine::PeerId;
+use synod_machine::{PeerId, Time};
 use synod_sim::model::{Distribution, Span};
 
 use super::pow::{Sampler, topology};
@@ -14,7 +15,7 @@ use crate::config::{
     Action, AdversaryConfig, Direction, GossipConfig, PaymentRoute, PeerSelection, Scenario, Tail,
     ValidatorBehaviour,
 };
-use crate::oracle::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
+use crate::oracle::stretch_min;
 use crate::twins::TWINS;
 
 /// The number of validators of a seed, if it is one of the few with many.
@@ -45,8 +46,6 @@ pub(super) fn vary(mut scenario: Scenario, faulty: &[PeerId]) -> Scenario {
     if !matches!(scenario.actions.last(), Some(Action::Heal { .. })) {
         return scenario;
     }
-    let timeout = timeout.map_or(0, |timeout| timeout.as_nanos() as u64);
-    let pace = if chain.about().is_final() { 0 } else { scenario.chain.block_time.nanos() };
     match sampler.within(0..=11) {
         0 | 1 if scenario.adversaries.is_empty() && scenario.peers <= RELAYED_PEERS_MAX => {
             scenario.topology = topology(sampler, scenario.peers);
@@ -56,7 +55,7 @@ pub(super) fn vary(mut scenario: Scenario, faulty: &[PeerId]) -> Scenario {
             scenario.adversaries.iter_mut().for_each(|adversary| adversary.behaviour = behaviour);
         }
         3 | 4 if !faulty.is_empty() => {
-            lasting_faults(sampler, &mut scenario, faulty, timeout.max(pace));
+            lasting_faults(sampler, &mut scenario, &chain, faulty);
         }
         5 if scenario.peers <= BACKLOG_PEERS_MAX => backlog(sampler, &mut scenario),
         _ => {}
@@ -70,9 +69,17 @@ const BACKLOG_PEERS_MAX: u32 = 7;
 
 /// Replaces all faults by some that the engine tolerates, and that last so long that the oracles
 /// demand progress. Links that fail in one direction are the hardest.
-fn lasting_faults(sampler: &mut Sampler, scenario: &mut Scenario, faulty: &[PeerId], timeout: u64) {
+fn lasting_faults(
+    sampler: &mut Sampler,
+    scenario: &mut Scenario,
+    chain: &Chain,
+    faulty: &[PeerId],
+) {
     let unit = scenario.chain.block_time.nanos();
     let last = sampler.within(2 * unit..=4 * unit);
+    let length_with = |count| stretch_min(chain, count, Time(last)).as_nanos() as u64;
+    let is_affordable = |count: &usize| length_with(*count) <= STRETCH_BLOCK_TIMES_MAX * unit;
+    let faulty = &faulty[..(1..=faulty.len()).rfind(is_affordable).unwrap_or(1)];
     let fault = |peer: &PeerId| {
         let at = Span::from_nanos(sampler.within(2 * unit..=last));
         let peers = PeerSelection::of([*peer]);
@@ -91,14 +98,16 @@ fn lasting_faults(sampler: &mut Sampler, scenario: &mut Scenario, faulty: &[Peer
     // No engine claims progress while messages can take longer than its timeouts.
     let mean = scenario.links.delay.as_ref().map_or(0.0, Distribution::mean_secs);
     scenario.links.delay = Some(Distribution::constant(Span::from_nanos((mean * 1e9) as u64)));
-    let timeout = timeout.max(STRETCH_TIMEOUT_MIN.as_nanos() as u64);
-    let length = timeout * u64::from(STRETCH_TIMEOUTS) + last * u64::from(STRETCH_FACTOR);
-    replace_faults(scenario, actions, last + length);
+    replace_faults(scenario, actions, last + length_with(faulty.len()));
     // The run is long, so few transactions are enough.
     if let Some(load) = &mut scenario.load {
         load.rate = load.rate.map(|rate| rate.min(1.0 / scenario.chain.block_time.secs()));
     }
 }
+
+/// Where each faulty leader doubles the timeout, lasting faults hit only as many validators as the
+/// engine gets past within this many block times.
+const STRETCH_BLOCK_TIMES_MAX: u64 = 1_000;
 
 /// Replaces all faults by an outage on slow uplinks, during which transactions pile up.
 fn backlog(sampler: &mut Sampler, scenario: &mut Scenario) {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_consensus::Replica;
 use synod_consensus::engine::{Faults, Role, ValidatorId};
+use synod_consensus::{Chain, Replica};
 use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
 use synod_sim::{RunStatus, World};
@@ -14,15 +14,17 @@ use synod_sim::{RunStatus, World};
 use super::OracleRun;
 use crate::chain_experiment::FullPeers;
 use crate::config::{Action, Impact};
-use crate::oracle::{CheckResult, Verdict};
+use crate::oracle::{CheckResult, Verdict, pause_max};
 use crate::{ScenarioPlan, Trial};
 
-/// The last faults must stay for this many of the engine's timeouts, and for this many times as
-/// long as all earlier ones took, because timeouts may have doubled meanwhile.
-pub(crate) const STRETCH_TIMEOUTS: u32 = 80;
-pub(crate) const STRETCH_FACTOR: u32 = 4;
-/// A shorter timeout counts as this one, because a lost request for a block costs ten seconds.
-pub(crate) const STRETCH_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+/// How much later than the last faults an era may begin.
+const ERA_DELAY_MAX: Duration = Duration::from_secs(1);
+
+/// How long the last faults must stay before the oracle demands progress. `start` is their
+/// beginning. The second half of the stretch is as long as the longest pause.
+pub(crate) fn stretch_min(chain: &Chain, faulty: usize, start: Time) -> Duration {
+    2 * pause_max(chain, faulty as u32, start.since(Time::ZERO))
+}
 
 impl OracleRun<'_> {
     /// If the same faults last long enough before the network heals, runs until then. In the second
@@ -37,7 +39,7 @@ impl OracleRun<'_> {
             return Ok(());
         }
         // A fast clock can date the terminal block, and so the era, in the future.
-        if self.plan.chain.era_block().header().time > start + STRETCH_TIMEOUT_MIN {
+        if self.plan.chain.era_block().header().time > start + ERA_DELAY_MAX {
             return Ok(());
         }
         let Some(healthy) = healthy_validators(self.world) else { return Ok(()) };
@@ -72,10 +74,16 @@ fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
 /// When the last faults before the healing begin, if they stay long enough to demand progress.
 fn stretch_start(plan: &ScenarioPlan, healed_at: Time) -> Option<Time> {
     let chain = plan.later_eras().last().map_or(&plan.chain, |era| &era.chain);
-    let pace = (!chain.about().is_final()).then(|| chain.block_time());
-    let timeout = chain.rule().leader_timeout().max(pace)?.max(STRETCH_TIMEOUT_MIN);
+    // Nothing tells how long an engine without leaders and without a pace may wait.
+    if chain.about().is_final() && chain.rule().leader_timeout().is_none() {
+        return None;
+    }
     let start = Time(plan.actions.iter().rev().nth(1).map_or(0, |action| action.at().nanos()));
-    let length_min = timeout * STRETCH_TIMEOUTS + start.since(Time::ZERO) * STRETCH_FACTOR;
+    // With more faulty validators than it tolerates, the engine owes no progress anyway.
+    let tolerated = chain.about().faulty_max(chain.genesis().engine.validators().len());
+    let faulty = faulty_peers(plan).len();
+    let faulty = if chain.stakes().are_equal() { faulty.min(tolerated) } else { faulty };
+    let length_min = stretch_min(chain, faulty, start);
     (healed_at.since(start) >= length_min && plan.stop.blocks == u64::MAX).then_some(start)
 }
 
