@@ -10,8 +10,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, PublicKey, Rules, State,
-    U256, VersionedGenesis,
+    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, PublicKey, Rules,
+    SharedHeader, State, U256, VersionedGenesis,
 };
 use synod_machine::Time;
 
@@ -447,6 +447,17 @@ impl Chain {
     #[doc(hidden)]
     pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
         self.other().is_none_or(|rule| rule.has_enough_leaders(is_live))
+    }
+
+    /// See [`Engine::slot_proposer`](crate::engine::Engine::slot_proposer).
+    pub(crate) fn slot_proposer(&self, time: Time) -> Option<ValidatorId> {
+        self.other()?.erased.slot_proposer(self.era_block().header(), time)
+    }
+
+    /// Whether the proposer of a header's slot has signed it. Its parent may be unknown.
+    pub(crate) fn is_signed_by_slot_proposer(&self, header: &SharedHeader) -> bool {
+        let signers = self.other().and_then(|rule| rule.erased.signers(header));
+        signers.zip(self.slot_proposer(header.time)).is_some_and(|(all, one)| all == [one])
     }
 
     /// See [`Engine::partition_time_max`](crate::engine::Engine::partition_time_max).

@@ -162,6 +162,15 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// If each multiple of the block time begins a slot, in which one validator signs one block:
+    /// the proposer of the slot that has this time. `first` is the era's first block.
+    ///
+    /// A node then stores at most two blocks of a slot, and those on which another validator has
+    /// built.
+    fn slot_proposer(_: &Self::Rule, _first: &Header, _: Time) -> Option<ValidatorId> {
+        None
+    }
+
     /// If blocks become [final](Self::finalized) later than they are made: the mean time from a
     /// transaction until it is final in theory, if there are no faults.
     fn time_to_finality(_: &Self::Rule) -> Option<Duration> {

@@ -1,5 +1,7 @@
 //! The headers of a chain, as replicas and light clients store them.
 
+mod siblings;
+
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,6 +13,7 @@ use synod_ledger::{
 };
 use synod_machine::{Out, Reject, Time};
 
+use self::siblings::Slots;
 use crate::eras::DiskEra;
 use crate::sync::Syncing;
 use crate::{Chain, Record, StoredHeader};
@@ -57,6 +60,7 @@ pub(crate) struct Headers {
     proved_final: NodeIndex,
     /// The tip before the restart, if an engine has chosen it.
     pub(crate) stored_head: Option<NodeIndex>,
+    slots: Slots,
 }
 
 impl Headers {
@@ -75,7 +79,8 @@ impl Headers {
             with_finality.filter_map(|node| tree.index_of(&node.id())).collect();
         let proved_final = era.kept.and_then(|id| tree.index_of(&id)).unwrap_or(NodeIndex::ROOT);
         let stored_head = era.head.and_then(|id| tree.index_of(&id));
-        let mut headers = Self { chain, tree, violation: None, proved_final, stored_head };
+        let slots = Slots::of(&chain, &tree);
+        let mut headers = Self { chain, tree, violation: None, proved_final, stored_head, slots };
         for index in indices {
             headers.halt_if_violated(index);
             let node = headers.tree.at(index);
@@ -113,12 +118,13 @@ impl Headers {
         })
     }
 
-    /// Whether the trusted blocks allow a header that a peer has sent on its own.
-    pub(crate) fn is_vouched_for(&self, header: &SharedHeader) -> bool {
+    /// Whether the trusted blocks and the limit of its slot allow a header that a peer has sent on
+    /// its own.
+    pub(crate) fn is_allowed_alone(&self, header: &SharedHeader) -> bool {
         if self.awaits_block() {
             self.tree.contains(&header.id())
         } else {
-            !self.forsakes_trusted_block(header)
+            !self.forsakes_trusted_block(header) && !self.is_surplus(header)
         }
     }
 
@@ -161,6 +167,7 @@ impl Headers {
         let inserted = self.tree.insert(stored, self.chain.weight(header));
         let index =
             inserted.expect("the header is new, and its parent is known and not invalid").place;
+        self.slots.count(&self.chain, header);
         self.persist(index, out);
         index
     }

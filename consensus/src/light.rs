@@ -308,7 +308,7 @@ impl Light {
         // A peer that sends a header with another block's body is faulty, even if the header is
         // valid.
         check_size_and_root(block, rules)?;
-        if self.tree().contains(&header.parent) && self.headers.is_vouched_for(header) {
+        if self.tree().contains(&header.parent) && self.headers.is_allowed_alone(header) {
             self.accept_header(now, header, out)?;
         } else {
             // The sender validated the block, so it has the headers below it.
@@ -355,6 +355,10 @@ impl Syncing for Light {
 
     fn catch_up<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> CatchUp<'a, Self> {
         CatchUp { state: &mut self.downloader, headers: &self.headers, now, out }
+    }
+
+    fn headers_mut(&mut self) -> &mut Headers {
+        &mut self.headers
     }
 
     fn accept_header(

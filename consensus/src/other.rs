@@ -245,6 +245,8 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
     ) -> Box<dyn ErasedEngine>;
     fn shows_weight(&self, header: &SharedHeader) -> bool;
     fn signatures_in(&self, header: &SharedHeader) -> usize;
+    fn signers(&self, header: &SharedHeader) -> Option<Vec<ValidatorId>>;
+    fn slot_proposer(&self, first: &Header, time: Time) -> Option<ValidatorId>;
     fn spreads_payments(&self) -> bool;
     fn stakes(&self) -> &Stakes;
     fn time_to_finality(&self) -> Option<Duration>;
@@ -338,6 +340,14 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn signatures_in(&self, header: &SharedHeader) -> usize {
         E::signatures_in(&self.0, header)
+    }
+
+    fn signers(&self, header: &SharedHeader) -> Option<Vec<ValidatorId>> {
+        self.0.signers(header)
+    }
+
+    fn slot_proposer(&self, first: &Header, time: Time) -> Option<ValidatorId> {
+        E::slot_proposer(&self.0, first, time)
     }
 
     fn spreads_payments(&self) -> bool {

@@ -618,6 +618,10 @@ impl Syncing for Replica {
         CatchUp { state: &mut self.downloader, headers: &self.store.headers, now, out }
     }
 
+    fn headers_mut(&mut self) -> &mut Headers {
+        &mut self.store.headers
+    }
+
     fn accept_header(
         &mut self,
         now: Time,

@@ -62,6 +62,8 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
 
     fn catch_up<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> CatchUp<'a, Self>;
 
+    fn headers_mut(&mut self) -> &mut Headers;
+
     /// Checks a header and stores it. Its parent must be known.
     fn accept_header(
         &mut self,
@@ -97,7 +99,8 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
         self.catch_up(now, out).request_blocks();
     }
 
-    /// Accepts headers up to the first invalid one. Returns the last accepted header.
+    /// Accepts headers up to the first that is invalid, or has no room in its slot. Returns the
+    /// last accepted header.
     fn accept_headers(
         &mut self,
         now: Time,
@@ -106,12 +109,12 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
         out: &mut Out<Self>,
     ) -> Option<NodeIndex> {
         let mut last = None;
-        for header in answer {
-            let headers = self.catch_up(now, out).headers;
+        for (position, header) in answer.iter().enumerate() {
+            let headers = self.headers_mut();
             if headers.is_halted() {
                 break;
             }
-            let accepted = if headers.chain.is_foreign(&header) {
+            let accepted = if headers.chain.is_foreign(header) {
                 Err(Reject::BlockForeignChain)
             } else if !headers.tree.contains(&header.parent) {
                 if last.is_none() {
@@ -120,10 +123,12 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
                     break;
                 }
                 Err(Reject::Malformed)
-            } else if headers.forsakes_trusted_block(&header) {
+            } else if headers.forsakes_trusted_block(header)
+                || !headers.has_room_for(now, header, &answer[position + 1..])
+            {
                 break;
             } else {
-                self.accept_header(now, &header, out)
+                self.accept_header(now, header, out)
             };
             match accepted {
                 Ok(index) => last = Some(index),

@@ -95,8 +95,8 @@ impl Replica {
             }
             None => {}
         }
-        let is_vouched_for = self.store.headers.is_vouched_for(block.shared_header());
-        if from.is_some() && !(is_vouched_for && self.is_worth_taking(now, &block, out)) {
+        let is_allowed = self.store.headers.is_allowed_alone(block.shared_header());
+        if from.is_some() && !(is_allowed && self.is_worth_taking(now, &block, out)) {
             from.into_iter().for_each(|peer| self.catch_up(now, out).request_headers(peer));
             return Ok(false);
         }
@@ -166,7 +166,7 @@ impl Replica {
             for child in self.store.take_orphans(&parent) {
                 let id = child.id();
                 if self.tree().get(&id).is_some_and(|node| node.status() != BlockStatus::Header)
-                    || !self.store.headers.is_vouched_for(child.shared_header())
+                    || !self.store.headers.is_allowed_alone(child.shared_header())
                     || !self.is_worth_taking(now, &child, out)
                 {
                     continue;

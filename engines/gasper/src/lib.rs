@@ -46,8 +46,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, Adversary, BlockId, BlockTree, Config, Context, Description, Engine, EngineState,
-    EventOf, Family, Faults, HeaderError, Height, Key, Oracle, Params, Profile, SharedHeader, Time,
-    ValidatorId, seal_of,
+    EventOf, Family, Faults, Header, HeaderError, Height, Key, Oracle, Params, Profile,
+    SharedHeader, Time, ValidatorId, seal_of,
 };
 
 use self::attestation::{AttestationData, Gossiped};
@@ -123,9 +123,6 @@ impl Record {
         cx.save(number, self);
     }
 }
-
-/// A node takes further blocks of one slot only if it has asked for them.
-const SLOT_BLOCKS_MAX: usize = 2;
 
 impl Engine for Gasper {
     const ABOUT: About = About {
@@ -211,15 +208,9 @@ impl Engine for Gasper {
         self.do_duties(cx);
     }
 
-    /// A proposer can sign any number of blocks for its slot, on any parents.
-    fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool {
-        let schedule = &self.store.schedule;
-        let slot = schedule.slot_at(header.time);
-        let stored = self.store.blocks.iter().filter(|node| node.state.slot == slot);
-        // The store lacks blocks that are early or invalid.
-        let siblings = cx.tree().children(&header.parent);
-        let siblings = siblings.filter(|node| schedule.slot_at(node.header().time) == slot);
-        stored.count().max(siblings.count()) < SLOT_BLOCKS_MAX
+    fn slot_proposer(config: &Rule, first: &Header, time: Time) -> Option<ValidatorId> {
+        let schedule = Schedule::new(config, first);
+        Some(schedule.proposer(schedule.slot_at(time)))
     }
 
     fn votes_per_block(config: &Rule) -> Option<f64> {

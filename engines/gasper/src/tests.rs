@@ -4,6 +4,7 @@ mod finality;
 mod fork_choice;
 mod networks;
 mod seals;
+mod siblings;
 
 use core::ops::{Range, RangeInclusive};
 

@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 use synod_consensus::engine::{
     About, Adversary, BlockId, BlockTree, ChainEvent, Context, Engine, EngineState, EventOf,
-    HeaderError, Key, Params, SharedHeader, Time, ValidatorId, register,
+    Header, HeaderError, Key, Params, SharedHeader, Time, ValidatorId, register,
 };
 use synod_scenario::{Scenario, Watch};
 
@@ -222,8 +222,8 @@ impl Engine for Recorder {
         Self(Gasper::restore(config, params, tree, disk))
     }
 
-    fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool {
-        self.0.is_worth_taking(header, cx)
+    fn slot_proposer(config: &Rule, first: &Header, time: Time) -> Option<ValidatorId> {
+        Gasper::slot_proposer(config, first, time)
     }
 
     fn state(&self, tip: &SharedHeader) -> EngineState {

@@ -210,6 +210,15 @@ impl Engine for Slots {
         }
     }
 
+    fn slot_proposer(config: &Rule, first: &Header, time: Time) -> Option<ValidatorId> {
+        Some(leader(config, first, slot_at(config, time)))
+    }
+
+    /// A checkpoint takes more than two thirds, although the chain grows with less.
+    fn quorum(stake: usize) -> Option<usize> {
+        Some(2 * stake / 3 + 1)
+    }
+
     fn votes_per_block(config: &Rule) -> Option<f64> {
         let validators = config.validators.len() as f64;
         Some(validators * (validators - 1.0) / config.params.epoch_slots as f64)
