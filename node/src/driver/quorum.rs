@@ -125,7 +125,7 @@ impl Sample {
         let about = chain.about();
         let mut reached = replica.connected_validators();
         reached.insert(me);
-        let quorum = if chain.stakes().sum(reached.iter().copied()) >= stake_needed(chain) {
+        let quorum = if chain.stakes().sum(reached.iter().copied()) >= chain.quorum_stake() {
             let waits = replica.waiting(now).is_some_and(|it| it.reason == WaitingFor::Leader);
             Some(if waits { Quorum::Silent } else { Quorum::Present })
         } else {
@@ -139,15 +139,6 @@ impl Sample {
     }
 }
 
-/// The stake that makes a block final. An engine that does so later needs more than two thirds,
-/// as Casper FFG does, although its chain grows with less.
-fn stake_needed(chain: &Chain) -> u64 {
-    if chain.about().is_final() {
-        return chain.quorum_stake();
-    }
-    chain.stated_quorum_stake().unwrap_or(2 * chain.stakes().total() / 3 + 1)
-}
-
 /// Says how many validators are reached and needed, and names the others.
 fn describe(chain: &Chain, reached: &BTreeSet<ValidatorId>) -> String {
     let validators = chain.genesis().engine.validators();
@@ -157,7 +148,7 @@ fn describe(chain: &Chain, reached: &BTreeSet<ValidatorId>) -> String {
         let stake = stakes.sum(reached.iter().copied());
         text += &format!(", with a stake of {stake} of {}", stakes.total());
     }
-    text += &format!(", {} needed", stake_needed(chain));
+    text += &format!(", {} needed", chain.quorum_stake());
     let absent = validators.iter().zip(0..).filter(|(_, id)| !reached.contains(&ValidatorId(*id)));
     let absent: Vec<&str> = absent.map(|(validator, _)| validator.name.as_str()).collect();
     if absent.is_empty() { text } else { format!("{text}; not connected: {}", absent.join(", ")) }
