@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use synod_consensus::engine::EngineState;
 use synod_consensus::{AcceptedReply, Chain, Light, Replica, SafetyViolation, TxStatus};
 use synod_dht::content_routing::Source;
+use synod_dht::search::Item;
 use synod_dht::{ContentRouting, Node};
 use synod_ledger::{
     Address, Block, BlockId, BlockNode, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot,
@@ -382,6 +383,9 @@ pub trait Archive: Send + Sync + 'static {
 
     /// The content of a shared item, or a part of it.
     fn content(&self, source: &Source) -> Result<Option<Vec<u8>>, StoreError>;
+
+    /// The files that the node has stored to share them.
+    fn files(&self) -> Result<Vec<Item>, StoreError>;
 
     /// The UTXOs of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
     fn coins_of(

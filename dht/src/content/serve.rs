@@ -11,7 +11,8 @@ use super::{
 };
 use crate::search::{HITS_MAX, ITEMS_MAX, Item, Question};
 
-const KEYSPACE_ITEM: u8 = 0x00;
+#[doc(hidden)]
+pub const KEYSPACE_ITEM: u8 = 0x00;
 const KEYSPACE_PIECE: u8 = Key::COLD;
 
 /// Some content that the host reads for another peer.

@@ -5,7 +5,7 @@
 use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_dht::content::hash_of;
-use synod_node::api::types::{ItemInfo, NewItem};
+use synod_node::api::types::{DrainQuery, ItemInfo, NewItem};
 
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
@@ -33,7 +33,7 @@ impl Network {
         staying: &[usize],
     ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
         if !self.has_overlays() {
-            return Ok(Vec::new());
+            return self.unshared_files(leaver, staying).await;
         }
         let leaving = Holdings::of(&self.reach(leaver).await?).await?;
         let mut heirs = Vec::new();
@@ -49,6 +49,35 @@ impl Network {
         }
         hand_on_ledger(leaving.ledger, heirs).await;
         Ok(handed)
+    }
+
+    /// Without overlays, nodes keep their files but neither serve nor take any. Returns an error
+    /// for each file that only `leaver` has.
+    async fn unshared_files(
+        &self,
+        leaver: usize,
+        staying: &[usize],
+    ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
+        let stored_at = async |index: usize| {
+            let info = self.client(index).drain_info(DrainQuery { transactions: true }).await;
+            info.map(|it| it.files).map_err(|it| LocalnetError::api(&self.nodes()[index].name, it))
+        };
+        let mut files = stored_at(leaver).await?;
+        for index in self.ready(staying) {
+            if !files.is_empty() {
+                let copies = stored_at(index).await.unwrap_or_default();
+                files.retain(|file| !copies.iter().any(|copy| replaces(copy, file)));
+            }
+        }
+        let refuse = |file: ItemInfo| LocalnetError::InvalidRequest {
+            message: format!(
+                "only {} has the file {:?}, and without overlays no other node takes it; run \
+                 `synod down` and `synod up --dht chord` first",
+                self.nodes()[leaver].name,
+                file.name
+            ),
+        };
+        Ok(files.into_iter().map(|file| Err(refuse(file))).collect())
     }
 
     /// The node among `staying` that should serve the index in place of `leaver`.

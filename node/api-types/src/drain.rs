@@ -4,12 +4,14 @@ use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, Height};
 use utoipa::{IntoParams, ToSchema};
 
+use crate::ItemInfo;
+
 /// The query of `GET /v1/drain`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct DrainQuery {
-    /// List the transactions, too.
+    /// List the transactions and the files, too.
     #[serde(default)]
     pub transactions: bool,
 }
@@ -27,4 +29,7 @@ pub struct DrainInfo {
     /// decided, in hexadecimal. Left out unless they were asked for and there are any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub transactions: Vec<String>,
+    /// The files on its disk, even if it runs without overlays. Left out like the transactions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<ItemInfo>,
 }

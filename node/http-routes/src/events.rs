@@ -13,7 +13,7 @@ use synod_node::api::types::{ApiEvent, ErrorBody, EventsQuery};
 /// block that joins or leaves the main chain, in order. They have ids, so that a reader can go on
 /// where it was interrupted and misses none.
 ///
-/// With `kinds`, the events are observations, which `docs/how-to/use-the-http-api.md` describes.
+/// With `kinds`, the events are observations, which `docs/reference/events.md` describes.
 /// The first ones tell the present state.
 #[utoipa::path(
     get,

@@ -17,6 +17,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use synod_consensus::{Command, Event, GossipItem, Limits, Params, Record, Replica, Solution};
 use synod_dht::content_routing::Source;
+use synod_dht::search::Item;
 use synod_ledger::{
     Address, Amount, Block, BlockId, Coin, OutPoint, PaymentBuilder, Snapshot, Tx, TxId, Undo,
 };
@@ -85,6 +86,10 @@ impl Disk {
 impl Archive for Disk {
     fn content(&self, _: &Source) -> Result<Option<Vec<u8>>, StoreError> {
         Ok(None)
+    }
+
+    fn files(&self) -> Result<Vec<Item>, StoreError> {
+        Ok(Vec::new())
     }
 
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError> {

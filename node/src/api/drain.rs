@@ -15,7 +15,7 @@ use synod_machine::wire;
 use super::client::ErrorCode;
 use super::error::Failure;
 use super::types::{DrainInfo, DrainQuery, hex};
-use super::{Api, events};
+use super::{Api, events, views};
 use crate::handle::{ChainView, View};
 
 /// Drains the node, and waits for the admitted requests. The drain ends with the response.
@@ -53,7 +53,13 @@ pub fn info(api: &Api, query: DrainQuery) -> BoxFuture<'_, Result<DrainInfo, Fai
         let encode = |tx: &Tx| hex::encode(&wire::encode(tx));
         let list = move || Ok(txs.iter().flatten().map(encode).collect());
         let transactions = api.read(list).await?;
-        Ok(DrainInfo { tip, height, transactions })
+        let mut files = Vec::new();
+        if query.transactions {
+            let archive = api.handle.archive();
+            files =
+                api.read(move || Ok(archive.files()?.iter().map(views::item).collect())).await?;
+        }
+        Ok(DrainInfo { tip, height, transactions, files })
     })
 }
 

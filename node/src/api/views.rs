@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use synod_collections::{Collect as _, SharedSort as _};
 use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
+use synod_dht::search::Item;
 use synod_ledger::{
     Address, Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Coin, Coinbase, Conflict,
     Evidence, Genesis, Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal,
@@ -19,11 +20,17 @@ use super::lookup::BlockPosition;
 use super::types::{
     AddressInfo, BlockIds, BlockInfo, BlockQuery, BlockSummary, BlockTransaction, CertifiedBlock,
     ChainInfo, CoinInfo, CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo,
-    EvidenceInfo, FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolPage, MempoolSize,
-    NodeStatus, OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind,
-    StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
+    EvidenceInfo, FinalBlock, InputInfo, ItemInfo, MempoolEntry, MempoolInfo, MempoolPage,
+    MempoolSize, NodeStatus, OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo,
+    SealKind, StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
+
+/// Describes an item.
+pub fn item(item: &Item) -> ItemInfo {
+    let keywords = item.keywords.iter().collect::<Vec<_>>().join(" ");
+    ItemInfo { hash: item.hash, name: item.name.as_str().to_owned(), keywords, bytes: item.bytes }
+}
 
 /// Describes the node.
 pub fn status(view: &View<'_>) -> Status {

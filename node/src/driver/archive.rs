@@ -6,6 +6,7 @@ use std::sync::Arc;
 use synod_consensus::Record as ReplicaRecord;
 use synod_dht::content;
 use synod_dht::content_routing::{self, Source};
+use synod_dht::search::Item;
 use synod_ledger::{Address, Block, BlockId, Coin, OutPoint, Snapshot, Tx, TxId, Undo};
 use synod_peer::Record;
 
@@ -20,6 +21,10 @@ pub struct Records(pub Arc<Store>);
 impl Archive for Records {
     fn folder(&self) -> Option<PathBuf> {
         self.0.path().and_then(Path::parent).map(Path::to_path_buf)
+    }
+
+    fn files(&self) -> Result<Vec<Item>, StoreError> {
+        self.0.files()
     }
 
     fn content(&self, source: &Source) -> Result<Option<Vec<u8>>, StoreError> {

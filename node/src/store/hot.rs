@@ -6,8 +6,11 @@ use std::marker::PhantomData;
 
 use redb::{OwnedRange, ReadableDatabase};
 use synod_consensus::Record as ReplicaRecord;
+use synod_dht::search::Item;
+use synod_dht::{content, content_routing};
 use synod_ledger::TxId;
 use synod_machine::{Bytes, Key, Wire};
+use synod_peer::Record;
 
 use super::tables::{RECORDS, RecordKey};
 use super::{Store, StoreError, catch_damage, decode, payment_log, storage};
@@ -22,15 +25,33 @@ impl Store {
     }
 
     /// The [hot](Self::hot) records of a node. They are decoded in this crate, which is optimised.
-    pub fn hot_of_peer(&self) -> Result<Vec<(Key, synod_peer::Record)>, StoreError> {
+    pub fn hot_of_peer(&self) -> Result<Vec<(Key, Record)>, StoreError> {
         self.hot()?.collect()
+    }
+
+    /// The files that a node has stored to share them.
+    pub fn files(&self) -> Result<Vec<Item>, StoreError> {
+        let mut files = Vec::new();
+        for key in self.content_keys(content::KEYSPACE_ITEM)? {
+            if let Some(Record::Discovery(content_routing::Record::Content(record))) =
+                self.record_of_peer(&key)?
+                && let content::Record::Item(item) = record
+            {
+                files.push(item);
+            }
+        }
+        Ok(files)
     }
 
     /// The keys of all pieces of shared files. The hot records name only the files.
     pub fn piece_keys(&self) -> Result<Vec<Key>, StoreError> {
+        self.content_keys(Key::COLD)
+    }
+
+    fn content_keys(&self, keyspace: u8) -> Result<Vec<Key>, StoreError> {
         self.writer().write_through(&[])?;
         let [first, last] = [0, u8::MAX]
-            .map(|byte| synod_peer::content_key(Key::new(Key::COLD, Bytes([byte; 32]))).to_bytes());
+            .map(|byte| synod_peer::content_key(Key::new(keyspace, Bytes([byte; 32]))).to_bytes());
         self.tables.damage.catch(|| {
             let transaction = self.tables.database.begin_read().map_err(storage)?;
             let records = transaction.open_table(RECORDS).map_err(storage)?;

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::eras::{self, StoreSummary};
 use synod_consensus::{Chain, Record as ReplicaRecord};
-use synod_ledger::{Address, Amount, Block, BlockId};
+use synod_ledger::{Address, Amount, Block, BlockId, Tx, TxId};
 use synod_machine::{Bytes, Effect, Key, wire};
 use synod_peer::{Record, codec};
 
@@ -120,6 +120,19 @@ impl StoppedStore {
             blocks.push(hex::encode(&wire::encode(&block)));
         }
         Ok(BlockBatch(blocks))
+    }
+
+    /// The transactions of each of these blocks whose body is stored, without the coinbase.
+    pub fn tx_ids(&self, blocks: &[BlockId]) -> Result<Vec<(BlockId, Vec<TxId>)>, StoreError> {
+        let store = self.preview()?;
+        let mut lists = Vec::new();
+        for id in blocks {
+            let record = replica_record(&store, &ReplicaRecord::body_key(*id))?;
+            if let Some(ReplicaRecord::Body(block)) = record {
+                lists.push((*id, block.payments().iter().map(Tx::id).collect()));
+            }
+        }
+        Ok(lists)
     }
 
     /// Adds blocks to a full node's store, all or none. The node connects them when it starts.

@@ -1,12 +1,13 @@
 //! Converts the overlays' state to the API's JSON types.
 
-use synod_dht::search::{Index, Item, Superpeer};
+use synod_dht::search::{Index, Superpeer};
 use synod_dht::{Chord, Kademlia, Node};
 use synod_machine::MessageCount;
 use synod_node::api::types::{
-    BucketInfo, ChordInfo, FindMode, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo,
-    SuperpeerInfo, TrafficInfo,
+    BucketInfo, ChordInfo, FindMode, IndexInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
+    TrafficInfo,
 };
+pub(crate) use synod_node::api::views::item;
 use synod_node::handle::{PeerNames, View};
 
 /// Describes a node's overlays, or returns `None` if it takes part in none.
@@ -51,12 +52,6 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
         kademlia_lab: machine.kademlia().map(|kademlia| kademlia_info(names, kademlia)),
         superpeer: machine.superpeer().map(|superpeer| superpeer_info(names, superpeer)),
     })
-}
-
-/// Describes an item.
-pub(crate) fn item(item: &Item) -> ItemInfo {
-    let keywords = item.keywords.iter().collect::<Vec<_>>().join(" ");
-    ItemInfo { hash: item.hash, name: item.name.as_str().to_owned(), keywords, bytes: item.bytes }
 }
 
 const fn traffic(count: MessageCount) -> TrafficInfo {
