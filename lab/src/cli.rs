@@ -41,6 +41,7 @@ mod slow_build;
 #[cfg(test)]
 mod spelling_tests;
 mod stake;
+mod stall;
 mod status;
 mod swarm;
 mod switch;

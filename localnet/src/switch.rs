@@ -11,15 +11,15 @@ mod liveness;
 mod pause;
 mod pending;
 mod plan;
-mod quorum;
 mod request;
 pub(crate) mod stores;
 mod terminal;
+mod unconfirmed;
 
 use std::time::Instant;
 
 use serde::Serialize;
-use synod_ledger::{Amount, BlockId, Height};
+use synod_ledger::{Amount, BlockId, Height, TxId};
 use synod_text::counted;
 
 pub use self::error::SwitchError;
@@ -54,6 +54,9 @@ pub struct Switched {
     pub dropped_blocks: usize,
     /// How many of these a node held final.
     pub dropped_final_blocks: usize,
+    /// The transactions of the dropped blocks that no other block confirms. They are pending again,
+    /// unless they conflict with the chain.
+    pub unconfirmed: Vec<TxId>,
     /// The new coins that the first block stakes.
     pub created_stake: Amount,
     /// The validators of the new era.
@@ -81,6 +84,10 @@ impl Switched {
             self.dropped_final_blocks,
             self.created_stake
         );
+        if !self.unconfirmed.is_empty() {
+            let ids = Vec::from_iter(self.unconfirmed.iter().map(TxId::to_string)).join(", ");
+            outcome += &format!("; these transactions have lost their confirmation: {ids}");
+        }
         outcome.extend(self.warnings.iter().map(|warning| format!("; {warning}")));
         SwitchError::Start { era: self.era, cause: Box::new(cause), outcome }
     }
@@ -188,6 +195,10 @@ async fn begin_era(
     // Some nodes may have turned out to be unable to run, or to have no stake.
     let stall = plan.check_liveness().map_err(|error| plan.blame_stores(error, planned))?;
     let genesis = plan.genesis_after(&terminal)?;
+    let unconfirmed = unconfirmed::find(network, &stores, &terminal).unwrap_or_else(|error| {
+        plan.warnings.push(format!("the dropped blocks' transactions cannot be listed: {error}"));
+        Vec::new()
+    });
 
     // The steps above and below block, so a signal is heard only between them.
     tokio::task::yield_now().await;
@@ -212,6 +223,7 @@ async fn begin_era(
         first_block: era.block().id(),
         dropped_blocks: terminal.dropped.len(),
         dropped_final_blocks: terminal.dropped_final,
+        unconfirmed,
         created_stake: era.created_stake(),
         validators: request::validators_of(&genesis),
         running: plan.is_running,

@@ -226,5 +226,5 @@ fn a_return_to_a_state_without_a_quorum_says_so() {
     let shown = printed(&net, "snapshot revert whole");
     assert!(!shown.contains("warning"), "{shown}");
     let shown = printed(&net, "snapshot revert halved");
-    assert!(shown.contains("warning: no quorum: a block needs 3 of the 4 validators"), "{shown}");
+    assert!(shown.contains("are no quorum without peer3,peer4"), "{shown}");
 }

@@ -99,7 +99,7 @@ fn a_start_waits_for_a_leader_unless_there_is_no_quorum() {
         );
     }
     net.run("fault partition peer1|peer2|peer3");
-    assert!(!printed(&net, "fault restart all").contains("warning"));
+    assert!(!printed(&net, "fault restart all").contains("electing"));
     net.run("down");
     let silenced = printed(&net, "up --detach --adversary peer1=silent --adversary peer2=silent");
     assert!(!silenced.contains("electing"), "{silenced}");

@@ -18,6 +18,7 @@ use synod_text::percent;
 use super::absent;
 use super::context::Context;
 use super::machines::warn_of_silent;
+use super::stall;
 use super::status::clock_lead_line;
 use super::up::wait_back;
 use crate::error::CommandError;
@@ -415,6 +416,7 @@ async fn restart(
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
     warn_of_lost_disks(network, &indices).await;
+    stall::warn(network).await;
     Ok(())
 }
 

@@ -15,15 +15,16 @@ use synod_localnet::nodes::reach::UnreachablePeer;
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
-use synod_text::counted;
+use synod_text::{counted, escape};
 
 use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
+use super::stall;
 use super::tx::show::Subject;
 use super::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{render, short, warn_once, write_remark};
+use crate::shell::{render, short, write_remark};
 use crate::units;
 
 /// `synod mine`.
@@ -215,10 +216,7 @@ pub(super) async fn snapshot(
         SnapshotCommand::Revert { name } => {
             let returned = network.return_to(&name, RETURN_TIME_MAX).await?;
             context.shell.result(&returned, || returned_text(&returned));
-            warn_once(&returned.lack_of_quorum);
-            if !network.validators().is_empty() {
-                violation::warn(network.status().await.fork().as_ref());
-            }
+            stall::warn(&network).await;
         }
         SnapshotCommand::List => {
             let list = network.snapshots()?;
@@ -308,6 +306,12 @@ fn returned_text(returned: &Returned) -> String {
     if !returned.dropped.is_empty() {
         text += "dropped transactions:\n";
         returned.dropped.iter().for_each(|id| text += &format!("  {id}\n"));
+    }
+    if !returned.dropped_files.is_empty() {
+        text += "dropped files:\n";
+        for name in &returned.dropped_files {
+            text += &format!("  {}\n", escape::line(name));
+        }
     }
     text += &format!("back at {}", describe(&returned.snapshot));
     if let Some(era) = &returned.entered_era {

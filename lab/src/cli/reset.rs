@@ -13,6 +13,7 @@ use tokio::task::block_in_place;
 
 use super::context::Context;
 use super::signals::unless_interrupted;
+use super::stall;
 use super::up;
 use crate::error::CommandError;
 use crate::shell::write_remark;
@@ -77,6 +78,7 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
     }
     // To print can end this process, which would leave the network marked as abandoned.
     drop((reset, lock));
+    stall::warn(&network).await;
     let chain_id = &network.description().chain.id;
     let report = ResetReport { chain_id, deleted, nodes: network.names(), running, repaired };
     context.shell.result(&report, || text(&network, &report));

@@ -175,6 +175,14 @@ pub(super) fn text(network: &Network, switched: &Switched) -> String {
     if !network.description().is_play() {
         lines.push("Nodes that joined by an invitation need a new one.".to_owned());
     }
+    if !switched.unconfirmed.is_empty() {
+        lines.push(
+            "These transactions lose their confirmation, and are pending again unless they \
+             conflict with the chain:"
+                .to_owned(),
+        );
+        lines.extend(switched.unconfirmed.iter().map(|id| format!("  {id}")));
+    }
     lines.join("\n")
 }
 

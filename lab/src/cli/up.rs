@@ -30,6 +30,7 @@ use self::watch::watch_status;
 use self::welcome::welcome;
 use super::context::{Context, program};
 use super::signals::{unless_interrupted, wait_for_signal, workers};
+use super::stall;
 use super::{machines, sim, view};
 use crate::error::CommandError;
 use crate::shell::{path_text, warn_once, write_remark};
@@ -103,8 +104,10 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         }
     };
     drop(changes);
-    for peer in network.nodes().values() {
-        view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
+    warn_of_blocked_ports(&network);
+    // A scenario may start its other nodes later.
+    if real_scenario.is_none() {
+        stall::warn(&network).await;
     }
     let server = if args.detach { None } else { page_server(context).await };
     let page = server.as_ref().map(Server::url);
@@ -154,6 +157,12 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     match violation {
         Some(violation) => Err(violation.error().into()),
         None => damage.map_or(Ok(stopped?), Err),
+    }
+}
+
+fn warn_of_blocked_ports(network: &Network) {
+    for peer in network.nodes().values() {
+        view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
     }
 }
 

@@ -123,9 +123,8 @@ impl Network {
         let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
         handover.drain(on_step).await?;
         synod_crash::point("remove/drained");
-        checks::check_miners(handover.awake.network, &handover.plan)?;
-        let stakes = checks::check_stakes(handover.awake.network, &handover.plan);
-        handover.removal.idle_stakes = stakes.await?;
+        let makers = checks::check_makers(handover.awake.network, &handover.plan);
+        handover.removal.idle_stakes = makers.await?;
         handover.copy(on_step).await?;
         synod_crash::point("remove/handed-over");
         Ok(handover)

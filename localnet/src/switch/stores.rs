@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::eras::StoreSummary;
-use synod_ledger::{Address, Amount, BlockId};
+use synod_ledger::{Address, Amount, BlockId, TxId};
 use synod_node::api::types::Faults;
 use synod_node::config::{SABOTEUR, stake_key};
 use synod_node::net::Identity;
@@ -38,6 +38,8 @@ pub(crate) enum StoreTask {
     Stakes(BlockId),
     /// Summarise the headers.
     Summary,
+    /// List the transactions of those of these blocks that are stored.
+    TxIds(Vec<BlockId>),
 }
 
 /// The result of a [`StoreTask`].
@@ -52,6 +54,7 @@ pub(crate) enum StoreAnswer {
     /// `None` if there is no store.
     Summary(Option<Box<StoreSummary>>),
     Transactions(Vec<String>),
+    TxIds(Vec<(BlockId, Vec<TxId>)>),
 }
 
 /// What the files beside a store tell.
@@ -65,7 +68,7 @@ pub(crate) struct Folder {
 }
 
 /// A node before a switch.
-pub(super) struct NodeState {
+pub(crate) struct NodeState {
     process: PeerState,
     pub(super) folder: Folder,
     /// Whether it keeps the rules of the chain. It may still sabotage overlays.
@@ -73,11 +76,15 @@ pub(super) struct NodeState {
 }
 
 impl NodeState {
-    pub(super) const fn has_process(&self) -> bool {
+    pub(crate) const fn faults(&self) -> &Faults {
+        &self.folder.faults
+    }
+
+    pub(crate) const fn has_process(&self) -> bool {
         self.process.pid().is_some()
     }
 
-    pub(super) const fn is_paused(&self) -> bool {
+    pub(crate) const fn is_paused(&self) -> bool {
         matches!(self.process, PeerState::Paused { .. })
     }
 
@@ -149,12 +156,13 @@ impl Network {
                 let summary = store()?.summary(self.nodes()[index].light);
                 summary.map(|summary| StoreAnswer::Summary(summary.map(Box::new)))
             }
+            StoreTask::TxIds(blocks) => store()?.tx_ids(blocks).map(StoreAnswer::TxIds),
         };
         answer.map_err(|error| LocalnetError::io(&data.join(STORE), std::io::Error::other(error)))
     }
 
     /// The state of each node. A folder that is out of reach is reported when its store is read.
-    pub(super) fn node_states(&self) -> BTreeMap<usize, NodeState> {
+    pub(crate) fn node_states(&self) -> BTreeMap<usize, NodeState> {
         let indices = self.indices();
         let mut states = BTreeMap::new();
         for (&index, answer) in indices.iter().zip(self.on_stores(&indices, &StoreTask::Inspect)) {

@@ -9,12 +9,13 @@ use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
+use super::SwitchError;
 use super::future::Objection;
 use super::plan::Plan;
 use super::stores::{StoreAnswer, StoreTask};
-use super::{SwitchError, quorum};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::quorum;
 
 /// The stores of all nodes.
 #[derive(Default)]

@@ -43,5 +43,8 @@ fn a_node_restarts_to_mint_with_another_stake() {
     assert_eq!(node(&net, "peer2")["status"]["mints_for"], net.run("wallet show alice")["address"]);
     assert!(net.refuse("node set peer1 --miner alice").contains("peer2"));
     let last = synod_in(&net.path, &["node", "set", "peer1", "--miner", "bob"]);
-    assert!(String::from_utf8_lossy(&last.stderr).contains("no node mints"), "{last:?}");
+    assert!(
+        String::from_utf8_lossy(&last.stderr).contains("no node has a stake to mint with"),
+        "{last:?}"
+    );
 }

@@ -16,6 +16,7 @@ use super::set::mining;
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::stall;
 use crate::cli::violation;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
@@ -86,6 +87,7 @@ pub(super) async fn run(context: &Context, args: AddArgs) -> Result<(), CommandE
     let first = network.nodes().index_end();
     let result = unless_interrupted(add(context, &mut network, &request, args.timeout)).await;
     let report = result.inspect_err(|_| note_nodes_from(&network, first))?;
+    stall::warn(&network).await;
     context.shell.result(&report, || text(&network, &report));
     Ok(())
 }

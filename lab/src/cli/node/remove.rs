@@ -11,6 +11,7 @@ use super::report::moved_line;
 use crate::cli::context::Context;
 use crate::cli::overlay::warn_unformed;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::stall;
 use crate::cli::{switch, up};
 use crate::error::CommandError;
 use crate::shell::{warn_once, write_remark};
@@ -71,6 +72,9 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
     warn_once(removal.switch.iter().flat_map(|switched| &switched.warnings));
     for loss in removal.removed.iter().flat_map(|node| &node.lost) {
         write_remark("warning", &format!("removed by force, although {loss}"));
+    }
+    if removal.switch.is_none() {
+        stall::warn(&network).await;
     }
     context.shell.result(&removal, || text(&network, &removal));
     Ok(())

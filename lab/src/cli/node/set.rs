@@ -4,21 +4,20 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde::Serialize;
-use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
 use synod_localnet::membership::set::NodeChange;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::setup::miner::Miner;
-use synod_node::api::types::AddressQuery;
 use synod_node::config::{load_genesis, parse_hash_rate};
 
 use super::report::{NodeReport, names};
 use crate::cli::context::Context;
 use crate::cli::signals::unless_interrupted;
+use crate::cli::stall;
 use crate::cli::up::wait_back;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{warn_once, write_remark};
+use crate::shell::warn_once;
 
 /// `synod node set`.
 #[derive(Debug, Args)]
@@ -71,12 +70,10 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
     }
     spinner.finish_and_clear();
     warn_once(changed.stale.iter().map(ToString::to_string));
-    if args.hash_rate.is_some() && network.description().total_hash_rate() == 0 {
-        write_remark("warning", "no node mines now, so transactions stay pending");
+    if change.miner.as_ref().is_some_and(Miner::mints) && network.running_count() == 0 {
+        warn_once(["the node's earlier stake makes no more blocks; `synod up` warns if none does"]);
     }
-    if change.miner.as_ref().is_some_and(Miner::mints) {
-        warn_once(minting_warning(&network).await);
-    }
+    stall::warn(&network).await;
     let report = SetReport {
         changed: NodeReport::of_each(&network, &changed.indices),
         restarted: names(&network, &changed.restarted),
@@ -87,30 +84,6 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
         Vec::from_iter(restarts.chain(roles)).join("\n")
     });
     Ok(())
-}
-
-/// Says so if no node is known to mint with a stake that can win the next block.
-async fn minting_warning(network: &Network) -> Option<&'static str> {
-    let Ok(witness) = network.witness().await else {
-        return Some(
-            "the node's earlier stake makes no more blocks; when the network runs, check with \
-             `synod stake show` that another does",
-        );
-    };
-    for index in network.indices() {
-        let info = witness
-            .client
-            .address(network.nodes()[index].miner, AddressQuery::default())
-            .await
-            .ok()?;
-        if info.stake.is_some_and(|stake| stake.counting > Amount::ZERO) {
-            return None;
-        }
-    }
-    Some(
-        "no node mints with a stake that counts, so transactions stay pending; give a node one \
-         of the stakes that `synod stake show` lists",
-    )
 }
 
 /// The time that a node gets to start with another key.

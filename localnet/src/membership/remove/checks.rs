@@ -4,12 +4,12 @@ use serde::Serialize;
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_node::api::types::AddressQuery;
-use synod_node::config::Config;
 
 use super::{Plan, Refusal};
 use crate::control::faults::groups;
 use crate::description::Description;
 use crate::error::LocalnetError;
+use crate::liveness::Stall;
 use crate::nodes::network::Network;
 
 /// A stake that stays locked, and loses the node that mints with it.
@@ -57,76 +57,59 @@ pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), 
     }
 }
 
-/// Under proof of stake, checks that a node stays which can mint. Returns the stakes that go idle.
-pub(super) async fn check_stakes(
+/// Checks that blocks go on if miners or minters leave. Returns the stakes that go idle.
+pub(super) async fn check_makers(
     network: &Network,
     plan: &Plan,
 ) -> Result<Vec<IdleStake>, LocalnetError> {
+    let description = network.description();
+    let idle = idle_stakes(network, plan).await?;
+    let loses_miner = needs_work(description)
+        && network.miners().iter().any(|index| plan.leaving.contains(index));
+    if idle.is_empty() && !loses_miner {
+        return Ok(idle);
+    }
+    let nodes = leaving_names(description, plan);
+    let refusal = match network.stall_without(&plan.leaving).await? {
+        Some(Stall::NoHashRate) => {
+            let mut staying = plan.staying.iter().map(|index| &description.nodes[*index]);
+            let full = staying.find(|node| !node.light).expect("a full node stays");
+            Refusal::LastMiner { nodes, other: full.name.clone() }
+        }
+        Some(Stall::NoStake) => Refusal::LastMinter { nodes },
+        Some(Stall::MakersDown(_, other)) if !plan.force => Refusal::LastRunning { nodes, other },
+        Some(
+            Stall::MakersDown(..)
+            | Stall::ValidatorsDown(_)
+            | Stall::LeadersDown(_)
+            | Stall::ValidatorsLost
+            | Stall::Partition,
+        )
+        | None => return Ok(idle),
+    };
+    Err(refusal.into())
+}
+
+/// The stakes with which the leaving nodes mint.
+async fn idle_stakes(network: &Network, plan: &Plan) -> Result<Vec<IdleStake>, LocalnetError> {
     let description = network.description();
     let mut idle = Vec::new();
     if description.chain.consensus.about().makers() != Makers::Stakers {
         return Ok(idle);
     }
     let witness = network.witness().await?;
-    let stake_of = async |index: usize| {
-        let info = witness.client.address(description.nodes[index].miner, AddressQuery::default());
-        info.await.map(|info| info.stake).map_err(|error| witness.error(error))
-    };
-    for &index in &plan.leaving {
-        if let Some(stake) = stake_of(index).await?.filter(|stake| stake.locked > Amount::ZERO) {
-            let wallet = description.nodes[index].wallet();
-            idle.push(IdleStake { wallet, locked: stake.locked, total: stake.total });
+    for node in plan.leaving.iter().map(|index| &description.nodes[*index]) {
+        let info = witness.client.address(node.miner, AddressQuery::default()).await;
+        let stake = info.map_err(|error| witness.error(error))?.stake;
+        if let Some(stake) = stake.filter(|stake| stake.locked > Amount::ZERO) {
+            idle.push(IdleStake {
+                wallet: node.wallet(),
+                locked: stake.locked,
+                total: stake.total,
+            });
         }
     }
-    if idle.is_empty() {
-        return Ok(idle);
-    }
-    let mut minters = Vec::new();
-    for &index in &plan.staying {
-        // A new stake counts only after further blocks, which somebody has to make.
-        if stake_of(index).await?.is_some_and(|it| it.counting > Amount::ZERO) {
-            minters.push(index);
-        }
-    }
-    if minters.is_empty() {
-        return Err(Refusal::LastMinter { nodes: leaving_names(description, plan) }.into());
-    }
-    check_one_runs(network, plan, &minters)?;
     Ok(idle)
-}
-
-/// Under proof of work, checks that a miner stays and runs. It goes by the nodes' own files, which
-/// may have been edited.
-pub(super) fn check_miners(network: &Network, plan: &Plan) -> Result<(), Refusal> {
-    let description = network.description();
-    let mines = |index: &usize| match Config::load(&network.config_path(*index)) {
-        Ok(config) => config.mining.is_some_and(|mining| mining.hash_rate > 0),
-        Err(_) => description.hash_rate(*index) > 0,
-    };
-    if !needs_work(description) || !plan.leaving.iter().any(mines) {
-        return Ok(());
-    }
-    let miners = Vec::from_iter(plan.staying.iter().copied().filter(mines));
-    let mut staying = plan.staying.iter().map(|index| &description.nodes[*index]);
-    if miners.is_empty()
-        && let Some(full) = staying.find(|node| !node.light)
-    {
-        let nodes = leaving_names(description, plan);
-        return Err(Refusal::LastMiner { nodes, other: full.name.clone() });
-    }
-    check_one_runs(network, plan, &miners)
-}
-
-/// Checks that one of the staying `makers` of blocks runs, unless the removal is forced.
-fn check_one_runs(network: &Network, plan: &Plan, makers: &[usize]) -> Result<(), Refusal> {
-    let runs = |index: &usize| network.state(*index).is_active();
-    match makers.first() {
-        Some(&other) if !plan.force && !makers.iter().any(runs) => Err(Refusal::LastRunning {
-            nodes: leaving_names(network.description(), plan),
-            other: network.nodes()[other].name.clone(),
-        }),
-        Some(_) | None => Ok(()),
-    }
 }
 
 fn needs_work(description: &Description) -> bool {

@@ -61,7 +61,7 @@ pub enum Refusal {
     LastRunning {
         /// The leaving nodes.
         nodes: String,
-        /// A node that stays, and would make blocks if it ran.
+        /// The nodes that stay, and would make blocks if they ran.
         other: String,
     },
     /// Nobody can take its data.

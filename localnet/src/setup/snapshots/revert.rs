@@ -41,6 +41,9 @@ pub struct Returned {
     pub snapshot: Snapshot,
     /// The transactions that nodes had accepted since, and that no longer exist.
     pub dropped: Vec<TxId>,
+    /// The names of the files that were shared since, and that no longer exist.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped_files: Vec<String>,
     /// The nodes that were added since. They stay, and have the snapshot's chain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub added_since: Vec<String>,
@@ -50,9 +53,6 @@ pub struct Returned {
     /// The snapshot's era, if the network was in another.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub entered_era: Option<ReturnedEra>,
-    /// Why no side of the running network has a quorum, if that is so.
-    #[serde(skip)]
-    pub lack_of_quorum: Option<String>,
 }
 
 /// An era that a snapshot has brought back.
@@ -110,9 +110,9 @@ impl Network {
             added_since: names(self.added_since(&about)),
             removed_since: names(self.removed_since(&about)),
             snapshot: about.snapshot,
-            dropped,
+            dropped: dropped.transactions,
+            dropped_files: dropped.files,
             entered_era,
-            lack_of_quorum: None,
         };
         if running.is_empty() {
             // In the foreground, a network goes on even if all its peers were killed.
@@ -137,7 +137,6 @@ impl Network {
         }
         // A snapshot without faults, from an earlier release, may have had a better branch.
         let side = self.side().await?;
-        returned.lack_of_quorum = side.check_quorum(self).err().map(|lack| lack.to_string());
         let status = side.first().status_now().await?;
         returned.snapshot.height = status.height;
         returned.snapshot.tip = status.tip;

@@ -50,16 +50,16 @@ impl Network {
         })
     }
 
-    /// Returns the transactions that nodes have and that the snapshot in `folder` lacks. Writes the
-    /// blocks that a node will lack to the folder [`DROPPED`] of all nodes, for readers of events.
-    /// No node may run.
-    pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
+    /// Returns what nodes have and the snapshot in `folder` lacks. Writes the blocks that a node
+    /// will lack to the folder [`DROPPED`] of all nodes, for readers of events. No node may run.
+    pub(super) fn record_dropped(&self, folder: &Path) -> Result<Dropped, LocalnetError> {
         let mut saved = Vec::new();
         for (index, entry) in self.nodes().iter() {
             saved.push(self.open_store(index, folder.join(store_name(entry)), Store::preview)?);
         }
         let mut blocks = BTreeMap::new();
         let mut payments = BTreeSet::new();
+        let mut files = BTreeSet::new();
         for index in self.indices() {
             // A damaged store must not prevent the return that replaces it.
             let Ok(store) =
@@ -75,6 +75,7 @@ impl Network {
                 }
             }
             payments.extend(store.acknowledged);
+            files.extend(store.files);
         }
         for index in self.indices() {
             let folder = self.data_path(index).join(DROPPED);
@@ -85,9 +86,12 @@ impl Network {
             }
         }
         payments.extend(blocks.values().flat_map(Block::payments).map(Tx::id));
-        saved
-            .iter()
-            .try_fold(payments.into_iter().collect(), |payments, saved| saved.unknown(payments))
+        let mut transactions = Vec::from_iter(payments);
+        for saved in &saved {
+            transactions = saved.unknown(transactions)?;
+            files.retain(|file| !saved.files.contains(file));
+        }
+        Ok(Dropped { transactions, files: files.into_iter().map(|(name, _)| name).collect() })
     }
 
     /// Removes the addresses of other nodes from a copy of a node's store. They lead to the
@@ -147,6 +151,13 @@ impl Network {
     }
 }
 
+/// What a revert deletes.
+pub(super) struct Dropped {
+    pub(super) transactions: Vec<TxId>,
+    /// The names of shared files.
+    pub(super) files: Vec<String>,
+}
+
 /// An open store, and what its hot records name.
 pub(super) struct PeerStore {
     store: Store,
@@ -156,6 +167,8 @@ pub(super) struct PeerStore {
     /// The blocks whose headers it has.
     pub(super) blocks: BTreeMap<BlockId, Height>,
     contacts: Vec<Key>,
+    /// The name and the hash of each shared file.
+    files: BTreeSet<(String, Bytes<32>)>,
     /// What the node's user has given it: transactions and shared files.
     entrusted: Vec<Key>,
     /// What its engine remembers, such as its votes.
@@ -196,7 +209,10 @@ impl PeerStore {
                 }
             }
         }
-        Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts, entrusted, engine })
+        let files = store.files()?.into_iter().map(|it| (it.name.as_str().to_owned(), it.hash));
+        let files = files.collect_set();
+        let path = path.to_owned();
+        Ok(Self { store, path, acknowledged, blocks, contacts, files, entrusted, engine })
     }
 
     /// Makes this copy the store of another node, which gets only the chain and its time.

@@ -21,14 +21,29 @@ impl Change {
     }
 }
 
-/// Whether these validators can make the first blocks of an era that begins at `height`.
-pub(super) fn can_begin(chain: &Chain, voters: &[ValidatorId], height: Height) -> bool {
+/// The height of the block that validators have to decide.
+#[derive(Clone, Copy)]
+pub(crate) enum NextBlock {
+    FirstOfEra(Height),
+    Within(Height),
+}
+
+/// Whether these validators can decide the next block. In a new era, all validators first have to
+/// decide the changes of members that are due.
+pub(crate) fn can_decide(chain: &Chain, voters: &[ValidatorId], next: NextBlock) -> bool {
+    let (NextBlock::FirstOfEra(height) | NextBlock::Within(height)) = next;
     let due = changes(chain).into_iter().rfind(|change| change.height <= height.0);
-    is_quorum(chain, voters) && due.is_none_or(|change| change.has_majority(voters))
+    match (due, next) {
+        (None, _) => is_quorum(chain, voters),
+        (Some(due), NextBlock::FirstOfEra(_)) => {
+            is_quorum(chain, voters) && due.has_majority(voters)
+        }
+        (Some(due), NextBlock::Within(_)) => due.has_majority(voters),
+    }
 }
 
 /// Whether these validators may have made a block final in the current era.
-pub(super) fn may_have_decided(chain: &Chain, voters: &[ValidatorId]) -> bool {
+pub(crate) fn may_have_decided(chain: &Chain, voters: &[ValidatorId]) -> bool {
     let were_members = changes(chain).iter().any(|change| change.has_majority(voters));
     chain.has_finality() && !voters.is_empty() && (is_quorum(chain, voters) || were_members)
 }

@@ -1,0 +1,253 @@
+//! Whether a network can make blocks: the one check behind every command that changes it.
+//!
+//! It takes a running maker with its key and its hash rate or stake, or a quorum of validators that
+//! reach each other. A switch and a removal ask before they commit, and may refuse. The other
+//! commands ask afterwards, and warn.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use futures::future::join_all;
+use synod_collections::Collect;
+use synod_consensus::Chain;
+use synod_consensus::engine::{Makers, Role, ValidatorId};
+use synod_ledger::{Amount, Height};
+use synod_node::api::types::{AddressQuery, Status};
+use synod_node::config::Config;
+
+use crate::control::faults;
+use crate::description::Description;
+use crate::error::LocalnetError;
+use crate::nodes::network::Network;
+use crate::quorum::{self, NextBlock};
+use crate::switch::stores::NodeState;
+
+/// What a network has, or will have after a change.
+pub(crate) struct Outlook<'a> {
+    pub(crate) chain: &'a Chain,
+    pub(crate) description: &'a Description,
+    /// The nodes that make blocks while they run.
+    pub(crate) makers: &'a [usize],
+    /// The full nodes that run, grouped by who can reach whom.
+    pub(crate) sides: &'a [Vec<usize>],
+    pub(crate) next_block: NextBlock,
+}
+
+/// Why a network makes no block, or makes none final. Lists name the nodes as commands take them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stall {
+    /// No node has a hash rate.
+    NoHashRate,
+    /// No node has the key of a stake that counts.
+    NoStake,
+    /// These miners or stakers are stopped or paused, and there are no others.
+    MakersDown(Makers, String),
+    /// It takes some of these stopped or paused validators to make a quorum.
+    ValidatorsDown(String),
+    /// A quorum runs, but the engine needs more live leaders in a row than it has without these.
+    LeadersDown(String),
+    /// Too many validators have lost their stores or their nodes.
+    ValidatorsLost,
+    /// A quorum runs, but not on one side of the partition.
+    Partition,
+}
+
+impl Outlook<'_> {
+    pub(crate) fn stall(&self) -> Option<Stall> {
+        if self.sides.iter().any(|side| self.are_enough(side) && self.have_leaders(side)) {
+            return None;
+        }
+        let running = self.sides.concat();
+        let mut down = self.makers.to_vec();
+        down.retain(|index| !running.contains(index));
+        let down = self.description.nodes.list(&down);
+        if self.are_enough(&running) {
+            return Some(if self.have_leaders(&running) {
+                Stall::Partition
+            } else if self.have_leaders(self.makers) {
+                Stall::LeadersDown(down)
+            } else {
+                Stall::ValidatorsLost
+            });
+        }
+        Some(match (self.chain.about().makers(), self.are_enough(self.makers)) {
+            (Makers::Validators, true) => Stall::ValidatorsDown(down),
+            (Makers::Validators, false) => Stall::ValidatorsLost,
+            (makers, true) => Stall::MakersDown(makers, down),
+            (Makers::Miners, false) => Stall::NoHashRate,
+            (_, false) => Stall::NoStake,
+        })
+    }
+
+    fn are_enough(&self, nodes: &[usize]) -> bool {
+        if self.chain.about().makers() != Makers::Validators {
+            return nodes.iter().any(|index| self.makers.contains(index));
+        }
+        quorum::can_decide(self.chain, &self.voters_among(nodes), self.next_block)
+    }
+
+    fn have_leaders(&self, nodes: &[usize]) -> bool {
+        let voters = self.voters_among(nodes);
+        self.chain.has_enough_leaders(&|validator| voters.contains(&validator))
+    }
+
+    fn voters_among(&self, nodes: &[usize]) -> Vec<ValidatorId> {
+        let makers = nodes.iter().filter(|index| self.makers.contains(index));
+        makers.filter_map(|index| self.description.validators.id_of(*index)).collect()
+    }
+}
+
+impl Stall {
+    /// What the user can do.
+    pub fn remedy(&self) -> String {
+        match self {
+            Self::NoHashRate => "run `synod node set all --hash-rate 2k`".to_owned(),
+            Self::NoStake => "give a node one of the stakes that `synod stake show` lists, with \
+                              `synod node set NODE --miner WALLET`"
+                .to_owned(),
+            Self::MakersDown(_, down) => format!("run `synod fault restart {down}`"),
+            Self::ValidatorsDown(down) | Self::LeadersDown(down) => format!(
+                "run `synod fault restart {down}`, or choose others with `synod switch \
+                 --validators NODES`"
+            ),
+            Self::ValidatorsLost => {
+                "`synod switch --validators NODES` begins an era in which they all vote".to_owned()
+            }
+            Self::Partition => "`synod fault heal` ends it".to_owned(),
+        }
+    }
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoHashRate => write!(out, "no node has a hash rate"),
+            Self::NoStake => write!(out, "no node has a stake to mint with"),
+            Self::MakersDown(makers, _) => write!(out, "none of the {} is running", makers.name()),
+            Self::ValidatorsDown(down) => {
+                write!(out, "the running validators are no quorum without {down}")
+            }
+            Self::LeadersDown(down) => {
+                write!(out, "without {down}, too few leaders in a row are running")
+            }
+            Self::ValidatorsLost => {
+                write!(out, "too few validators still have a node and a store")
+            }
+            Self::Partition => write!(out, "no side of the partition has a quorum"),
+        }
+    }
+}
+
+/// The full nodes that mine. It goes by their own files, which may have been edited. With blocks on
+/// demand, each of them can make a block.
+pub(crate) fn miners(description: &Description, configs: &BTreeMap<usize, Config>) -> Vec<usize> {
+    let mut miners = description.nodes.full();
+    if !description.is_play() {
+        miners.retain(|index| match configs.get(index) {
+            Some(config) => config.mining.as_ref().is_some_and(|mining| mining.hash_rate > 0),
+            None => description.hash_rate(*index) > 0,
+        });
+    }
+    miners
+}
+
+/// The full nodes among `running`, grouped by who can reach whom.
+pub(crate) fn sides(
+    description: &Description,
+    states: &BTreeMap<usize, NodeState>,
+    running: &[usize],
+) -> Vec<Vec<usize>> {
+    let full = running.iter().filter(|index| !description.nodes[**index].light);
+    let faults = full.map(|index| (*index, states[index].faults().clone()));
+    faults::sides(&description.nodes, &faults.collect_map())
+}
+
+impl Network {
+    /// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would
+    /// start it, but only a running node can tell the stakes and who has lost a store.
+    pub async fn stall(&self) -> Result<Option<Stall>, LocalnetError> {
+        self.stall_without(&[]).await
+    }
+
+    /// Like [`stall`](Self::stall), once the `leaving` nodes are gone.
+    pub(crate) async fn stall_without(
+        &self,
+        leaving: &[usize],
+    ) -> Result<Option<Stall>, LocalnetError> {
+        let description = self.description();
+        let chain = self.chain()?;
+        let states = self.node_states();
+        let mut staying = description.nodes.full();
+        staying.retain(|index| !leaving.contains(index));
+        let sides = if states.values().any(NodeState::has_process) {
+            let mut running = staying.clone();
+            running.retain(|index| states[index].has_process() && !states[index].is_paused());
+            sides(description, &states, &running)
+        } else {
+            vec![staying.clone()]
+        };
+        let statuses = self.statuses(&self.ready(&description.nodes.full())).await;
+        let mut makers = self.makers(&chain, &statuses).await?;
+        makers.retain(|index| staying.contains(index));
+        let height = statuses.values().map(|status| status.height).max();
+        let next_block = NextBlock::Within(height.map_or(Height(u64::MAX), Height::next));
+        Ok(Outlook { chain: &chain, description, makers: &makers, sides: &sides, next_block }
+            .stall())
+    }
+
+    /// The nodes that have a hash rate.
+    pub(crate) fn miners(&self) -> Vec<usize> {
+        let config = |index| Some((index, Config::load(&self.config_path(index)).ok()?));
+        miners(self.description(), &self.indices().into_iter().filter_map(config).collect_map())
+    }
+
+    /// The nodes that make blocks while they run, as far as those with a status can tell.
+    async fn makers(
+        &self,
+        chain: &Chain,
+        statuses: &BTreeMap<usize, Status>,
+    ) -> Result<Vec<usize>, LocalnetError> {
+        let description = self.description();
+        let mut makers = description.makers();
+        match chain.about().makers() {
+            Makers::Miners => makers = self.miners(),
+            Makers::Validators => makers.retain(|index| {
+                let engine = statuses.get(index).and_then(|status| status.engine.as_ref());
+                engine.is_none_or(|engine| engine.role != Role::Retired.name())
+            }),
+            _ if statuses.is_empty() => {}
+            _ => makers = self.minters(statuses).await?,
+        }
+        Ok(makers)
+    }
+
+    /// The nodes that mint with a stake that counts. A new stake counts only after further blocks,
+    /// which somebody has to make.
+    async fn minters(
+        &self,
+        statuses: &BTreeMap<usize, Status>,
+    ) -> Result<Vec<usize>, LocalnetError> {
+        let witness = self.witness().await?;
+        let mut minters = Vec::new();
+        for index in self.nodes().full() {
+            // A running node names an address only if it has the key.
+            let address = match statuses.get(&index) {
+                Some(status) if !self.description().is_play() => status.mints_for,
+                Some(_) | None => Some(self.nodes()[index].miner),
+            };
+            let Some(address) = address else { continue };
+            let info = witness.client.address(address, AddressQuery::default()).await;
+            let stake = info.map_err(|error| witness.error(error))?.stake;
+            if stake.is_some_and(|stake| stake.counting > Amount::ZERO) {
+                minters.push(index);
+            }
+        }
+        Ok(minters)
+    }
+
+    /// The statuses of those of the nodes that answer.
+    async fn statuses(&self, indices: &[usize]) -> BTreeMap<usize, Status> {
+        let ask = async |index: &usize| Some((*index, self.reach(*index).await.ok()?.status));
+        join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
+    }
+}
