@@ -35,6 +35,8 @@ mod catching_up;
 mod censorship;
 #[path = "system/chains.rs"]
 mod chains;
+#[path = "system/changes.rs"]
+mod changes;
 #[path = "system/chaos.rs"]
 mod chaos;
 #[path = "system/classics.rs"]
