@@ -227,7 +227,7 @@ impl Sequence {
         // A node stays ahead of its healed clock until it restarts.
         for peer in list(&self.must("fault show")["peers"]) {
             if peer["clock_lead_ms"].as_u64() > Some(0) {
-                Step::Restart(text(&peer["name"]).to_owned()).take(self);
+                Step::Restart(text(&peer["peer"]).to_owned()).take(self);
             }
         }
         if self.has_lost_store && self.status()["consensus"] != "pow" {
