@@ -6,15 +6,17 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Makers, Role, ValidatorId};
 use synod_ledger::{Amount, Height};
-use synod_node::api::types::{AddressQuery, Status};
+use synod_node::api::types::{AddressQuery, Status, WaitingFor};
 use synod_node::config::Config;
 
+use crate::control::episode::now_unix_ms;
 use crate::control::faults;
 use crate::description::Description;
 use crate::error::LocalnetError;
@@ -50,6 +52,8 @@ pub enum Stall {
     ValidatorsLost,
     /// A quorum runs, but not on one side of the partition.
     Partition,
+    /// The time of the last block is ahead of all clocks, by this much more than the engine allows.
+    TipAhead(Duration),
 }
 
 impl Outlook<'_> {
@@ -114,6 +118,10 @@ impl Stall {
                 "`synod switch --validators NODES` begins an era in which they all vote".to_owned()
             }
             Self::Partition => "`synod fault heal` ends it".to_owned(),
+            Self::TipAhead(_) => {
+                "`synod fault clock` sets the clocks, and `synod reset` begins a new chain"
+                    .to_owned()
+            }
         }
     }
 }
@@ -134,6 +142,11 @@ impl fmt::Display for Stall {
                 write!(out, "too few validators still have a node and a store")
             }
             Self::Partition => write!(out, "no side of the partition has a quorum"),
+            Self::TipAhead(wait) => write!(
+                out,
+                "its last block is ahead of the clocks of all nodes, which make none for {}",
+                humantime::format_duration(*wait)
+            ),
         }
     }
 }
@@ -187,6 +200,9 @@ impl Network {
             vec![staying.clone()]
         };
         let statuses = self.statuses(&self.ready(&description.nodes.full())).await;
+        if let Some(wait) = wait_for_clocks(&statuses) {
+            return Ok(Some(Stall::TipAhead(wait)));
+        }
         let mut makers = self.makers(&chain, &statuses).await?;
         makers.retain(|index| staying.contains(index));
         let height = statuses.values().map(|status| status.height).max();
@@ -251,3 +267,16 @@ impl Network {
         join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
     }
 }
+
+/// The time until the first of the nodes can make a block, if all wait long for their clocks.
+fn wait_for_clocks(statuses: &BTreeMap<usize, Status>) -> Option<Duration> {
+    let until = |status: &Status| {
+        status.waiting.as_ref().filter(|info| info.reason == WaitingFor::Clock)?.until_unix_ms
+    };
+    let times: Option<Vec<u64>> = statuses.values().map(until).collect();
+    let wait = Duration::from_secs(times?.into_iter().min()?.saturating_sub(now_unix_ms()) / 1_000);
+    (wait > CLOCK_WAIT_MIN).then_some(wait)
+}
+
+/// A shorter wait is over before the user could do anything about it.
+const CLOCK_WAIT_MIN: Duration = Duration::from_secs(10);

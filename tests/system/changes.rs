@@ -88,6 +88,8 @@ struct Sequence {
     has_snapshot: bool,
     /// With a second lost store, no engine promises anything.
     has_lost_store: bool,
+    /// Whether a command has warned that the chain stands still until the clocks reach its time.
+    is_warned_of_clocks: bool,
     /// The commands so far, for the report of a failure.
     log: Vec<String>,
 }
@@ -111,6 +113,7 @@ impl Sequence {
             has_overlays: true,
             has_snapshot: false,
             has_lost_store: false,
+            is_warned_of_clocks: false,
             log: Vec::new(),
         };
         let engine = sequence.engine();
@@ -138,6 +141,7 @@ impl Sequence {
         let output = synod_in(&self.net.path, &args);
         let answer: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let remarks = String::from_utf8_lossy(&output.stderr);
+        self.is_warned_of_clocks |= remarks.contains("`synod fault clock` sets");
         let error = answer["error"]["message"].as_str().unwrap_or_default();
         self.log.push(format!("synod {command}  {error} {}", remarks.trim()));
         if output.status.success() {
@@ -232,6 +236,10 @@ impl Sequence {
         }
         if self.has_lost_store && self.status()["consensus"] != "pow" {
             Step::Switch("switch pow".to_owned()).take(self);
+        }
+        // Most clocks were ahead, so their blocks stay. Only a warning excuses the wait.
+        if self.is_warned_of_clocks {
+            self.must("fault clock all --ahead 1d");
         }
     }
 

@@ -25,9 +25,35 @@ pub(super) struct Objection {
 }
 
 impl Objection {
-    /// `None` if all accept the block. `stores` are those from which it was chosen, and `owners`
-    /// their nodes.
+    /// `None` if all accept the block by the rule of the era that ends. `stores` are those from
+    /// which it was chosen, and `owners` their nodes.
     pub(super) fn find(
+        plan: &Plan,
+        owners: &[usize],
+        stores: &[StoreSummary],
+        terminal: &Terminal,
+    ) -> Option<Self> {
+        Self::by_rule(plan.old.rule().early_max()?, plan, owners, stores, terminal)
+    }
+
+    /// The warning if a block that ends the era is in the future by the rule of either era. An
+    /// engine whose blocks are final at once dates each just after its parent, and never waits.
+    pub(super) fn warning(
+        plan: &Plan,
+        owners: &[usize],
+        stores: &[StoreSummary],
+        terminal: &Terminal,
+        names: &Nodes,
+    ) -> Option<String> {
+        let new = if plan.chain.about().is_final() { None } else { plan.chain.rule().early_max() };
+        let early_max = [plan.old.rule().early_max(), new].into_iter().flatten().min()?;
+        Some(
+            Self::by_rule(early_max, plan, owners, stores, terminal)?.kept_warning(names, terminal),
+        )
+    }
+
+    fn by_rule(
+        early_max: Duration,
         plan: &Plan,
         owners: &[usize],
         stores: &[StoreSummary],
@@ -36,7 +62,6 @@ impl Objection {
         if plan.old.genesis().is_play() {
             return None; // Blocks on demand have no rule against the future.
         }
-        let early_max = plan.old.rule().early_max()?;
         let mut going_on = 0;
         let mut refusing = 0;
         let mut nodes = Vec::new();
@@ -96,7 +121,7 @@ impl Objection {
     }
 
     /// The warning if the block ends the era all the same.
-    pub(super) fn kept_warning(&self, names: &Nodes, terminal: &Terminal) -> String {
+    fn kept_warning(&self, names: &Nodes, terminal: &Terminal) -> String {
         let wait = Duration::from_secs(terminal.time.since(self.time_max).as_secs() + 1);
         format!(
             "block {} is ahead of the clocks of {}, which may make and accept no block for {}; \

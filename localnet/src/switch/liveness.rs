@@ -40,7 +40,8 @@ impl Plan {
             | Stall::ValidatorsDown(_)
             | Stall::LeadersDown(_)
             | Stall::ValidatorsLost
-            | Stall::Partition => stall.remedy(),
+            | Stall::Partition
+            | Stall::TipAhead(_) => stall.remedy(),
         };
         let has_maker = self.makers.iter().any(|index| active.contains(index));
         let makes_blocks = has_maker && !self.chain.about().is_final();

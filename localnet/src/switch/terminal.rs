@@ -102,22 +102,20 @@ impl Stores {
             let chosen = eras::choose_terminal(&plan.old, stores, Some(find_block(stores, text)?));
             let chosen = chosen.map_err(|error| self.explain(network, error))?;
             check_choice(stores, &chosen, best.err())?;
-            if let Some(objection) = Objection::find(plan, &self.nodes, stores, &chosen) {
-                plan.warnings.push(objection.kept_warning(network.nodes(), &chosen));
-            }
+            let warning = Objection::warning(plan, &self.nodes, stores, &chosen, network.nodes());
+            plan.warnings.extend(warning);
             return Ok(chosen);
         }
         let mut best = best.map_err(|error| self.explain(network, error))?;
-        if let Some(objection) = Objection::find(plan, &self.nodes, stores, &best) {
-            if !plan.is_scheduled
-                && let Some(alternative) = objection.alternative(plan, stores, &best)
-            {
-                plan.warnings.push(objection.dropped_warning(network.nodes(), &best));
-                best = alternative;
-            } else {
-                plan.warnings.push(objection.kept_warning(network.nodes(), &best));
-            }
+        if !plan.is_scheduled
+            && let Some(objection) = Objection::find(plan, &self.nodes, stores, &best)
+            && let Some(alternative) = objection.alternative(plan, stores, &best)
+        {
+            plan.warnings.push(objection.dropped_warning(network.nodes(), &best));
+            best = alternative;
         }
+        let warning = Objection::warning(plan, &self.nodes, stores, &best, network.nodes());
+        plan.warnings.extend(warning);
         let reason = match self.unreadable.iter().find(|(index, _)| plan.nodes[index].is_honest) {
             Some((index, error)) => format!(
                 "the store of {} may have a final block, but cannot be read: {error}",

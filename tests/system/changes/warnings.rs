@@ -52,6 +52,17 @@ fn a_quorum_without_enough_leaders_in_a_row_gets_a_warning() {
 }
 
 #[test]
+fn a_final_block_from_the_future_gets_a_warning_when_work_has_to_wait_for_it() {
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft");
+    net.run("fault clock all --ahead 3h");
+    net.run("tx send --from alice --to bob --amount 1 --wait 1");
+    net.run("fault heal");
+    assert!(printed(&net, "switch pow").contains("may make and accept no block for"));
+    assert!(printed(&net, "fault restart peer1").contains("ahead of the clocks of all nodes"));
+}
+
+#[test]
 fn a_switch_in_a_partition_lists_the_transactions_that_lose_their_confirmation() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand");

@@ -83,7 +83,8 @@ pub(super) async fn check_makers(
             | Stall::ValidatorsDown(_)
             | Stall::LeadersDown(_)
             | Stall::ValidatorsLost
-            | Stall::Partition,
+            | Stall::Partition
+            | Stall::TipAhead(_),
         )
         | None => return Ok(idle),
     };
