@@ -161,12 +161,18 @@ impl Finality {
         let Some(last) = replica.chain().last_final(tree, &tip) else { return };
         let is_honest = !self.faulty.contains(&peer);
         let before = self.peers[peer.0 as usize];
+        let keeps_final = |tip: &BlockId| before.last.is_none_or(|it| tree.is_on_chain(&it, tip));
+        // A tip is reported once it is on disk, but `tree` is the present one. So this tip may be
+        // from before the node held those blocks final.
+        if !keeps_final(&tip) && keeps_final(&replica.tip()) {
+            return;
+        }
         let height = before.height.max(last.height());
         // A node that has not reached a new era no longer knows what the old engine made final.
         let is_higher = |id: &BlockId| tree.get(id).is_some_and(|it| it.height() > last.height());
         let kept = before.last.filter(|id| !replica.has_reached_era() && is_higher(id));
         self.peers[peer.0 as usize] = PeerFinality { last: kept.or(Some(last.id())), height };
-        if is_honest && before.last.is_some_and(|before| !tree.is_on_chain(&before, &tip)) {
+        if is_honest && !keeps_final(&tip) {
             self.violation.get_or_insert(format!("node {} has left a final block", peer.0));
         }
         let new = tree.ancestry(&last.id()).take_while(|header| header.height > before.height);

@@ -47,6 +47,15 @@ fn the_chain_goes_on_when_a_slashing_takes_back_a_justification() {
     assert_eq!(run_scenario(&scenario, SEED).verdict, Verdict::Pass);
 }
 
+/// A paused node follows two branches in turn as it reads its backlog, and then makes one final,
+/// all before its disk has the first of these tips.
+#[test]
+fn a_tip_that_is_reported_late_has_left_no_final_block() {
+    const SEED: u64 = 640_272_429;
+    let scenario = Swarm::Other(register::<Gasper>().about().name).varied_scenario(SEED, None);
+    assert_eq!(run_scenario(&scenario, SEED).verdict, Verdict::Pass);
+}
+
 #[test]
 fn a_twin_is_caught_equivocating_and_forks_nothing() {
     register::<Gasper>();
