@@ -73,7 +73,7 @@ impl Step {
             Self::Clock(name) => _ = sequence.change(&format!("fault clock {name} --ahead 3h")),
             Self::Crash(name) => {
                 sequence.model.destroy_memory(std::slice::from_ref(&name), &nodes);
-                sequence.must(&format!("fault crash {name}"));
+                crash(sequence, &name);
             }
             Self::DownAndUp { has_overlays } => {
                 sequence.model.destroy_memory(&sequence.names(|_| true), &nodes);
@@ -86,7 +86,7 @@ impl Step {
             Self::DeleteStore(name) => {
                 sequence.has_lost_store = true;
                 sequence.model.destroy_store(&name, &nodes);
-                sequence.must(&format!("fault crash {name}"));
+                crash(sequence, &name);
                 delete_store(sequence, &name);
                 sequence.must(&format!("fault restart {name}"));
             }
@@ -114,6 +114,13 @@ impl Step {
                 sequence.must(&format!("fault wipe {name}"));
             }
         }
+    }
+}
+
+/// Kills a node, unless it is down already.
+fn crash(sequence: &mut Sequence, name: &str) {
+    if sequence.nodes().iter().any(|node| node.name == name && node.api.is_some()) {
+        sequence.must(&format!("fault crash {name}"));
     }
 }
 
