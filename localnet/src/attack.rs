@@ -1,6 +1,6 @@
 //! Attacks on a running local network, carried out by real processes.
 //!
-//! An [`AttackedNetwork`] is the network with a merchant and an attacker's wallet. The attacker
+//! An [`AttackedNetwork`](crate::attack::attacked_network::AttackedNetwork) is the network with a merchant and an attacker's wallet. The attacker
 //! runs a node of its own, or controls some of the network's peers. Attacks only act on networks
 //! that this crate created and whose peers all listen on loopback.
 
@@ -19,13 +19,17 @@ mod network_copy;
 mod report;
 mod rewards;
 
-pub use attacked_network::{AttackedNetwork, Roles};
-pub use attacker_node::running_attacker;
-pub use censor::{CensorOptions, CensorReport, CensoredOverlay, SYBILS_MAX, censor};
-pub use double_spend::{DoubleSpendOptions, double_spend};
-pub use equivocation::{EquivocationReport, equivocate};
-pub use flood::{FloodAnswers, FloodKind, FloodParams, FloodReport, flood};
-pub use host::AttackProgress;
-pub use journal::{AttackStep, journal_path};
-pub use report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun, PairStatus};
-pub use rewards::{PoolFigures, RewardsOptions, RewardsReport, StakerFigures, attack_rewards};
+pub use self::attacked_network::{AttackedNetwork, Roles};
+pub use self::attacker_node::running_attacker;
+pub use self::censor::{CensorOptions, CensorReport, CensoredOverlay, SYBILS_MAX, censor};
+pub use self::double_spend::{DoubleSpendOptions, double_spend};
+pub use self::equivocation::{EquivocationReport, equivocate};
+pub use self::flood::{FloodAnswers, FloodKind, FloodParams, FloodReport, flood};
+pub use self::host::AttackProgress;
+pub use self::journal::{AttackStep, journal_path};
+pub use self::report::{
+    AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun, PairStatus,
+};
+pub use self::rewards::{
+    PoolFigures, RewardsOptions, RewardsReport, StakerFigures, attack_rewards,
+};

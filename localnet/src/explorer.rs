@@ -18,6 +18,7 @@ use synod_ledger::{BlockId, Height, TxId};
 
 use self::poll::Poll;
 use self::rows::Names;
+use self::transaction::Skip;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::pay::wallets::Wallets;
@@ -90,7 +91,7 @@ pub fn answer(network: &Network, query: Query) -> BoxFuture<'_, Result<Value, Lo
             Query::Overview { before } => json(&explorer.overview(before).await),
             Query::Search(text) => json(&explorer.search(text.trim()).await),
             Query::Transaction { id, skip_inputs, skip_outputs } => {
-                let skip = transaction::Skip { inputs: skip_inputs, outputs: skip_outputs };
+                let skip = Skip { inputs: skip_inputs, outputs: skip_outputs };
                 json(&explorer.transaction(id, skip).await)
             }
         };

@@ -1,7 +1,7 @@
 //! Networks of real `synod` nodes: create them, supervise their processes, submit transactions,
 //! attack them, inject faults and measure them.
 //!
-//! The files of a network are in one directory ([`setup`]). [`Network`](nodes::network::Network)
+//! The files of a network are in one directory ([`setup`]). [`Network`](crate::nodes::network::Network)
 //! opens this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The
 //! other modules build on it. This crate neither prints nor asks questions: it reports progress to
 //! callbacks, and returns results and errors as values.
@@ -32,4 +32,4 @@ pub mod switch;
 #[cfg(test)]
 mod testing;
 
-pub use error::LocalnetError;
+pub use self::error::LocalnetError;

@@ -21,8 +21,9 @@ use crate::control::faults;
 use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::nodes::{reach, witness};
 use crate::quorum::{self, NextBlock};
-use crate::switch::stores::NodeState;
+use crate::switch::stores::{self, NodeState};
 
 /// What a network has, or will have after a change.
 pub(crate) struct Outlook<'a> {
@@ -175,97 +176,95 @@ pub(crate) fn sides(
     faults::sides(&description.nodes, &faults.collect_map())
 }
 
-impl Network {
-    /// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would
-    /// start it, but only a running node can tell the stakes and who has lost a store.
-    pub async fn stall(&self) -> Result<Option<Stall>, LocalnetError> {
-        self.stall_without(&[]).await
-    }
+/// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would
+/// start it, but only a running node can tell the stakes and who has lost a store.
+pub async fn stall(network: &Network) -> Result<Option<Stall>, LocalnetError> {
+    stall_without(network, &[]).await
+}
 
-    /// Like [`stall`](Self::stall), once the `leaving` nodes are gone.
-    pub(crate) async fn stall_without(
-        &self,
-        leaving: &[usize],
-    ) -> Result<Option<Stall>, LocalnetError> {
-        let description = self.description();
-        let chain = self.chain()?;
-        let states = self.node_states();
-        let mut staying = description.nodes.full();
-        staying.retain(|index| !leaving.contains(index));
-        let sides = if states.values().any(NodeState::has_process) {
-            let mut running = staying.clone();
-            running.retain(|index| states[index].has_process() && !states[index].is_paused());
-            sides(description, &states, &running)
-        } else {
-            vec![staying.clone()]
+/// Like [`stall`], once the `leaving` nodes are gone.
+pub(crate) async fn stall_without(
+    network: &Network,
+    leaving: &[usize],
+) -> Result<Option<Stall>, LocalnetError> {
+    let description = network.description();
+    let chain = network.chain()?;
+    let states = stores::node_states(network);
+    let mut staying = description.nodes.full();
+    staying.retain(|index| !leaving.contains(index));
+    let sides = if states.values().any(NodeState::has_process) {
+        let mut running = staying.clone();
+        running.retain(|index| states[index].has_process() && !states[index].is_paused());
+        sides(description, &states, &running)
+    } else {
+        vec![staying.clone()]
+    };
+    let statuses = self::statuses(network, &network.ready(&description.nodes.full())).await;
+    if let Some(wait) = wait_for_clocks(&statuses) {
+        return Ok(Some(Stall::TipAhead(wait)));
+    }
+    let mut makers = self::makers(network, &chain, &statuses).await?;
+    makers.retain(|index| staying.contains(index));
+    let height = statuses.values().map(|status| status.height).max();
+    let next_block = NextBlock::Within(height.map_or(Height(u64::MAX), Height::next));
+    Ok(Outlook { chain: &chain, description, makers: &makers, sides: &sides, next_block }.stall())
+}
+
+/// The nodes that have a hash rate.
+pub(crate) fn mining_nodes(network: &Network) -> Vec<usize> {
+    let config = |index| Some((index, Config::load(&network.config_path(index)).ok()?));
+    miners(network.description(), &network.indices().into_iter().filter_map(config).collect_map())
+}
+
+/// The nodes that make blocks while they run, as far as those with a status can tell.
+async fn makers(
+    network: &Network,
+    chain: &Chain,
+    statuses: &BTreeMap<usize, Status>,
+) -> Result<Vec<usize>, LocalnetError> {
+    let description = network.description();
+    let mut makers = description.makers();
+    match chain.about().makers() {
+        Makers::Miners => makers = mining_nodes(network),
+        Makers::Validators => makers.retain(|index| {
+            let engine = statuses.get(index).and_then(|status| status.engine.as_ref());
+            engine.is_none_or(|engine| engine.role != Role::Retired.name())
+        }),
+        _ if statuses.is_empty() => {}
+        _ => makers = minters(network, statuses).await?,
+    }
+    Ok(makers)
+}
+
+/// The nodes that mint with a stake that counts. A new stake counts only after further blocks,
+/// which somebody has to make.
+async fn minters(
+    network: &Network,
+    statuses: &BTreeMap<usize, Status>,
+) -> Result<Vec<usize>, LocalnetError> {
+    let witness = witness::witness(network).await?;
+    let mut minters = Vec::new();
+    for index in network.nodes().full() {
+        // A running node names an address only if it has the key.
+        let address = match statuses.get(&index) {
+            Some(status) if !network.description().is_play() => status.mints_for,
+            Some(_) | None => Some(network.nodes()[index].miner),
         };
-        let statuses = self.statuses(&self.ready(&description.nodes.full())).await;
-        if let Some(wait) = wait_for_clocks(&statuses) {
-            return Ok(Some(Stall::TipAhead(wait)));
+        let Some(address) = address else { continue };
+        let info = witness.client.address(address, AddressQuery::default()).await;
+        let stake = info.map_err(|error| witness.error(error))?.stake;
+        if stake.is_some_and(|stake| stake.counting > Amount::ZERO) {
+            minters.push(index);
         }
-        let mut makers = self.makers(&chain, &statuses).await?;
-        makers.retain(|index| staying.contains(index));
-        let height = statuses.values().map(|status| status.height).max();
-        let next_block = NextBlock::Within(height.map_or(Height(u64::MAX), Height::next));
-        Ok(Outlook { chain: &chain, description, makers: &makers, sides: &sides, next_block }
-            .stall())
     }
+    Ok(minters)
+}
 
-    /// The nodes that have a hash rate.
-    pub(crate) fn miners(&self) -> Vec<usize> {
-        let config = |index| Some((index, Config::load(&self.config_path(index)).ok()?));
-        miners(self.description(), &self.indices().into_iter().filter_map(config).collect_map())
-    }
-
-    /// The nodes that make blocks while they run, as far as those with a status can tell.
-    async fn makers(
-        &self,
-        chain: &Chain,
-        statuses: &BTreeMap<usize, Status>,
-    ) -> Result<Vec<usize>, LocalnetError> {
-        let description = self.description();
-        let mut makers = description.makers();
-        match chain.about().makers() {
-            Makers::Miners => makers = self.miners(),
-            Makers::Validators => makers.retain(|index| {
-                let engine = statuses.get(index).and_then(|status| status.engine.as_ref());
-                engine.is_none_or(|engine| engine.role != Role::Retired.name())
-            }),
-            _ if statuses.is_empty() => {}
-            _ => makers = self.minters(statuses).await?,
-        }
-        Ok(makers)
-    }
-
-    /// The nodes that mint with a stake that counts. A new stake counts only after further blocks,
-    /// which somebody has to make.
-    async fn minters(
-        &self,
-        statuses: &BTreeMap<usize, Status>,
-    ) -> Result<Vec<usize>, LocalnetError> {
-        let witness = self.witness().await?;
-        let mut minters = Vec::new();
-        for index in self.nodes().full() {
-            // A running node names an address only if it has the key.
-            let address = match statuses.get(&index) {
-                Some(status) if !self.description().is_play() => status.mints_for,
-                Some(_) | None => Some(self.nodes()[index].miner),
-            };
-            let Some(address) = address else { continue };
-            let info = witness.client.address(address, AddressQuery::default()).await;
-            let stake = info.map_err(|error| witness.error(error))?.stake;
-            if stake.is_some_and(|stake| stake.counting > Amount::ZERO) {
-                minters.push(index);
-            }
-        }
-        Ok(minters)
-    }
-
-    /// The statuses of those of the nodes that answer.
-    async fn statuses(&self, indices: &[usize]) -> BTreeMap<usize, Status> {
-        let ask = async |index: &usize| Some((*index, self.reach(*index).await.ok()?.status));
-        join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
-    }
+/// The statuses of those of the nodes that answer.
+async fn statuses(network: &Network, indices: &[usize]) -> BTreeMap<usize, Status> {
+    let ask =
+        async |index: &usize| Some((*index, reach::reach(network, *index).await.ok()?.status));
+    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
 }
 
 /// The time until the first of the nodes can make a block, if all wait long for their clocks.

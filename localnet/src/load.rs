@@ -14,6 +14,10 @@ use std::io::{self, Write};
 use std::time::Duration;
 
 use synod_ledger::Amount;
+pub use synod_load::{
+    AMOUNT_DEFAULT, BATCH_MAX, LoadLimit, LoadPlan, LoadProgress, PAYERS_MAX, Schedule, coins_for,
+    transaction_sizes,
+};
 use synod_load::{
     ChangeProbe, ClientCoins, Counts, ReadyPart, Witness, distribute, unless_stopped,
 };
@@ -21,20 +25,16 @@ use synod_node::api::types::CoinInfo;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
+pub use self::cores::CoreWatch;
 use self::loan::Loan;
+use self::machines::Worker;
+pub(crate) use self::machines::{LoadPart, serve};
+pub use self::report::{EraLoad, Latencies, LoadReport, MachineLoad};
+pub use self::targets::Targets;
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::UnlockedWallet;
-
-pub use cores::CoreWatch;
-pub(crate) use machines::{LoadPart, serve};
-pub use report::{EraLoad, Latencies, LoadReport, MachineLoad};
-pub use synod_load::{
-    AMOUNT_DEFAULT, BATCH_MAX, LoadLimit, LoadPlan, LoadProgress, PAYERS_MAX, Schedule, coins_for,
-    transaction_sizes,
-};
-pub use targets::Targets;
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
 /// immediately, as a line of JSON. Other transactions do not choose the UTXOs of the load
@@ -102,7 +102,7 @@ struct Funded<'a> {
     clients: ClientCoins,
     witness: ReachablePeer,
     targets: Targets,
-    workers: Vec<machines::Worker>,
+    workers: Vec<Worker>,
 }
 
 impl Funded<'_> {

@@ -1,7 +1,7 @@
 //! One network on several machines.
 //!
 //! SSH or Slurm starts a [supervisor] on each machine. It has a folder like the network's own, with
-//! its share of the nodes, and runs them with the same [`Network`] as on one machine. A `Network`
+//! its share of the nodes, and runs them with the same [`Network`](crate::nodes::network::Network) as on one machine. A `Network`
 //! whose nodes are elsewhere forwards operations on processes and files to the supervisors. It
 //! reaches the nodes' APIs directly.
 //!
@@ -25,7 +25,6 @@ mod ssh;
 pub mod supervisor;
 mod survey;
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 use std::ops::ControlFlow;
@@ -37,11 +36,16 @@ use synod_parallel::ParallelMap;
 
 pub use self::archive::set_aside;
 pub(crate) use self::channel::Channel;
-pub use self::clock::ClockOffset;
+pub use self::clock::{ClockOffset, clock_ahead_ms};
 pub use self::collect::Uncollected;
-pub(crate) use self::collect::{Keep, collect};
+pub(crate) use self::collect::{Keep, collect, download_peers, holder_of, unpack_returned};
 pub use self::deadline::Deadline;
+pub(crate) use self::deploy::renew_machines;
+pub use self::deploy::{note_placement, place, without};
 pub use self::hosts::Host;
+pub(crate) use self::membership::{
+    check_original, find_sites, has_machine_to_tell, update_machines, write_data_file,
+};
 pub use self::placement::Placement;
 pub(crate) use self::placement::check_engine_travels;
 pub(crate) use self::request::{Request, Session};
@@ -49,8 +53,8 @@ use self::roster::Roster;
 pub(crate) use self::share::local_folder;
 pub use self::survey::MachineStatus;
 use self::survey::Survey;
+pub(crate) use self::survey::{check_machines_answer, machine_statuses};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
 
 /// The machines of a network, as a command reaches them.
 #[derive(Debug)]
@@ -86,64 +90,40 @@ impl Machines {
         request: &Request,
     ) -> Result<T, LocalnetError> {
         let answer = self.session(machine)?.ask(request);
-        lock(&self.survey).expire();
+        self.expire();
         answer
     }
-}
 
-impl Network {
-    /// Whether supervisors on other machines run the nodes.
-    pub fn spans_machines(&self) -> bool {
-        self.machine_of(self.nodes().first()).is_some()
+    /// Makes the next question about states go to the machines.
+    pub(crate) fn expire(&self) {
+        lock(&self.survey).expire();
     }
 
-    /// The machine of a node, unless this process runs it itself.
-    pub fn machine_of(&self, index: usize) -> Option<&str> {
-        let place = self.nodes().get(index)?.place.as_ref();
-        place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
-    }
-
-    /// These nodes by their machines. It is empty unless the network spans machines.
-    pub(crate) fn by_machine(&self, indices: &[usize]) -> BTreeMap<&str, Vec<usize>> {
-        let mut shares: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-        for &index in indices {
-            if let Some(machine) = self.machine_of(index) {
-                shares.entry(machine).or_default().push(index);
-            }
-        }
-        shares
-    }
-
-    /// Sends a request about its share of these nodes to each machine, to all at once.
-    pub(crate) fn ask_each<T: DeserializeOwned + Send>(
-        &self,
-        indices: &[usize],
-        request: impl Fn(Vec<usize>) -> Request + Sync,
-    ) -> Result<Vec<T>, LocalnetError> {
-        let ask = |(machine, peers)| self.machines.ask(machine, &request(peers));
-        in_parallel(self.by_machine(indices), ask).into_iter().collect()
+    /// Keeps the sessions of the supervisors that this process has started.
+    pub(crate) fn set_holds(&mut self, holds: Vec<Session>) {
+        self.holds = holds;
     }
 
     /// Lets machines that other commands have restarted end with this process, too. Returns whether
     /// one that it holds is cut off, so that its peers may still run.
-    pub fn hold_machines(&mut self) -> bool {
-        let Ok(Some(roster)) = Roster::load(self.dir()) else { return false };
+    pub(crate) fn hold(&mut self) -> bool {
+        let Ok(Some(roster)) = Roster::load(&self.dir) else { return false };
         let is_current =
             |hold: &Session| roster.machines.iter().any(|it| it.supervisor == hold.address);
-        self.machines.holds.retain(|hold| is_current(hold) && hold.channel.is_open());
+        self.holds.retain(|hold| is_current(hold) && hold.channel.is_open());
         for machine in &roster.machines {
-            let is_held = self.machines.holds.iter().any(|hold| hold.machine == machine.name);
+            let is_held = self.holds.iter().any(|hold| hold.machine == machine.name);
             if !is_held && self.answers(&machine.name) {
                 let hold = Session::hold(&machine.name, machine.supervisor, &roster.key);
-                self.machines.holds.extend(hold);
+                self.holds.extend(hold);
             }
         }
-        self.machines.holds.iter().any(|hold| !self.answers(&hold.machine))
+        self.holds.iter().any(|hold| !self.answers(&hold.machine))
     }
 
     /// Lets the supervisors that this process has started go on without it.
-    pub fn detach(&mut self) -> Result<(), LocalnetError> {
-        self.machines.holds.drain(..).try_for_each(|mut hold| hold.ask(&Request::Release))
+    pub(crate) fn detach(&mut self) -> Result<(), LocalnetError> {
+        self.holds.drain(..).try_for_each(|mut hold| hold.ask(&Request::Release))
     }
 }
 

@@ -28,7 +28,8 @@ pub(crate) use self::searches::SearchMeter;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
 use crate::error::LocalnetError;
-use crate::machines::{Deadline, Placement};
+use crate::machines::{self, Deadline, Placement};
+use crate::nodes::lifecycle::{self, StartProgress};
 use crate::nodes::network::Network;
 use crate::scenario::{RealScenario, first_peers};
 use crate::setup::files;
@@ -54,19 +55,20 @@ impl Options<'_> {
         work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
     ) -> Result<T, LocalnetError> {
         let placed = async |network: &mut Network| {
-            network.place(
+            machines::place(
+                network,
                 &self.placement,
                 &[],
                 &Deadline::new(MACHINES_LIMIT, self.stop),
                 &drop,
             )?;
             if network.spans_machines() {
-                let machines = serde_json::to_vec_pretty(&network.machine_statuses());
+                let machines = serde_json::to_vec_pretty(&machines::machine_statuses(network));
                 files::write(&self.dir.join(MACHINES), &machines.expect("all keys are strings"))?;
             }
             work(network).await
         };
-        network.stop_after(placed).await
+        lifecycle::stop_after(network, placed).await
     }
 }
 
@@ -82,10 +84,10 @@ const START_LIMIT: Duration = Duration::from_secs(60);
 async fn on_network<T>(
     real_scenario: &RealScenario,
     options: &Options<'_>,
-    on_start: impl FnMut(crate::nodes::lifecycle::StartProgress),
+    on_start: impl FnMut(StartProgress),
     work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
 ) -> Result<T, LocalnetError> {
-    let network = Network::prepare_scenario(
+    let network = lifecycle::prepare_scenario(
         &options.dir,
         &options.program,
         &options.placement,
@@ -94,9 +96,14 @@ async fn on_network<T>(
     .network;
     options
         .run(network, async |network| {
-            network
-                .start_peers(&first_peers(real_scenario.plan()), true, START_LIMIT, on_start)
-                .await?;
+            lifecycle::start_peers(
+                network,
+                &first_peers(real_scenario.plan()),
+                true,
+                START_LIMIT,
+                on_start,
+            )
+            .await?;
             work(network).await
         })
         .await

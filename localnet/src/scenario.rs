@@ -1,7 +1,7 @@
 //! Scenarios on real nodes: each peer is a process, with the links, the load and the actions that
 //! the simulator would give it.
 //!
-//! A [`RealScenario`] becomes a network's files. Each node finds its routes there
+//! A [`RealScenario`](crate::scenario::real_scenario::RealScenario) becomes a network's files. Each node finds its routes there
 //! ([`emulation()`]). A `RunningScenario` then submits the transactions, sends the searches and
 //! executes the actions, on the scenario's clock.
 
@@ -21,13 +21,11 @@ use synod_scenario::{Scenario, ScenarioPlan};
 pub use self::emulation::emulation;
 pub use self::real_scenario::RealScenario;
 pub(crate) use self::real_scenario::wallet_name;
-pub(crate) use self::running_scenario::RunningScenario;
-pub use self::running_scenario::{first_peers, play};
-pub(crate) use self::schedule::Schedule;
-pub(crate) use self::schedule_runner::ScheduleRunner;
+pub(crate) use self::running_scenario::{RunningScenario, scenario_player};
+pub use self::running_scenario::{first_peers, play, start_scenario_player};
 pub(crate) use self::searcher::{Searcher, find_mode};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
 use crate::setup::files;
 
 /// The scenario in the directory of a network that was made from one.
@@ -47,10 +45,10 @@ pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
 
 /// Refuses `newcomers`, which know no other relay, unless the network pushes whole blocks.
 pub(crate) fn check_blocks_are_pushed(
-    network: &Network,
+    folder: &Folder,
     newcomers: &str,
 ) -> Result<(), LocalnetError> {
-    if !network.description().has_scenario || stored(network.dir())?.chain.relay == Relay::Push {
+    if !folder.description().has_scenario || stored(folder.dir())?.chain.relay == Relay::Push {
         return Ok(());
     }
     let message = format!(

@@ -26,12 +26,13 @@ pub use self::error::SwitchError;
 use self::pause::Pause;
 use self::pending::Pending;
 use self::plan::Plan;
-pub(crate) use self::request::STAKES;
+pub(crate) use self::request::{STAKES, commands_to_go_on_with};
 pub use self::request::{SwitchRequest, ValidatorChange};
 use self::terminal::Stores;
+use crate::control::{episode, faults};
 use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeLock, Network};
+use crate::nodes::network::{ChangeLock, Network, change};
 
 /// The result of a switch.
 #[derive(Clone, Debug, Serialize)]
@@ -102,77 +103,75 @@ pub struct EraValidator {
     pub stake: u64,
 }
 
-impl Network {
-    /// Ends the current era and begins the next. `on_step` gets a text for each step.
-    ///
-    /// Nodes keep their states and faults, except that wiped ones start. After a refusal, or if the
-    /// future is dropped, the nodes that ran are started again, in the era that the files have.
-    pub async fn switch(
-        &mut self,
-        request: &SwitchRequest,
-        on_step: &(dyn Fn(String) + Sync),
-    ) -> Result<Switched, LocalnetError> {
-        let lock = self.lock_changes().await?;
-        self.switch_locked(&lock, request, on_step).await
-    }
+/// Ends the current era and begins the next. `on_step` gets a text for each step.
+///
+/// Nodes keep their states and faults, except that wiped ones start. After a refusal, or if the
+/// future is dropped, the nodes that ran are started again, in the era that the files have.
+pub async fn switch(
+    network: &mut Network,
+    request: &SwitchRequest,
+    on_step: &(dyn Fn(String) + Sync),
+) -> Result<Switched, LocalnetError> {
+    let lock = change::lock_changes(network).await?;
+    switch_locked(network, &lock, request, on_step).await
+}
 
-    /// Like [`switch`](Self::switch), after [`lock_changes`](Self::lock_changes).
-    pub async fn switch_locked(
-        &mut self,
-        lock: &ChangeLock,
-        request: &SwitchRequest,
-        on_step: &(dyn Fn(String) + Sync),
-    ) -> Result<Switched, LocalnetError> {
-        let _faults = self.lock_faults().await?;
-        self.switch_from(lock, self.description().clone(), request, on_step).await
-    }
+/// Like [`switch`], after [`lock_changes`](crate::nodes::network::change::lock_changes).
+pub async fn switch_locked(
+    network: &mut Network,
+    lock: &ChangeLock,
+    request: &SwitchRequest,
+    on_step: &(dyn Fn(String) + Sync),
+) -> Result<Switched, LocalnetError> {
+    let _faults = faults::lock_faults(network).await?;
+    switch_from(network, lock, network.description().clone(), request, on_step).await
+}
 
-    /// Makes the checks of [`switch_from`](Self::switch_from) for which no node must stop.
-    pub(crate) fn check_switch(
-        &self,
-        base: Description,
-        request: &SwitchRequest,
-    ) -> Result<(), LocalnetError> {
-        Plan::new(self, base, request).map(drop)
-    }
+/// Makes the checks of [`switch_from`] for which no node must stop.
+pub(crate) fn check_switch(
+    network: &Network,
+    base: Description,
+    request: &SwitchRequest,
+) -> Result<(), LocalnetError> {
+    Plan::new(network, base, request).map(drop)
+}
 
-    /// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
-    /// [`lock_faults`](Self::lock_faults).
-    pub(crate) async fn switch_from(
-        &mut self,
-        lock: &ChangeLock,
-        base: Description,
-        request: &SwitchRequest,
-        on_step: &(dyn Fn(String) + Sync),
-    ) -> Result<Switched, LocalnetError> {
-        on_step("checking the new era".to_owned());
-        let mut plan = Plan::new(self, base, request)?;
-        let pending = Pending::save(self, &plan, request.limit).await;
-        on_step("stopping the nodes".to_owned());
-        let begin = Instant::now();
-        let mut pause = Pause::new(self, &plan.nodes)?;
-        let mut switched = match begin_era(&mut pause, lock, &mut plan, request, on_step).await {
-            Ok(switched) => switched,
-            Err(error) => {
-                on_step("starting the nodes again".to_owned());
-                // The first error is the one to report.
-                let _ = pause.end(request.limit).await;
-                return Err(error);
-            }
-        };
-        let mut entered = Ok(None);
-        if switched.running {
-            on_step(format!("starting the nodes with {}", switched.engine));
-            entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
-            switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
-            pause.report_states(&mut switched);
-            synod_crash::point("switch/nodes-started");
+/// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
+/// [`lock_faults`](crate::control::faults::lock_faults).
+pub(crate) async fn switch_from(
+    network: &mut Network,
+    lock: &ChangeLock,
+    base: Description,
+    request: &SwitchRequest,
+    on_step: &(dyn Fn(String) + Sync),
+) -> Result<Switched, LocalnetError> {
+    on_step("checking the new era".to_owned());
+    let mut plan = Plan::new(network, base, request)?;
+    let pending = Pending::save(network, &plan, request.limit).await;
+    on_step("stopping the nodes".to_owned());
+    let begin = Instant::now();
+    let mut pause = Pause::new(network, &plan.nodes)?;
+    let mut switched = match begin_era(&mut pause, lock, &mut plan, request, on_step).await {
+        Ok(switched) => switched,
+        Err(error) => {
+            on_step("starting the nodes again".to_owned());
+            // The first error is the one to report.
+            let _ = pause.end(request.limit).await;
+            return Err(error);
         }
-        switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
-        let warning = entered.map_err(|cause| switched.start_error(cause))?;
-        switched.warnings.extend(warning);
-        Ok(switched)
+    };
+    let mut entered = Ok(None);
+    if switched.running {
+        on_step(format!("starting the nodes with {}", switched.engine));
+        entered = pause.enter_era(&plan, switched.terminal_height, request.limit).await;
+        switched.pause_ms = Some(begin.elapsed().as_millis() as u64);
+        pause.report_states(&mut switched);
+        synod_crash::point("switch/nodes-started");
     }
+    switched.warnings.extend(pending.hand_on(pause.network(), &plan, request.limit).await);
+    let warning = entered.map_err(|cause| switched.start_error(cause))?;
+    switched.warnings.extend(warning);
+    Ok(switched)
 }
 
 /// The steps from stopping the nodes to the commit.
@@ -207,7 +206,7 @@ async fn begin_era(
     synod_crash::point("switch/blocks-copied");
     tokio::task::yield_now().await;
     if request.at.is_some() {
-        network.note_chosen_terminal(genesis.era_id())?;
+        episode::note_chosen_terminal(&network, genesis.era_id())?;
     }
     let stale = pause.commit(lock, plan, &genesis).await?;
 

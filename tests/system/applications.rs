@@ -5,6 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
+use synod_localnet::setup::ports;
 
 use crate::outside::{NetDir, events, get, list, text};
 use crate::support::{synod_in, wait};
@@ -80,7 +81,7 @@ async fn a_copied_network_runs_beside_its_original_on_the_port_that_its_file_nam
     let file = copy.path.join("net.toml");
     let mut manifest: toml::Table =
         fs::read_to_string(&file).expect("readable").parse().expect("TOML");
-    let ports = synod_localnet::setup::ports::free(2, &Default::default()).expect("free ports");
+    let ports = ports::free(2, &Default::default()).expect("free ports");
     manifest["peers"][0]["api_port"] = i64::from(ports[0]).into();
     manifest["peers"][0]["port"] = i64::from(ports[1]).into();
     fs::write(&file, manifest.to_string()).expect("writable");

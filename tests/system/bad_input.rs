@@ -7,6 +7,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint,
     Output, Payment, PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
 };
+use synod_localnet::pay::wallets::Wallets;
 use synod_localnet::setup::create::save_config;
 use synod_machine::{Bytes, Rng, Time, wire};
 use synod_node::config::{Config, load_genesis};
@@ -335,7 +336,7 @@ fn make_block(
 
 /// Returns the key of the network's test wallet `alice`.
 pub(crate) fn alice(net: &Net) -> SecretKey {
-    let wallets = synod_localnet::pay::wallets::Wallets::of(net.network.dir());
+    let wallets = Wallets::of(net.network.dir());
     let alice = wallets.unlock_test("alice").expect("alice has a key file");
     alice.expect("alice's passphrase is stored beside it").secret
 }

@@ -5,7 +5,7 @@ use synod_consensus::PosRule;
 use synod_ledger::{
     Amount, Block, BlockTree, Coinbase, Engine, Header, Output, Seal, SecretKey, State, U256,
 };
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::setup::settings::{Consensus, Settings};
 use synod_machine::{Time, wire};
 use synod_node::net::{Identity, Topic};
 
@@ -100,7 +100,7 @@ impl Chain {
     }
 }
 
-fn configure(settings: &mut synod_localnet::setup::settings::Settings) {
+fn configure(settings: &mut Settings) {
     settings.consensus = Consensus::Pos;
     settings.block_time = std::time::Duration::from_secs(2);
 }

@@ -1,6 +1,7 @@
 //! A new peer downloads a chain with payments from another process.
 
-use synod_localnet::bench::{SyncSize, sync};
+use synod_localnet::bench::SyncSize;
+use synod_localnet::bench::sync;
 
 use crate::support::program;
 

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use synod_localnet::inspect::status;
 use synod_localnet::setup::settings::{Consensus, Settings};
 
 use crate::outside::{NetDir, text};
@@ -38,7 +39,7 @@ async fn check_final_blocks(engine: &str, nodes: usize, colluders: &[&str]) -> V
         "{held:#}"
     );
 
-    let status = net.network.status().await;
+    let status = status::status(&net.network).await;
     assert_eq!((status.ready_count(), status.violation()), (nodes, None));
     assert_eq!(status.height_max.map(|height| height.0), Some(0), "only the copies were attacked");
     assert_no_files_are_left(&net);

@@ -1,9 +1,8 @@
 //! Networks that spread blocks and payments with each gossip protocol.
 
-use synod_localnet::setup::settings::Gossip;
-
 use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};
+use synod_localnet::setup::settings::Gossip;
 
 /// Checks that payments are confirmed with this gossip protocol and that its messages are counted
 /// by kind.

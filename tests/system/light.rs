@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use synod_ledger::{Amount, BlockId, Height, PaymentBuilder, State, Tx};
-use synod_localnet::nodes::network::STOP_GRACE;
+use synod_localnet::nodes::network::{STOP_GRACE, reconfigure};
 use synod_localnet::setup::settings::{Consensus, Settings};
 use synod_node::api::client::Client;
 use synod_node::api::types::{
@@ -170,7 +170,7 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     let _ = net.network.stop(&all_peers, STOP_GRACE).await;
     let settings = Settings { light: 0, ..net.network.description().settings() };
     let full = net.network.description().with_settings(&settings).expect("valid settings");
-    net.network.reconfigure(full).expect("a stopped network");
+    reconfigure::reconfigure(&mut net.network, full).expect("a stopped network");
     net.start(&all_peers).await;
     let tip = net.wait_same_tip(restarted.height.0 + 2).await;
     let upgraded = net.status(LIGHT).await;

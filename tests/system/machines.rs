@@ -9,6 +9,7 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
+use synod_localnet::setup::create;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 use tempfile::TempDir;
 
@@ -277,7 +278,7 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     write(invitation);
     let _guest = start("join invitation --out guest");
     wait("the guest to have a block", async || {
-        let run = synod_localnet::setup::create::run_file(&racks.0.path().join("guest/data"));
+        let run = create::run_file(&racks.0.path().join("guest/data"));
         run.is_some_and(|run| succeeds(&format!("block show 1 --peer {}", run.api)))
     })
     .await;

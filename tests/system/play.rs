@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use synod_ledger::{
     Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId,
 };
+use synod_localnet::pay::wallets::Wallets;
 use synod_localnet::setup::settings::{Consensus, PlaySettings, Settings};
 use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
@@ -166,7 +167,7 @@ fn a_file_with_keys_needs_no_section_for_play_if_an_option_asks_for_it() {
 }
 
 fn bob(net: &Net) -> synod_ledger::Address {
-    let wallets = synod_localnet::pay::wallets::Wallets::of(net.network.dir());
+    let wallets = Wallets::of(net.network.dir());
     wallets.resolve("bob").expect("a test wallet").address
 }
 
@@ -312,7 +313,7 @@ async fn a_copy_runs_beside_its_original_and_never_meets_it() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_tells_what_is_wrong_with_a_payment_and_stores_nothing() {
     let net = network(1, Consensus::Pow).await;
-    let wallets = synod_localnet::pay::wallets::Wallets::of(net.network.dir());
+    let wallets = Wallets::of(net.network.dir());
     let alice = wallets.unlock_test("alice").expect("a key file").expect("a test wallet").secret;
     let client = net.client(0);
     let status = client.status().await.expect("the peer answers");

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use synod_ledger::{BlockId, TxId};
-use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::network::{self, Network, inspect};
 use synod_localnet::setup::settings::Settings;
 use synod_node::api::client::Client;
 use synod_node::api::types::{Status, TransactionStatus};
@@ -83,7 +83,9 @@ impl Net {
         for &index in indices {
             self.network.start(index, true).expect("the process can be started");
         }
-        self.network.wait_ready(indices, PATIENCE, |_| {}).await.expect("the peers become ready");
+        network::wait_ready(&mut self.network, indices, PATIENCE, |_| {})
+            .await
+            .expect("the peers become ready");
     }
 
     pub(crate) fn client(&self, index: usize) -> Client {
@@ -159,7 +161,7 @@ impl Drop for Net {
         }
         if std::thread::panicking() {
             for index in self.network.indices() {
-                let log = self.network.log_tail(index).join("\n  ");
+                let log = inspect::log_tail(&self.network, index).join("\n  ");
                 eprintln!("{}:\n  {log}", self.network.nodes()[index].name);
             }
         }

@@ -17,7 +17,7 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 use synod_collections::SharedSort;
 use synod_ledger::ChainId;
-use synod_localnet::nodes::network::{ChangeWatch, Network};
+use synod_localnet::nodes::network::{ChangeWatch, Network, inspect};
 use synod_localnet::pay::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
 
@@ -164,8 +164,8 @@ impl RealNetwork {
         Some(json!({
             "api": peer.api_address().to_string(),
             "status": status.ok().and_then(Result::ok),
-            "store_bytes": network.store_bytes(node),
-            "log": network.log_lines(node, LOG_LINES).unwrap_or_default(),
+            "store_bytes": inspect::store_bytes(&network, node),
+            "log": inspect::log_lines(&network, node, LOG_LINES).unwrap_or_default(),
         }))
     }
 

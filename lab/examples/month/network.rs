@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_ledger::Height;
-use synod_localnet::inspect::status::NetworkStatus;
+use synod_localnet::inspect::status::{self, NetworkStatus};
 use synod_localnet::nodes::network::Network;
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
@@ -151,7 +151,7 @@ impl<'a> LoadedNetwork<'a> {
 
     /// The state of all peers.
     pub(crate) async fn status(&self) -> Result<NetworkStatus, String> {
-        Ok(self.open()?.status().await)
+        Ok(status::status(&self.open()?).await)
     }
 
     pub(crate) fn open(&self) -> Result<Network, String> {

@@ -9,7 +9,7 @@ use serde_json::json;
 use synod_consensus::engine;
 use synod_experiment::memory::MemoryBound;
 use synod_localnet::LocalnetError;
-use synod_localnet::bench::{self, BenchReport, SyncSize};
+use synod_localnet::bench::{self, BenchReport, SIMULATOR, SyncSize};
 use synod_localnet::setup::settings::Consensus;
 
 use super::context::{Context, program};
@@ -169,7 +169,7 @@ async fn measure(
             }
         }
         BenchCommand::Simulate => {
-            for benchmark in bench::SIMULATOR {
+            for benchmark in SIMULATOR {
                 reports.extend(workers::compute(benchmark)?);
             }
         }

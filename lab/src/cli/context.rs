@@ -3,9 +3,9 @@
 
 use std::path::PathBuf;
 
-use synod_localnet::nodes::network::Network;
-use synod_localnet::nodes::process;
-use synod_localnet::nodes::reach::{ReachablePeer, UnreachablePeer};
+use synod_localnet::nodes::network::{Network, change, reconfigure};
+use synod_localnet::nodes::reach::{self, ReachablePeer, UnreachablePeer};
+use synod_localnet::nodes::{process, witness};
 use synod_localnet::pay::reservations::Reservations;
 use synod_localnet::pay::wallets::{UnlockedWallet, Wallets};
 
@@ -46,12 +46,12 @@ impl Context {
     pub(super) fn network(&self) -> Result<Network, CommandError> {
         process::raise_open_files(); // Some commands connect to every node at once.
         let mut network = Network::open(&self.dir, &program()?)?;
-        match network.complete_abandoned_files() {
+        match change::complete_abandoned_files(&mut network) {
             Ok(false) => {}
             Ok(true) => write_remark("note", "completed the change of an interrupted command"),
             Err(error) => warn_once([format!("an interrupted change is not complete: {error}")]),
         }
-        network.follow_nodes();
+        reconfigure::follow_nodes(&mut network);
         warn_once(network.ignored_settings());
         Ok(network)
     }
@@ -83,7 +83,7 @@ impl Context {
     pub(super) fn by_name(&self, selected: &PeerArg) -> PeerArg {
         let name = selected.address().and_then(|address| {
             let address = address.trim_start_matches("http://").trim_end_matches('/');
-            let network = self.network().ok().filter(Network::spans_machines)?;
+            let network = self.network().ok().filter(|network| network.spans_machines())?;
             Some(network.nodes().values().find(|it| it.api_address() == address)?.name.clone())
         });
         PeerArg { peer: name.or_else(|| selected.peer.clone()) }
@@ -107,8 +107,8 @@ impl Context {
             return Ok(ReachablePeer::at(address).await?);
         }
         let reach = async |network: &Network| match &selected.peer {
-            Some(name) => network.reach(network.find(name)?).await,
-            None => network.witness().await,
+            Some(name) => reach::reach(network, network.find(name)?).await,
+            None => witness::witness(network).await,
         };
         let mut network = self.network()?;
         let peer = reach(&network).await;
@@ -124,9 +124,9 @@ impl Context {
         &self,
     ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, CommandError> {
         let mut network = self.network()?;
-        let peers = network.reach_all().await;
+        let peers = reach::reach_all(&network).await;
         if peers.is_err() && self.outwait(&mut network).await {
-            return Ok(network.reach_all().await?);
+            return Ok(reach::reach_all(&network).await?);
         }
         Ok(peers?)
     }
@@ -142,7 +142,7 @@ impl Context {
         let is_changing = network.is_changing();
         if is_changing {
             let spinner = self.shell.spinner("waiting for another command");
-            drop(Network::hold_off_changes(network.dir()).await);
+            drop(change::hold_off_changes(network.dir()).await);
             spinner.finish_and_clear();
         }
         network.refresh() || is_changing

@@ -20,6 +20,7 @@ use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::search::content::{
     SearchResult, fetch, peer_without, search, search_modes, share, unshare,
 };
+use synod_localnet::search::overlays;
 use synod_localnet::search::trace::{Trace, trace};
 use synod_localnet::setup::files;
 use synod_node::api::types::{
@@ -198,7 +199,7 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
 async fn wait_formed(context: &Context) {
     // A node given by its address can be used without a network directory.
     if let Ok(network) = context.network() {
-        network.wait_formed(Duration::MAX).await;
+        overlays::wait_formed(&network, Duration::MAX).await;
     }
 }
 

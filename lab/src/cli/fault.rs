@@ -6,9 +6,11 @@ use clap::Subcommand;
 use futures::future::join_all;
 use serde_json::json;
 use synod_localnet::LocalnetError;
-use synod_localnet::control::faults::{PeerFaults, indices_in, selection};
-use synod_localnet::nodes::network::{Network, PeerState};
-use synod_localnet::setup::behaviours;
+use synod_localnet::control::faults::{self, PeerFaults, indices_in, selection};
+use synod_localnet::inspect::status;
+use synod_localnet::nodes::network::{self, Network, PeerState};
+use synod_localnet::nodes::reach;
+use synod_localnet::setup::behaviours::{self, ALL};
 use synod_localnet::setup::settings::Gossip;
 use synod_node::api::types::{Faults, Shape, WaitingFor};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
@@ -214,7 +216,7 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
 }
 
 fn parse_behaviour(text: &str) -> Result<PeerBehaviour, String> {
-    let names = behaviours::ALL.map(behaviours::name);
+    let names = ALL.map(behaviours::name);
     behaviours::named(text).ok_or_else(|| format!("expected one of: {}", names.join(", ")))
 }
 
@@ -241,7 +243,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         FaultCommand::Show => return show(context, &network).await,
         other => other.describe(&network),
     };
-    let lock = network.lock_for_action().await?;
+    let lock = faults::lock_for_action(&mut network).await?;
     let action = command.action(&network)?;
     let mut indices = indices_in(&action);
     match need {
@@ -254,10 +256,10 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
                 return Err(LocalnetError::NotRunning { peer }.into());
             }
         }
-        Need::Shaping => network.check_shapeable(&indices)?,
+        Need::Shaping => faults::check_shapeable(&network, &indices)?,
         Need::Answer => indices = network.ready(&indices),
     }
-    network.execute_locked(lock, &action).await?;
+    faults::execute_locked(&mut network, lock, &action).await?;
     warn_of_silent(&network);
     let has_gossipsub = network.description().deployment.gossip == Gossip::Gossipsub;
     if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
@@ -283,7 +285,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
 /// Warns of those of these nodes that do not vote, because they have lost their disks.
 async fn warn_of_lost_disks(network: &Network, indices: &[usize]) {
     let ready = network.ready(indices);
-    let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
+    let answers = join_all(ready.into_iter().map(|index| reach::reach(network, index))).await;
     let mut names = Vec::new();
     for peer in answers.into_iter().flatten() {
         if peer.status.waiting.as_ref().is_some_and(|it| it.reason == WaitingFor::Disk) {
@@ -298,7 +300,7 @@ async fn warn_of_lost_disks(network: &Network, indices: &[usize]) {
 /// Warns of those of these nodes whose time has not followed their clock backwards.
 async fn warn_of_clock_leads(network: &Network, indices: &[usize]) {
     let ready = network.ready(indices);
-    let answers = join_all(ready.into_iter().map(|index| network.reach(index))).await;
+    let answers = join_all(ready.into_iter().map(|index| reach::reach(network, index))).await;
     let mut names = Vec::new();
     for peer in answers.into_iter().flatten() {
         if let Some(lead_ms) = peer.status.clock_lead_ms {
@@ -352,7 +354,8 @@ impl FaultCommand {
     /// The action that the command is another way to write.
     fn action(&self, network: &Network) -> Result<Action, CommandError> {
         let at = Span::ZERO;
-        let named = |list: &str| network.parse_peers(list).map(|indices| selection(&indices));
+        let named =
+            |list: &str| faults::parse_peers(network, list).map(|indices| selection(&indices));
         let listed = |words: &[String]| named(&words.join(","));
         let span =
             |time: Duration| Span::from_nanos(time.as_nanos().try_into().unwrap_or(u64::MAX));
@@ -375,7 +378,9 @@ impl FaultCommand {
             Self::Kill { ref peers } => {
                 Action::Crash { at, peers: listed(peers)?, tail: Tail::Kept }
             }
-            Self::Link { ref peers, .. } if network.parse_peers(&peers.join(","))?.len() != 2 => {
+            Self::Link { ref peers, .. }
+                if faults::parse_peers(network, &peers.join(","))?.len() != 2 =>
+            {
                 let peers = peers.join(" ");
                 let message = format!("`{peers}`: a link has two nodes, such as peer1,peer2");
                 return Err(CommandError::usage(message));
@@ -409,9 +414,9 @@ async fn restart(
     peers: &str,
     timeout: Duration,
 ) -> Result<(), CommandError> {
-    let indices = network.parse_peers(peers)?;
+    let indices = faults::parse_peers(network, peers)?;
     let bar = context.shell.spinner("restarting");
-    network.restart(&indices, timeout).await?;
+    network::restart(network, &indices, timeout).await?;
     wait_back(network, &indices, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
@@ -425,12 +430,12 @@ async fn partition(
     network: &mut Network,
     text: &str,
 ) -> Result<(), CommandError> {
-    let lock = network.lock_for_action().await?;
-    let members = network.parse_sides(text)?;
+    let lock = faults::lock_for_action(network).await?;
+    let members = faults::parse_sides(network, text)?;
     let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
-    network.execute_locked(lock, &Action::Partition { at: Span::ZERO, sides }).await?;
+    faults::execute_locked(network, lock, &Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
-    if !network.joined(&network.ready(&network.indices())).await.is_empty() {
+    if !status::joined(network, &network.ready(&network.indices())).await.is_empty() {
         write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
     }
     let name = |index: &usize| network.nodes()[*index].name.as_str();
@@ -444,7 +449,7 @@ async fn partition(
 }
 
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
-    let peers = network.faults().await?;
+    let peers = faults::faults(network).await?;
     let has_validators = network.description().chain.consensus.has_validators();
     context.shell.result(&json!({ "peers": peers }), || {
         let header = [

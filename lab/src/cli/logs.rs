@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
+use synod_localnet::nodes::network::inspect;
 
 use super::context::Context;
 use super::signals::wait_for_signal;
@@ -43,7 +44,7 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
         }
     };
     if !args.follow {
-        let lines = network.log_lines(index, args.lines)?;
+        let lines = inspect::log_lines(&network, index, args.lines)?;
         match context.shell.json {
             true => {
                 context.shell.result(&json!({ "peer": args.peer, "lines": lines }), String::new)
@@ -52,7 +53,7 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
         }
         return Ok(());
     }
-    let mut follower = network.follow_log(index, args.lines)?;
+    let mut follower = inspect::follow_log(&network, index, args.lines)?;
     let signal = wait_for_signal();
     let following = async {
         loop {

@@ -19,7 +19,8 @@ use synod_ledger::VersionedGenesis;
 use synod_localnet::LocalnetError;
 use synod_localnet::setup::create::LOOPBACK;
 use synod_localnet::setup::join::{JoinTarget, NewPeer, create_peer};
-use synod_localnet::setup::settings::{Gossip, Transport};
+use synod_localnet::setup::settings::Gossip;
+use synod_localnet::setup::settings::Transport;
 use synod_node::config::{OverlaysConfig, load_genesis, parse_hash_rate};
 use synod_node::net::Multiaddr;
 
@@ -281,6 +282,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
 mod tests {
     use std::path::Path;
 
+    use synod_localnet::pay::wallets;
     use synod_node::config::Config;
 
     use super::*;
@@ -288,10 +290,7 @@ mod tests {
     #[test]
     fn the_help_lists_every_configuration_field_with_its_default() {
         let start = LONG_HELP.find("  name = ").expect("the help shows a configuration");
-        let address = synod_localnet::pay::wallets::new_key()
-            .expect("a key can be generated")
-            .address()
-            .to_string();
+        let address = wallets::new_key().expect("a key can be generated").address().to_string();
         let shown = LONG_HELP[start..].replace("syn1...", &address);
         let path = Path::new("node.toml");
         let shown_config = Config::parse(&shown, path).expect("the configuration is valid");

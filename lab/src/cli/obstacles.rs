@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use synod_localnet::LocalnetError;
 use synod_localnet::inspect::waiting;
 use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::pay::payments;
 use synod_text::escape;
 use tokio::sync::watch;
 
@@ -106,7 +107,9 @@ impl<'a> Obstacles<'a> {
     async fn lack_of_quorum(&self, name: &str) -> Option<String> {
         let network = self.context.network().ok()?;
         // A node that hangs must not hold up the command.
-        tokio::time::timeout(QUORUM_CHECK_INTERVAL, network.lack_of_quorum(name)).await.ok()?
+        tokio::time::timeout(QUORUM_CHECK_INTERVAL, payments::lack_of_quorum(&network, name))
+            .await
+            .ok()?
     }
 }
 

@@ -12,7 +12,8 @@ use futures::future::join_all;
 use serde_json::json;
 use synod_collections::Collect;
 use synod_localnet::nodes::network::Network;
-use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
+use synod_localnet::nodes::reach;
+use synod_localnet::search::overlays::{self, OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
 use synod_text::escape;
 
@@ -74,7 +75,7 @@ fn parse_mode(text: &str) -> Result<FindMode, String> {
 /// Waits until the overlays of nodes that have just started have formed, or warns that they have
 /// not.
 pub(super) async fn wait_formed(network: &Network, limit: Duration) {
-    warn_unformed(&network.wait_formed(limit).await);
+    warn_unformed(&overlays::wait_formed(network, limit).await);
 }
 
 /// Warns of the overlays that a command has waited for in vain, if there are any.
@@ -125,7 +126,7 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
 /// late and not to all, and validators decide blocks without sending them.
 async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
     if let Some(index) = network.nodes().find_id(&peer.peer_id)
-        && let Ok(reached) = network.reach(index).await
+        && let Ok(reached) = reach::reach(network, index).await
     {
         peer.height = Some(reached.status.height);
     }

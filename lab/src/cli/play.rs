@@ -13,7 +13,7 @@ use synod_localnet::control::play::{self, Reorganised, Side};
 use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::reach::UnreachablePeer;
 use synod_localnet::pay::transaction_file::TransactionFile;
-use synod_localnet::setup::snapshots::{Returned, Snapshot, SnapshotList};
+use synod_localnet::setup::snapshots::{self, Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 use synod_text::{counted, escape};
 
@@ -210,31 +210,35 @@ pub(super) async fn snapshot(
     let mut network = context.network()?;
     match command {
         SnapshotCommand::Save { name } => {
-            let snapshot = network.save_snapshot(&name).await?;
+            let snapshot = snapshots::save_snapshot(&mut network, &name).await?;
             context.shell.result(&snapshot, || format!("saved {}", describe(&snapshot)));
         }
         SnapshotCommand::Revert { name } => {
-            let returned = network.return_to(&name, RETURN_TIME_MAX).await?;
+            let returned = snapshots::return_to(&mut network, &name, RETURN_TIME_MAX).await?;
             context.shell.result(&returned, || returned_text(&returned));
             stall::warn(&network).await;
         }
         SnapshotCommand::List => {
-            let list = network.snapshots()?;
+            let list = snapshots::snapshots(&network)?;
             context.shell.result(&list, || list_text(context, &list));
         }
-        SnapshotCommand::Remove { name } => match network.remove_snapshot(&name).await? {
-            Some(snapshot) => {
-                context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
+        SnapshotCommand::Remove { name } => {
+            match snapshots::remove_snapshot(&network, &name).await? {
+                Some(snapshot) => {
+                    context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
+                }
+                None => {
+                    context.shell.result(&json!({ "name": name }), || format!("removed {name}"))
+                }
             }
-            None => context.shell.result(&json!({ "name": name }), || format!("removed {name}")),
-        },
+        }
     }
     Ok(())
 }
 
 /// The side on which the command acts. Warns if its nodes show a fork.
 async fn side_of(network: &Network) -> Result<Side, CommandError> {
-    let side = network.side().await?;
+    let side = play::side(network).await?;
     violation::warn(side.fork().await.as_ref());
     Ok(side)
 }
@@ -242,7 +246,7 @@ async fn side_of(network: &Network) -> Result<Side, CommandError> {
 /// The devnet, as it is when this command gets its turn.
 async fn locked_network(context: &Context) -> Result<(Network, File), CommandError> {
     let mut network = context.network()?;
-    let lock = network.lock_play().await?;
+    let lock = snapshots::lock_play(&network).await?;
     network.refresh();
     Ok((network, lock))
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::reset::OldChain;
+use synod_localnet::nodes::lifecycle;
+use synod_localnet::nodes::network::{Network, change};
+use synod_localnet::setup::reset::{self, OldChain};
 use synod_text::{counted, escape};
 use tokio::task::block_in_place;
 
@@ -56,15 +57,15 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
     let mut network = context.network()?;
     if !args.yes {
         // No lock is held while the user thinks.
-        confirm(&network, &network.old_chain().await?)?;
+        confirm(&network, &reset::old_chain(&network).await?)?;
     }
     let bar = context.shell.spinner("deleting the chain");
     let (lock, deleted) = unless_interrupted(async {
-        Ok((network.lock_changes().await?, network.old_chain().await?))
+        Ok((change::lock_changes(&mut network).await?, reset::old_chain(&network).await?))
     })
     .await?;
     // A signal lets this finish, so that the command can say which chain the network has.
-    let reset = network.reset(&lock).await?;
+    let reset = reset::reset(&mut network, &lock).await?;
     bar.finish_and_clear();
     let running = reset.was_running;
     let repaired = reset.repaired.clone();
@@ -72,7 +73,7 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
         && let Err(error) = unless_interrupted(start(context, &mut network, args.timeout)).await
     {
         // If this fails too, only the first error is reported.
-        let _ = network.stop_all().await;
+        let _ = lifecycle::stop_all(&mut network).await;
         write_remark("note", "the network has its new chain, but is stopped; run `synod up`");
         return Err(error);
     }
@@ -113,7 +114,8 @@ async fn start(
 ) -> Result<(), CommandError> {
     let bar = context.shell.spinner("starting");
     let total = network.nodes().count();
-    network.start_after_reset(limit, |now| bar.set_message(up::progress_text(now, total))).await?;
+    reset::start_after_reset(network, limit, |now| bar.set_message(up::progress_text(now, total)))
+        .await?;
     up::wait_usable(network, limit, &bar).await;
     bar.finish_and_clear();
     Ok(())

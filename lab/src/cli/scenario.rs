@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use synod_localnet::control::episode;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::nodes::process;
 use synod_localnet::scenario;
@@ -43,7 +44,7 @@ a scenario cannot say, such as a hash rate that changes.")]
 pub(super) async fn run(context: &Context, command: ScenarioCommand) -> Result<(), CommandError> {
     match command {
         ScenarioCommand::Export => {
-            let export = context.network()?.export().await?;
+            let export = episode::export(&context.network()?).await?;
             warn_once(&export.caveats);
             context
                 .shell

@@ -19,6 +19,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use synod_localnet::LocalnetError;
+use synod_localnet::scenario::RealScenario;
 use synod_machine::PeerId;
 use synod_scenario::{Progress, Watch, config};
 use synod_sim::{TraceEvent, TraceFilter};
@@ -171,7 +172,7 @@ pub(super) fn first_events(
 pub(super) fn real_scenario(
     path: &std::path::Path,
     set: &[(String, String)],
-) -> Result<synod_localnet::scenario::RealScenario, CommandError> {
+) -> Result<RealScenario, CommandError> {
     let file = ScenarioFile::with_fields(path, set)?;
     file.real_scenario(file.scenario.seed)
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use synod_localnet::inspect::status;
+use synod_localnet::liveness;
 use synod_localnet::nodes::network::Network;
 
 use super::violation;
@@ -14,7 +16,7 @@ pub(super) async fn warn(network: &Network) {
 
 async fn check(network: &Network) {
     let has_validators = !network.validators().is_empty();
-    if let Ok(Some(stall)) = network.stall().await {
+    if let Ok(Some(stall)) = liveness::stall(network).await {
         // Some engines make blocks without a quorum.
         let makes_blocks =
             has_validators && !network.description().chain.consensus.about().is_final();
@@ -22,7 +24,7 @@ async fn check(network: &Network) {
         warn_once([format!("{effect}: {stall}; {}", stall.remedy())]);
     }
     if has_validators {
-        violation::warn(network.status().await.fork().as_ref());
+        violation::warn(status::status(network).await.fork().as_ref());
     }
 }
 

@@ -7,7 +7,7 @@ use comfy_table::{Cell, Color};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::stakes::NodeStake;
+use synod_localnet::inspect::stakes::{self, NodeStake};
 use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
 use synod_localnet::inspect::waiting;
 use synod_node::api::types::WaitingFor;
@@ -44,7 +44,7 @@ pub(super) struct StatusArgs {
 pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, CommandError> {
     let mut network = context.network()?;
     if !args.watch {
-        let status = network.status_with_stakes().await;
+        let status = stakes::status_with_stakes(&network).await;
         context.shell.result(&status, || table(context.shell, &status));
         return Ok(violation::exit(status.fork().as_ref()));
     }
@@ -52,7 +52,7 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
         let mut screen = Screen::new(context.shell, Shell::print);
         loop {
             network.refresh();
-            let status = network.status_with_stakes().await;
+            let status = stakes::status_with_stakes(&network).await;
             if context.shell.json {
                 context.shell.json_line(&status);
             } else {

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_ledger::Amount;
+use synod_localnet::inspect::stakes;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::setup::settings::Consensus;
-use synod_localnet::switch::{SwitchRequest, Switched, ValidatorChange};
+use synod_localnet::switch::{self, SwitchRequest, Switched, ValidatorChange};
 use synod_text::{counted, list};
 
 use super::chain::BlockArg;
@@ -111,7 +112,8 @@ pub(super) async fn execute(
     let spinner = context.shell.spinner(step);
     let show = |step: String| spinner.set_message(step);
     let old_era = network.description().chain.era;
-    let result = unless_interrupted(async { Ok(network.switch(request, &show).await?) }).await;
+    let result =
+        unless_interrupted(async { Ok(switch::switch(&mut network, request, &show).await?) }).await;
     if result.as_ref().is_ok_and(|switched| switched.running) {
         let waiting = async {
             up::wait_usable(&network, request.limit, &spinner).await;
@@ -126,7 +128,7 @@ pub(super) async fn execute(
     warn_once(pace_warning(network.description(), request.block_time));
     let mut lines = vec![text(&network, &switched)];
     if request.sets_stakes() {
-        lines.extend(shares::line(&network.status_with_stakes().await));
+        lines.extend(shares::line(&stakes::status_with_stakes(&network).await));
     }
     context.shell.result(&switched, || lines.join("\n"));
     Ok(())

@@ -15,11 +15,13 @@ use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_localnet::LocalnetError;
+use synod_localnet::inspect::stakes;
 use synod_localnet::inspect::status::NetworkStatus;
 use synod_localnet::machines::Placement;
-use synod_localnet::nodes::lifecycle::PreparedNetwork;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::nodes::lifecycle::{self, PreparedNetwork};
+use synod_localnet::nodes::network::{Network, change};
 use synod_localnet::setup::settings::{Settings, SettingsFile};
+use synod_localnet::setup::snapshots;
 use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
@@ -60,7 +62,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
-        let copying = async { Ok(Network::copy(original, &context.dir, &program).await?) };
+        let copying = async { Ok(snapshots::copy(original, &context.dir, &program).await?) };
         drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
@@ -73,7 +75,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             let dir = context.dir.clone();
             let placement = placement.clone();
             workers::compute(move || {
-                Network::prepare_scenario(&dir, &program, &placement, &real_scenario)
+                lifecycle::prepare_scenario(&dir, &program, &placement, &real_scenario)
             })??
         }
         None => {
@@ -116,7 +118,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         dir: network.dir().to_owned(),
         new_ports,
         page,
-        network: network.status_with_stakes().await,
+        network: stakes::status_with_stakes(&network).await,
     };
     if args.detach {
         // The network has started. To print can end this process, and a killed `up` would leave an
@@ -173,10 +175,10 @@ async fn page_server(context: &Context) -> Option<Server> {
 
 async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
     // A change that is under way could start nodes after they have been stopped.
-    let _changes = Network::hold_off_changes(network.dir()).await;
+    let _changes = change::hold_off_changes(network.dir()).await;
     // Nodes may have been added since the last look.
     network.refresh();
-    machines::warn_of(&network.stop_all().await?.uncollected);
+    machines::warn_of(&lifecycle::stop_all(network).await?.uncollected);
     machines::note_set_aside(network.dir());
     Ok(())
 }
@@ -207,7 +209,7 @@ fn prepare(
             settings.payments = settings.payments.or(route);
             settings
         };
-        runtime.block_on(Network::prepare(&dir, &program, &placement, choose))
+        runtime.block_on(lifecycle::prepare(&dir, &program, &placement, choose))
     })?;
     Ok(prepared?)
 }

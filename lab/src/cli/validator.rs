@@ -1,4 +1,4 @@
-//! `synod validator` adds, removes and lists validators. Each change is a [switch].
+//! `synod validator` adds, removes and lists validators. Each change is a [switch](synod_localnet::switch).
 
 use std::fmt;
 
@@ -8,6 +8,7 @@ use serde_json::Value;
 use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Role, ValidatorId, params_of};
+use synod_localnet::inspect::status;
 use synod_localnet::nodes::network::Network;
 use synod_localnet::pay::stake::draws_by_stake;
 use synod_localnet::switch::{SwitchRequest, ValidatorChange};
@@ -174,7 +175,7 @@ impl ListedValidator {
 async fn list(shell: Shell, network: &Network) -> Result<(), CommandError> {
     let chain = network.chain()?;
     let mut validators = Vec::new();
-    let status = network.status().await;
+    let status = status::status(network).await;
     violation::warn(status.fork().as_ref());
     for (index, peer) in network.indices().into_iter().zip(status.peers) {
         let Some(id) = network.validators().id_of(index) else { continue };

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Value, json};
-use synod_localnet::setup::files;
+use synod_localnet::setup::{files, ports};
 use synod_text::escape;
 use synod_view::{Feed, RealNetwork, Server, Source, recording};
 
@@ -148,7 +148,7 @@ pub(super) async fn serve(
 /// Warns if browsers refuse the port of `server`. Other programs, or a tunnel, can still use it.
 /// `setting` says where to change it.
 pub(super) fn warn_if_blocked(port: u16, server: &str, setting: &str) {
-    if synod_localnet::setup::ports::is_blocked(port) {
+    if ports::is_blocked(port) {
         let refusal = format!("browsers and `fetch` refuse port {port}, which {server} has");
         crate::shell::write_remark("warning", &format!("{refusal}; choose another {setting}"));
     }

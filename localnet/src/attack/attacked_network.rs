@@ -21,7 +21,7 @@ use synod_scenario::attack::script::Target;
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
 use crate::description::{Description, Node};
 use crate::error::LocalnetError;
-use crate::nodes::network::{ATTACK_LOCK, Network, PeerState};
+use crate::nodes::network::{self, ATTACK_LOCK, Network, PeerState, change, reconfigure};
 use crate::pay::wallets::UnlockedWallet;
 use crate::setup::lock::NetworkLock;
 
@@ -65,7 +65,7 @@ impl AttackedNetwork {
     /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
     /// and none is partitioned, and all nodes listen only where `synod up` has put them.
     pub async fn open(mut network: Network, roles: Roles) -> Result<Self, LocalnetError> {
-        network.complete_abandoned_change().await?;
+        change::complete_abandoned_change(&mut network).await?;
         network.refresh();
         network.description().check_protocol()?;
         let genesis = load_genesis(&network.genesis_path())?;
@@ -223,15 +223,17 @@ impl AttackedNetwork {
         for &number in numbers {
             corrupted.nodes[self.index(number)].adversary = Some(behaviour.to_owned());
         }
-        self.network.reconfigure_for_now(corrupted)?;
-        self.network.restart(&self.indices(numbers), RESTART_TIMEOUT).await
+        reconfigure::reconfigure_for_now(&mut self.network, corrupted)?;
+        let indices = self.indices(numbers);
+        network::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
     }
 
     /// Restarts these nodes as they were before [`Self::corrupt`], if that was called.
     pub(super) async fn restore(&mut self, numbers: &[usize]) -> Result<(), LocalnetError> {
         let Some(honest) = self.honest.take() else { return Ok(()) };
-        self.network.reconfigure(honest)?;
-        self.network.restart(&self.indices(numbers), RESTART_TIMEOUT).await
+        reconfigure::reconfigure(&mut self.network, honest)?;
+        let indices = self.indices(numbers);
+        network::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
     }
 
     /// The chain's genesis.

@@ -15,9 +15,10 @@ use synod_node::api::types::Status;
 use synod_node::config::{GRINDER, MULTI_MINTER, SELFISH_MINER};
 use synod_peer::Behaviour;
 
-use super::attacked_network::AttackedNetwork;
-use super::attacker_node::AttackerNode;
+use crate::attack::attacked_network::AttackedNetwork;
+use crate::attack::attacker_node::{AttackerNode, NAME};
 use crate::error::LocalnetError;
+use crate::measure;
 
 /// The attacker's nodes.
 pub(super) struct Attacker {
@@ -52,7 +53,7 @@ pub(super) struct AttackerResources {
 
 impl ControlledNode {
     fn additional(node: &AttackerNode) -> Self {
-        let name = super::attacker_node::NAME.to_owned();
+        let name = NAME.to_owned();
         Self { name, client: node.client().clone(), peer_number: None }
     }
 
@@ -71,7 +72,7 @@ impl ControlledNode {
         };
         Ok(AttackerResources {
             hashes: self.status().await?.hashes_total,
-            sent: crate::measure::sent(&page),
+            sent: measure::sent(&page),
             stake,
         })
     }

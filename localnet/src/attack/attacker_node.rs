@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use synod_node::api::client::Client;
 use synod_node::config::{MiningConfig, RunFile};
 
-use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
+use crate::attack::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
 use crate::error::LocalnetError;
 use crate::machines::local_folder;
 use crate::nodes::network::Network;

@@ -26,11 +26,12 @@ use synod_text::duration::format_duration;
 use self::guests::{Guests, NodeKey, attacked_overlays};
 use self::placement::Member;
 pub use self::report::{CensorReport, CensoredOverlay};
-use super::{AttackedNetwork, Roles};
+use crate::attack::attacked_network::{AttackedNetwork, Roles};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 use crate::pay::wallets::{UnlockedWallet, new_key, random};
+use crate::search::overlays;
 
 /// The maximum number of Sybils. Each is a process; the paper has 45.
 pub const SYBILS_MAX: u32 = 50;
@@ -87,7 +88,7 @@ async fn open(network: Network) -> Result<AttackedNetwork, LocalnetError> {
     target.check_honest()?;
     // Light clients are in the overlays, too.
     for index in target.network.nodes().light() {
-        target.network.reach(index).await?;
+        reach::reach(&target.network, index).await?;
         target.check_links(index).await?;
     }
     Ok(target)
@@ -135,7 +136,7 @@ impl<'a> Censorship<'a> {
         let mut honest = Vec::new();
         let mut shelves = Vec::new();
         for index in network.indices() {
-            let peer = network.reach(index).await?;
+            let peer = reach::reach(network, index).await?;
             let items = peer.client.items().await.map_err(|error| peer.error(error))?;
             let id = overlay_id(&peer.status.peer_id)
                 .ok_or_else(|| refusal(&format!("{} has no valid peer id", peer.name)))?;
@@ -186,7 +187,7 @@ impl<'a> Censorship<'a> {
     async fn run(&mut self) -> Result<(), LocalnetError> {
         let timeout = format_duration(self.options.timeout);
         self.tell(format!("an honest publisher joins; each step is given up after {timeout}"));
-        self.network.wait_formed(self.options.timeout).await;
+        overlays::wait_formed(&self.network, self.options.timeout).await;
         let key = NodeKey::from_secret(random()?);
         let starting = self.guests.start_publisher(&key, self.overlays.clone());
         let publisher = within(self.options.timeout, "starting the publisher", starting).await?;

@@ -6,15 +6,16 @@ use std::path::Path;
 use synod_consensus::engine::Makers;
 use synod_scenario::attack::script::{Attack, Outcome};
 
-use super::attacked_network::AttackedNetwork;
-use super::attacker::Attacker;
-use super::attacker_node::AttackerNode;
-use super::far_side::FarSide;
-use super::host::{AttackProgress, Host};
-use super::journal::Journal;
-use super::network_copy::NetworkCopy;
-use super::report::{DoubleSpendReport, DoubleSpendRun};
+use crate::attack::attacked_network::AttackedNetwork;
+use crate::attack::attacker::Attacker;
+use crate::attack::attacker_node::AttackerNode;
+use crate::attack::far_side::FarSide;
+use crate::attack::host::{AttackProgress, Host};
+use crate::attack::journal::Journal;
+use crate::attack::network_copy::NetworkCopy;
+use crate::attack::report::{DoubleSpendReport, DoubleSpendRun};
 use crate::error::LocalnetError;
+use crate::inspect::status;
 use crate::setup::settings::Transport;
 
 /// How a double spend is run on real nodes.
@@ -42,7 +43,7 @@ pub async fn double_spend(
     on_progress: &mut dyn FnMut(AttackProgress<'_>),
 ) -> Result<DoubleSpendReport, LocalnetError> {
     network.check_honest()?;
-    if let Some(fork) = network.network.status().await.fork() {
+    if let Some(fork) = status::status(&network.network).await.fork() {
         return Err(fork.error());
     }
     let mut series = Series::new(network, attack, options).await?;

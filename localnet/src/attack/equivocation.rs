@@ -10,12 +10,14 @@ use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
 use synod_scenario::attack::script::{Attack, Outcome, Params, Share, Strategy};
 
-use super::attacked_network::AttackedNetwork;
-use super::double_spend::{DoubleSpendOptions, Series};
-use super::host::AttackProgress;
-use super::network_copy::NetworkCopy;
-use super::report::{PairStatus, Timeline, TimelineEntry};
+use super::report::TimelineEntry;
+use crate::attack::attacked_network::AttackedNetwork;
+use crate::attack::double_spend::{DoubleSpendOptions, Series};
+use crate::attack::host::AttackProgress;
+use crate::attack::network_copy::NetworkCopy;
+use crate::attack::report::{self, PairStatus, Timeline};
 use crate::error::LocalnetError;
+use crate::inspect::status;
 use crate::nodes::network::Network;
 
 /// The result of an equivocation attack.
@@ -34,7 +36,7 @@ pub struct EquivocationReport {
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
     /// The mean share of the votes that those which ran twice have had.
-    #[serde(flatten, serialize_with = "super::report::share_fields")]
+    #[serde(flatten, serialize_with = "report::share_fields")]
     pub measured: Option<Share>,
     /// Whether two blocks of the same height were decided.
     pub forked: bool,
@@ -96,7 +98,7 @@ pub async fn equivocate(
         tell(sentence.trim_end());
     }
     let started_at = std::time::Instant::now();
-    let mut violation = series.network.network.status().await.violation();
+    let mut violation = status::status(&series.network.network).await.violation();
     let mut is_complete = true;
     let is_forked =
         |series: &Series| series.runs.last().is_some_and(|it| it.outcome == Outcome::Undone);
@@ -118,7 +120,7 @@ pub async fn equivocate(
             }
             played => played?,
         }
-        violation = series.network.network.status().await.violation();
+        violation = status::status(&series.network.network).await.violation();
     }
     let forked = violation.is_some() || is_forked(&series);
     let Series { network, attack, mut runs, .. } = series;

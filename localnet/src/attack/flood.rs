@@ -13,13 +13,14 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::attacked_network::AttackedNetwork;
-use super::attacker_node::AttackerNode;
-use super::header_requests::{HeaderRequester, RequestCounts};
+use crate::attack::attacked_network::AttackedNetwork;
+use crate::attack::attacker_node::AttackerNode;
+use crate::attack::header_requests::{HeaderRequester, RequestCounts};
 use crate::error::LocalnetError;
 use crate::load::{self, LoadPlan, LoadReport, Targets};
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::UnlockedWallet;
+use crate::setup::settings::Transport;
 
 /// The kind of a flood.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -261,8 +262,7 @@ async fn spend(
 /// The address at which the flooded node listens for its peers.
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
     let peer = target.node(target.merchant_peer);
-    if target.network.description().deployment.transport == crate::setup::settings::Transport::Quic
-    {
+    if target.network.description().deployment.transport == Transport::Quic {
         let message =
             "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
                 .to_owned();

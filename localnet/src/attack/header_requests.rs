@@ -19,7 +19,7 @@ use synod_peer::{Message, codec};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
+use crate::attack::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
 use crate::error::LocalnetError;
 use crate::setup::create::listen_addresses;
 

@@ -20,15 +20,16 @@ use synod_scenario::attack::script::{
 };
 
 pub(super) use self::rewards::Played;
-use super::attacked_network::{
+use crate::attack::attacked_network::{
     AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, PRICE, set_faults, wait_until, work,
 };
-use super::attacker::{Attacker, AttackerResources};
-use super::attacker_node;
-use super::far_side::FarSide;
-use super::journal::Journal;
-use super::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
+use crate::attack::attacker::{Attacker, AttackerResources};
+use crate::attack::attacker_node::NAME;
+use crate::attack::far_side::FarSide;
+use crate::attack::journal::Journal;
+use crate::attack::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use crate::error::LocalnetError;
+use crate::inspect::status;
 
 /// The maximum number of double spends to request from a node.
 const CONFLICTS_MAX: u32 = 10_000;
@@ -149,7 +150,8 @@ impl<'a> Host<'a> {
         let evidence = self.network.full_peers.iter().map(|peer| self.evidence(*peer));
         run.evidence = try_join_all(evidence).await?.concat();
         if !run.halted.is_empty() {
-            run.violation = self.network.network.status().await.violation().map(|it| it.proof);
+            run.violation =
+                status::status(&self.network.network).await.violation().map(|it| it.proof);
         }
         run.costs = AttackCosts { blocks: run.costs.blocks, ..self.costs().await? };
         Ok(run)
@@ -176,7 +178,7 @@ impl<'a> Host<'a> {
             }
             Request::Connect => {
                 if let Some(client) = self.attacker.as_deref().and_then(Attacker::own_node) {
-                    self.network.wait_until_connected(attacker_node::NAME, client).await?;
+                    self.network.wait_until_connected(NAME, client).await?;
                 }
             }
             Request::CountBlocks(above) => return self.attacker_blocks(above).await,
@@ -207,7 +209,7 @@ impl<'a> Host<'a> {
             Request::Progress(_) => {}
             Request::ReadPower => return Ok(Answer::Powers(self.powers().await)),
             Request::Rejoin => {
-                let is_attached = self.network.network.is_attached;
+                let is_attached = self.network.network.is_attached();
                 self.far_side.rejoin(&mut self.network.network, is_attached).await?;
             }
             Request::Settle => {
@@ -260,7 +262,7 @@ impl<'a> Host<'a> {
     }
 
     fn error(&self, node: usize, error: ClientError) -> LocalnetError {
-        let name = self.attack.target.names.get(node).map_or(attacker_node::NAME, String::as_str);
+        let name = self.attack.target.names.get(node).map_or(NAME, String::as_str);
         LocalnetError::api(name, error)
     }
 

@@ -10,7 +10,7 @@ use synod_ledger::Amount;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
-use super::attacked_network::AttackedNetwork;
+use crate::attack::attacked_network::AttackedNetwork;
 
 /// The journal's path in a network's directory. Each command that attacks begins it anew.
 pub fn journal_path(dir: &Path) -> PathBuf {

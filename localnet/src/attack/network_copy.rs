@@ -4,10 +4,12 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
-use super::attacked_network::{AttackedNetwork, POLL};
-use super::attacker_node::NodeFolder;
+use crate::attack::attacked_network::{AttackedNetwork, POLL};
+use crate::attack::attacker_node::NodeFolder;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::connectivity;
+use crate::nodes::network::{self, Network};
+use crate::setup::snapshots;
 
 /// The time limit for the copy's nodes to start, and again to connect.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,14 +27,14 @@ impl NetworkCopy {
     pub(super) async fn start(original: &AttackedNetwork) -> Result<Self, LocalnetError> {
         let folder = NodeFolder::of(&original.network, "copy");
         let dir = folder.path().join("net");
-        original.network.copy_running(&folder.path().join("state"), &dir).await?;
+        snapshots::copy_running(&original.network, &folder.path().join("state"), &dir).await?;
         let network = Network::open(&dir, original.network.program())?;
         let mut copy = Self { attacked: original.with_network(network), _folder: folder };
         let network = &mut copy.attacked.network;
         let peers = &original.indices(&original.full_peers);
         peers.iter().try_for_each(|index| network.start(*index, true))?;
-        network.wait_ready(peers, START_TIMEOUT, |_| {}).await?;
-        network.wait_connected(peers, START_TIMEOUT, |_| {}).await?;
+        network::wait_ready(network, peers, START_TIMEOUT, |_| {}).await?;
+        connectivity::wait_connected(network, peers, START_TIMEOUT, |_| {}).await?;
         Ok(copy)
     }
 }

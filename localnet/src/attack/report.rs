@@ -12,7 +12,7 @@ pub(super) use synod_scenario::attack::script::TimelineEntry;
 use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus, Share};
 use synod_scenario::stats;
 
-use super::double_spend::DoubleSpendOptions;
+use crate::attack::double_spend::DoubleSpendOptions;
 
 /// The significance level of the confidence interval.
 const SIGNIFICANCE: f64 = 0.05;

@@ -11,11 +11,11 @@ use synod_ledger::Amount;
 use synod_scenario::attack::script::{Attack, Params, Strategy};
 
 pub use self::report::{PoolFigures, RewardsReport, StakerFigures};
-use super::attacked_network::AttackedNetwork;
-use super::attacker::Attacker;
-use super::attacker_node::AttackerNode;
-use super::far_side::FarSide;
-use super::host::{AttackProgress, Host};
+use crate::attack::attacked_network::AttackedNetwork;
+use crate::attack::attacker::Attacker;
+use crate::attack::attacker_node::AttackerNode;
+use crate::attack::far_side::FarSide;
+use crate::attack::host::{AttackProgress, Host};
 use crate::error::LocalnetError;
 
 /// How an attack on the rewards is run on real nodes.

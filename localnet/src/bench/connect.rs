@@ -5,8 +5,8 @@ use std::time::Duration;
 use synod_ledger::{Block, PublicKey, Signature, SignatureBatch, Signatures, State};
 use synod_peer::codec;
 
-use super::chain_builder::{ChainBuilder, state_after};
-use super::{BenchReport, median, timed};
+use crate::bench::chain_builder::{ChainBuilder, state_after};
+use crate::bench::{BenchReport, median, timed};
 
 /// The number of signatures in a reference batch.
 const BATCH: usize = 1_024;

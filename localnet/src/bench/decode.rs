@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use synod_peer::codec;
 
-use super::chain_builder::ChainBuilder;
-use super::{BenchReport, Figure, median, timed};
+use crate::bench::chain_builder::ChainBuilder;
+use crate::bench::{BenchReport, Figure, median, timed};
 
 /// The number of transactions in a full block of one megabyte.
 const PAYMENTS: usize = 3_000;

@@ -10,10 +10,11 @@ use synod_node::config::DhtKind;
 use synod_scenario::overlay::{Overlay, OverlayCounts};
 use synod_scenario::{Scenario, ScenarioPlan};
 
-use super::{BenchReport, Figure, with_network};
+use crate::bench::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::scenario::Searcher;
+use crate::search::overlays;
 use crate::setup::settings::Settings;
 
 /// The number of nodes.
@@ -89,12 +90,12 @@ async fn measure(
     let not_found = || LocalnetError::Check {
         what: format!("{} does not find the shared items", table.label()),
     };
-    network.wait_formed(TIMEOUT).await;
+    overlays::wait_formed(network, TIMEOUT).await;
     let running = network.indices().into_iter().collect();
     let mut searcher = Searcher::new(network, plan, Clock::new(Time::ZERO), &running)
         .expect("the plan has searches");
     tokio::time::timeout(TIMEOUT, searcher.finish()).await.map_err(|_| not_found())??;
-    if !network.settle_overlays(TIMEOUT).await.is_empty() {
+    if !overlays::settle_overlays(network, TIMEOUT).await.is_empty() {
         return Err(not_found());
     }
     let clock = Clock::new(Time::ZERO);

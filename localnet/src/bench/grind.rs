@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::BenchReport;
+use crate::bench::BenchReport;
 
 /// The floor. A miner that did not reuse the midstate would reach half.
 const RATIO_MIN: f64 = 0.8;

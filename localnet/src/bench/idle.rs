@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::{BenchReport, Figure, with_network};
+use crate::bench::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::network::{Network, inspect};
 use crate::nodes::process::ResourceUsage;
 use crate::setup::settings::Settings;
 
@@ -28,11 +28,11 @@ pub async fn idle(duration: Duration, program: &Path) -> Result<[BenchReport; 2]
 }
 
 async fn measure(network: &Network, duration: Duration) -> Result<[BenchReport; 2], LocalnetError> {
-    let before = network.resource_usage();
+    let before = inspect::resource_usage(network);
     let started_at = Instant::now();
     tokio::time::sleep(duration).await;
     let elapsed_secs = started_at.elapsed().as_secs_f64();
-    let after = network.resource_usage();
+    let after = inspect::resource_usage(network);
     if after.len() < before.len() {
         return Err(LocalnetError::Check {
             what: "a node stopped during the measurement".to_owned(),

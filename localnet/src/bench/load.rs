@@ -8,11 +8,11 @@ use synod_consensus::engine::Makers;
 use synod_ledger::{BLOCK_BYTES_MAX, STAKE_BLOCK_TIME_MIN_MS};
 use tokio::sync::watch;
 
-use super::signature_limit::{NODES, SignatureLimit};
-use super::{BenchReport, Figure, with_network};
+use crate::bench::signature_limit::{NODES, SignatureLimit};
+use crate::bench::{BenchReport, Figure, with_network};
 use crate::error::LocalnetError;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Targets};
-use crate::nodes::network::Network;
+use crate::nodes::network::{Network, inspect};
 use crate::pay::reservations::Reservations;
 use crate::pay::wallets::Wallets;
 use crate::setup::settings::{Consensus, LedgerSettings, Settings};
@@ -101,7 +101,7 @@ async fn run(
             tokio::select! {
                 report = &mut load => return Ok((report?, bytes_max as f64 / 1e6)),
                 _ = samples.tick() => {
-                    let usage = network.resource_usage();
+                    let usage = inspect::resource_usage(&network);
                     bytes_max = usage.iter().map(|it| it.memory_bytes).fold(bytes_max, u64::max);
                 }
             }

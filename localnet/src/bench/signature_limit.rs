@@ -3,7 +3,7 @@
 
 use synod_ledger::{SecretKey, SignatureBatch};
 
-use super::{BenchReport, median, timed};
+use crate::bench::{BenchReport, median, timed};
 
 /// The number of nodes: the minimum that tolerates one faulty validator.
 pub(super) const NODES: usize = 4;

@@ -5,7 +5,7 @@ use synod_scenario::averaging::average;
 use synod_scenario::{Outcome, Scenario, Trial, Watch, bundled};
 use synod_sim::model::{Distribution, LinkModel, Links, Span};
 
-use super::{BenchReport, Figure, timed};
+use crate::bench::{BenchReport, Figure, timed};
 
 /// The bundled scenario of the runs with complete replicas.
 const SCENARIO: &str = "pow-speed";

@@ -16,8 +16,8 @@ use synod_node::store::{Store, StoreIdentity};
 use synod_peer::{ChainNodeParams, Peer, Record, codec};
 use tokio::task::yield_now;
 
-use super::BenchReport;
-use super::chain_builder::ChainBuilder;
+use crate::bench::BenchReport;
+use crate::bench::chain_builder::ChainBuilder;
 use crate::error::LocalnetError;
 use crate::nodes::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 use crate::setup::files::ScratchDir;

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use synod_ledger::Amount;
 
-use super::signature_limit::{NODES, SignatureLimit};
-use super::{BenchReport, Figure, with_network};
+use crate::bench::signature_limit::{NODES, SignatureLimit};
+use crate::bench::{BenchReport, Figure, load, with_network};
 use crate::error::LocalnetError;
 use crate::load::{Latencies, LoadPlan, LoadReport, Targets};
 use crate::nodes::network::Network;
@@ -119,7 +119,7 @@ async fn throughput(network: &Network, duration: Duration) -> Result<f64, Localn
 /// Runs a load at the primary of view 0. It is an error unless all that it sends is confirmed.
 async fn send_to_primary(network: &Network, plan: LoadPlan) -> Result<LoadReport, LocalnetError> {
     let plan = LoadPlan { settle: TIMEOUT, ..plan };
-    let report = super::load::send(network, plan, Targets::one(network, 0)).await?;
+    let report = load::send(network, plan, Targets::one(network, 0)).await?;
     if let Some(code) = report.refused.keys().next() {
         return Err(LocalnetError::Check { what: format!("a transaction was refused: {code}") });
     }

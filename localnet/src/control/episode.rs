@@ -24,11 +24,12 @@ use synod_scenario::config::{Action, Tail};
 use synod_sim::model::Span;
 
 use self::era::EraNote;
-pub use self::export::Export;
+pub(crate) use self::era::note_chosen_terminal;
+pub use self::export::{Export, export, export_from_files};
 use self::roster::Roster;
 use crate::control::faults::selection;
 use crate::error::LocalnetError;
-use crate::machines::Request;
+use crate::machines::{self, Request};
 use crate::nodes::network::{Network, PeerState};
 use crate::setup::create;
 
@@ -78,146 +79,153 @@ fn unix_ms(time: SystemTime) -> u64 {
     time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
-impl Network {
-    /// The actions that were executed since `start`, with their times counted from there.
-    pub fn actions_since(&self, start: SystemTime) -> Result<Vec<Action>, LocalnetError> {
-        let since_start = |entry| match entry {
-            Entry::Action { time_unix_ms, action } => {
-                let millis = time_unix_ms.checked_sub(unix_ms(start))?;
-                Some(action.with_time(Span::from_millis(millis)))
-            }
-            _ => None,
-        };
-        Ok(read_lines(&self.episode_path())?.into_iter().filter_map(since_start).collect())
-    }
-
-    /// Forgets the last episode, and notes the nodes with which the next begins.
-    pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
-        for index in self.indices() {
-            // Most nodes have no such file.
-            let _ = fs::remove_file(self.data_path(index).join(CHANGES_FILE));
+/// The actions that were executed since `start`, with their times counted from there.
+pub fn actions_since(network: &Network, start: SystemTime) -> Result<Vec<Action>, LocalnetError> {
+    let since_start = |entry| match entry {
+        Entry::Action { time_unix_ms, action } => {
+            let millis = time_unix_ms.checked_sub(unix_ms(start))?;
+            Some(action.with_time(Span::from_millis(millis)))
         }
-        let path = self.episode_path();
-        fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))?;
-        self.append(&Entry::Roster {
-            time_unix_ms: now_unix_ms(),
-            roster: Roster::of(self.description()),
-        })?;
-        self.note_era()
-    }
+        _ => None,
+    };
+    Ok(read_lines(&episode_path(network))?.into_iter().filter_map(since_start).collect())
+}
 
-    /// Notes the nodes and the era of a running network, if they differ from the last notes. A
-    /// change calls it before and after its commit: an episode of an earlier release has none.
-    pub(crate) fn note_nodes(&self) -> Result<(), LocalnetError> {
-        if !self.is_episode_open() {
-            return Ok(());
-        }
-        let roster = Roster::of(self.description());
-        let last =
-            read_lines(&self.episode_path())?.into_iter().rev().find_map(|entry| match entry {
-                Entry::Roster { roster, .. } => Some(roster),
-                _ => None,
-            });
-        if last.as_ref() != Some(&roster) {
-            self.append(&Entry::Roster { time_unix_ms: now_unix_ms(), roster })?;
-        }
-        self.note_era()
+/// Forgets the last episode, and notes the nodes with which the next begins.
+pub(crate) fn begin_episode(network: &Network) -> Result<(), LocalnetError> {
+    for index in network.indices() {
+        // Most nodes have no such file.
+        let _ = fs::remove_file(network.data_path(index).join(CHANGES_FILE));
     }
+    let path = episode_path(network);
+    fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))?;
+    append(
+        network,
+        &Entry::Roster { time_unix_ms: now_unix_ms(), roster: Roster::of(network.description()) },
+    )?;
+    era::note_era(network)
+}
 
-    /// Notes that the added node at `index` has copied the cuts of the node at `beside`.
-    pub(crate) fn note_side(&self, index: usize, beside: usize) -> Result<(), LocalnetError> {
-        self.append(&Entry::Side { index, beside })
+/// Notes the nodes and the era of a running network, if they differ from the last notes. A
+/// change calls it before and after its commit: an episode of an earlier release has none.
+pub(crate) fn note_nodes(network: &Network) -> Result<(), LocalnetError> {
+    if !is_episode_open(network) {
+        return Ok(());
     }
-
-    /// Keeps the faults that were set through the APIs of nodes whose folders are to be deleted.
-    pub(crate) fn note_leaving(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        // A damaged folder must not keep its node from being removed.
-        let traces = indices.iter().flat_map(|index| self.traces(&[*index]).unwrap_or_default());
-        for traces in traces.filter(|traces| !traces.changes.is_empty()) {
-            self.append(&Entry::Leaving { traces: Traces { signal: None, ..traces } })?;
-        }
-        Ok(())
-    }
-
-    /// Notes that the nodes at `indices` are connected.
-    pub(crate) fn note_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let mut absent = self.indices();
-        absent.retain(|index| !indices.contains(index));
-        self.append(&Entry::Connected { time_unix_ms: now_unix_ms(), absent })?;
-        self.append(&Entry::Running { is_running: true })
-    }
-
-    /// Notes that the network is being stopped as a whole.
-    pub(crate) fn end_episode(&self) {
-        if self.is_episode_open() {
-            // A folder that cannot be written must not keep the nodes from stopping.
-            let _ = self.append(&Entry::Running { is_running: false });
-        }
-    }
-
-    /// Whether the network has started, and has not been stopped as a whole since.
-    fn is_episode_open(&self) -> bool {
-        let entries = read_lines(&self.episode_path()).unwrap_or_default();
-        let last = entries.into_iter().rev().find_map(|entry| match entry {
-            Entry::Running { is_running } => Some(is_running),
+    let roster = Roster::of(network.description());
+    let last =
+        read_lines(&episode_path(network))?.into_iter().rev().find_map(|entry| match entry {
+            Entry::Roster { roster, .. } => Some(roster),
             _ => None,
         });
-        last == Some(true)
+    if last.as_ref() != Some(&roster) {
+        append(network, &Entry::Roster { time_unix_ms: now_unix_ms(), roster })?;
     }
+    era::note_era(network)
+}
 
-    /// When the nodes were connected, in milliseconds since the Unix epoch.
-    pub(crate) fn connected_unix_ms(&self) -> Result<Option<u64>, LocalnetError> {
-        Ok(read_lines(&self.episode_path())?.into_iter().find_map(|entry| match entry {
-            Entry::Connected { time_unix_ms, .. } => Some(time_unix_ms),
-            _ => None,
-        }))
-    }
+/// Notes that the added node at `index` has copied the cuts of the node at `beside`.
+pub(crate) fn note_side(
+    network: &Network,
+    index: usize,
+    beside: usize,
+) -> Result<(), LocalnetError> {
+    append(network, &Entry::Side { index, beside })
+}
 
-    /// Notes an action that was executed at this time.
-    pub(crate) fn note(&self, time_unix_ms: u64, action: &Action) -> Result<(), LocalnetError> {
-        self.append(&Entry::Action { time_unix_ms, action: action.clone() })
+/// Keeps the faults that were set through the APIs of nodes whose folders are to be deleted.
+pub(crate) fn note_leaving(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    // A damaged folder must not keep its node from being removed.
+    let traces =
+        indices.iter().flat_map(|index| self::traces(network, &[*index]).unwrap_or_default());
+    for traces in traces.filter(|traces| !traces.changes.is_empty()) {
+        append(network, &Entry::Leaving { traces: Traces { signal: None, ..traces } })?;
     }
+    Ok(())
+}
 
-    fn append(&self, entry: &Entry) -> Result<(), LocalnetError> {
-        let path = self.episode_path();
-        let line = synod_formats::to_json(entry).expect("all keys are strings") + "\n";
-        let file = File::options().create(true).append(true).open(&path);
-        let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
-        written.map_err(|error| LocalnetError::io(&path, error))
-    }
+/// Notes that the nodes at `indices` are connected.
+pub(crate) fn note_connected(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let mut absent = network.indices();
+    absent.retain(|index| !indices.contains(index));
+    append(network, &Entry::Connected { time_unix_ms: now_unix_ms(), absent })?;
+    self::append(network, &Entry::Running { is_running: true })
+}
 
-    fn episode_path(&self) -> PathBuf {
-        self.dir().join(EPISODE)
+/// Notes that the network is being stopped as a whole.
+pub(crate) fn end_episode(network: &Network) {
+    if is_episode_open(network) {
+        // A folder that cannot be written must not keep the nodes from stopping.
+        let _ = append(network, &Entry::Running { is_running: false });
     }
+}
 
-    /// The traces of these nodes, but for those that a failed machine holds.
-    pub(crate) fn traces(&self, indices: &[usize]) -> Result<Vec<Traces>, LocalnetError> {
-        indices.iter().try_for_each(|index| self.unpack_returned(*index))?;
-        let (away, here): (Vec<usize>, Vec<usize>) =
-            indices.iter().partition(|index| self.holder_of(**index).is_some());
-        let others = self.ask_each::<Vec<Traces>>(&self.within_reach(&away), Request::Traces)?;
-        let own = here.into_iter().map(|index| {
-            let changes = read_lines(&self.data_path(index).join(CHANGES_FILE))?;
-            let has_shut_down = create::run_file(&self.data_path(index)).is_none()
-                && self.state(index) == PeerState::Stopped;
-            Ok(Traces { index, changes, signal: self.last_signal(index), has_shut_down })
-        });
-        own.chain(others.into_iter().flatten().map(Ok)).collect()
-    }
+/// Whether the network has started, and has not been stopped as a whole since.
+fn is_episode_open(network: &Network) -> bool {
+    let entries = read_lines(&episode_path(network)).unwrap_or_default();
+    let last = entries.into_iter().rev().find_map(|entry| match entry {
+        Entry::Running { is_running } => Some(is_running),
+        _ => None,
+    });
+    last == Some(true)
+}
 
-    fn last_signal(&self, index: usize) -> Option<(u64, Action)> {
-        let at = Span::ZERO;
-        let peers = selection(&[index]);
-        let data = self.data_path(index);
-        let action = match self.state(index) {
-            PeerState::Paused { .. } => Action::Pause { at, peers },
-            PeerState::Stopped => Action::Crash { at, peers, tail: Tail::Kept },
-            PeerState::Ready(_) | PeerState::Starting { .. } => return None,
-        };
-        let files = fs::read_dir(data).ok()?.flatten();
-        let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
-        Some((unix_ms(written), action))
-    }
+/// When the nodes were connected, in milliseconds since the Unix epoch.
+pub(crate) fn connected_unix_ms(network: &Network) -> Result<Option<u64>, LocalnetError> {
+    Ok(read_lines(&episode_path(network))?.into_iter().find_map(|entry| match entry {
+        Entry::Connected { time_unix_ms, .. } => Some(time_unix_ms),
+        _ => None,
+    }))
+}
+
+/// Notes an action that was executed at this time.
+pub(crate) fn note(
+    network: &Network,
+    time_unix_ms: u64,
+    action: &Action,
+) -> Result<(), LocalnetError> {
+    append(network, &Entry::Action { time_unix_ms, action: action.clone() })
+}
+
+fn append(network: &Network, entry: &Entry) -> Result<(), LocalnetError> {
+    let path = episode_path(network);
+    let line = synod_formats::to_json(entry).expect("all keys are strings") + "\n";
+    let file = File::options().create(true).append(true).open(&path);
+    let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
+    written.map_err(|error| LocalnetError::io(&path, error))
+}
+
+fn episode_path(network: &Network) -> PathBuf {
+    network.dir().join(EPISODE)
+}
+
+/// The traces of these nodes, but for those that a failed machine holds.
+pub(crate) fn traces(network: &Network, indices: &[usize]) -> Result<Vec<Traces>, LocalnetError> {
+    indices.iter().try_for_each(|index| machines::unpack_returned(network, *index))?;
+    let (away, here): (Vec<usize>, Vec<usize>) =
+        indices.iter().partition(|index| machines::holder_of(network, **index).is_some());
+    let others = network.ask_each::<Vec<Traces>>(&network.within_reach(&away), Request::Traces)?;
+    let own = here.into_iter().map(|index| {
+        let changes = read_lines(&network.data_path(index).join(CHANGES_FILE))?;
+        let has_shut_down = create::run_file(&network.data_path(index)).is_none()
+            && network.state(index) == PeerState::Stopped;
+        Ok(Traces { index, changes, signal: last_signal(network, index), has_shut_down })
+    });
+    own.chain(others.into_iter().flatten().map(Ok)).collect()
+}
+
+fn last_signal(network: &Network, index: usize) -> Option<(u64, Action)> {
+    let at = Span::ZERO;
+    let peers = selection(&[index]);
+    let data = network.data_path(index);
+    let action = match network.state(index) {
+        PeerState::Paused { .. } => Action::Pause { at, peers },
+        PeerState::Stopped => Action::Crash { at, peers, tail: Tail::Kept },
+        PeerState::Ready(_) | PeerState::Starting { .. } => return None,
+    };
+    let files = fs::read_dir(data).ok()?.flatten();
+    let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
+    Some((unix_ms(written), action))
 }
 
 /// The values in a file with one in each line. A line that a crash has cut short is left out.
@@ -234,6 +242,7 @@ fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError>
 mod tests {
     use super::*;
     use crate::control::faults::indices_in;
+    use crate::nodes::lifecycle;
     use crate::setup::settings::Settings;
 
     #[tokio::test]
@@ -242,16 +251,15 @@ mod tests {
         let network = Network::create(&base.path().join("net"), &Settings::default(), "-".as_ref())
             .expect("the directory is new");
         let pause = Action::Pause { at: Span::ZERO, peers: selection(&[1]) };
-        network.note(1, &pause).expect("written");
-        network.begin_episode().expect("written");
-        network
-            .append(&Entry::Connected { time_unix_ms: 50_000, absent: vec![4] })
+        note(&network, 1, &pause).expect("written");
+        begin_episode(&network).expect("written");
+        append(&network, &Entry::Connected { time_unix_ms: 50_000, absent: vec![4] })
             .expect("written");
-        network.note(62_500, &pause).expect("written");
-        network.note(40_000, &Action::Heal { at: Span::ZERO }).expect("written");
-        let mut file = File::options().append(true).open(network.episode_path()).expect("a file");
+        self::note(&network, 62_500, &pause).expect("written");
+        self::note(&network, 40_000, &Action::Heal { at: Span::ZERO }).expect("written");
+        let mut file = File::options().append(true).open(episode_path(&network)).expect("a file");
         file.write_all(b"{\"time_unix").expect("written");
-        let scenario = network.export().await.expect("a scenario").scenario;
+        let scenario = export::export(&network).await.expect("a scenario").scenario;
         let expected =
             [Action::Heal { at: Span::ZERO }, pause.with_time(Span::from_millis(13_500))];
         assert_eq!(scenario.actions, expected);
@@ -266,7 +274,7 @@ mod tests {
         let mut network = Network::create(&base.path().join("net"), &settings, "-".as_ref())
             .expect("the directory is new");
         let crashed = async |network: &Network| -> Vec<usize> {
-            let actions = network.export().await.expect("a scenario").scenario.actions;
+            let actions = export::export(network).await.expect("a scenario").scenario.actions;
             actions
                 .iter()
                 .filter(|it| matches!(it, Action::Crash { .. }))
@@ -274,9 +282,9 @@ mod tests {
                 .collect()
         };
         assert_eq!(crashed(&network).await, [0; 0], "it has never run");
-        network.note_connected(&[1]).expect("written");
+        note_connected(&network, &[1]).expect("written");
         assert_eq!(crashed(&network).await, [1], "the other peer was absent from the beginning");
-        network.stop_all().await.expect("no peer runs");
+        lifecycle::stop_all(&mut network).await.expect("no peer runs");
         assert_eq!(crashed(&network).await, [0; 0]);
     }
 }

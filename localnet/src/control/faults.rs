@@ -8,7 +8,7 @@ mod peer_list;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, TryLockError};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
@@ -19,19 +19,22 @@ use synod_machine::PeerId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::api::types::Faults;
 use synod_node::damage_report;
-use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
+use synod_node::fault_files::{self, FAULTS_FILE};
 use synod_node::store::log_paths;
 use synod_scenario::config::{Action, PeerSelection};
 
-use crate::control::episode::now_unix_ms;
+use self::effects::Effect;
+pub(crate) use self::effects::apply;
+pub use self::peer_list::PeerListError;
+use crate::control::episode::{self, now_unix_ms};
 use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::machines::Request;
-use crate::nodes::network::{Network, POLL, PeerState};
+use crate::nodes::folder::Folder;
+use crate::nodes::network::{Network, POLL, PeerState, change, reconfigure};
 use crate::setup::create::STORE;
 use crate::setup::settings::Transport;
-
-pub use self::peer_list::PeerListError;
+use crate::switch;
 
 /// The faults that a node reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -55,289 +58,281 @@ pub fn indices_in(action: &Action) -> Vec<usize> {
     action.peers().iter().map(|peer| peer.0 as usize).collect()
 }
 
-impl Network {
-    /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
-    /// for its nodes.
-    pub fn parse_peers(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
-        let positions = peer_list::parse_peers(&self.with_machines_replaced(text), &self.names());
-        let positions = positions.map_err(|error| self.list_error(error))?;
-        let indices = self.indices();
-        Ok(positions.into_iter().map(|position| indices[position]).collect())
-    }
+/// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
+/// for its nodes.
+pub fn parse_peers(folder: &Folder, text: &str) -> Result<Vec<usize>, LocalnetError> {
+    let positions = peer_list::parse_peers(&with_machines_replaced(folder, text), &folder.names());
+    let positions = positions.map_err(|error| list_error(folder, error))?;
+    let indices = folder.indices();
+    Ok(positions.into_iter().map(|position| indices[position]).collect())
+}
 
-    /// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
-    /// the text is a single list, all nodes that are not in the list form the second side.
-    pub fn parse_sides(&self, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
-        let sides = peer_list::parse_sides(&self.with_machines_replaced(text), &self.names());
-        let sides = sides.map_err(|error| self.list_error(error))?;
-        let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-        for (index, side) in self.indices().into_iter().zip(sides) {
-            members.entry(side).or_default().push(index);
+/// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
+/// the text is a single list, all nodes that are not in the list form the second side.
+pub fn parse_sides(folder: &Folder, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
+    let sides = peer_list::parse_sides(&with_machines_replaced(folder, text), &folder.names());
+    let sides = sides.map_err(|error| list_error(folder, error))?;
+    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for (index, side) in folder.indices().into_iter().zip(sides) {
+        members.entry(side).or_default().push(index);
+    }
+    Ok(members.into_values().collect())
+}
+
+/// Tells a node that was removed from one that has never existed.
+fn list_error(folder: &Folder, error: PeerListError) -> LocalnetError {
+    if let PeerListError::Unknown { peer, .. } = &error
+        && let Err(removed @ LocalnetError::RemovedPeer { .. }) = folder.find(peer)
+    {
+        return removed;
+    }
+    error.into()
+}
+
+/// Writes the names of a machine's nodes in place of its own, in a list or a partition.
+fn with_machines_replaced(folder: &Folder, text: &str) -> String {
+    let machines = folder.by_machine(&folder.indices());
+    let replace = |word| match machines.get(str::trim(word)) {
+        Some(peers) => peers.iter().map(|index| folder.nodes()[*index].name.as_str()).collect(),
+        None => vec![word],
+    };
+    let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
+    lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
+}
+
+/// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
+/// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
+/// down, or to start one that runs. A machine that has failed misses the action.
+pub async fn execute(network: &mut Network, action: &Action) -> Result<(), LocalnetError> {
+    if let Action::Switch(switch) = action {
+        return switch::switch(network, &switch.as_ref().into(), &|_| {}).await.map(drop);
+    }
+    let lock = lock_for_action(network).await?;
+    execute_locked(network, lock, action).await
+}
+
+/// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
+/// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
+pub async fn lock_for_action(network: &mut Network) -> Result<File, LocalnetError> {
+    let lock = lock_faults(network).await?;
+    // A node that was added meanwhile would bridge a partition that leaves it out.
+    change::complete_abandoned_change(network).await?;
+    network.refresh();
+    Ok(lock)
+}
+
+/// [Executes](execute) a fault, after [`lock_for_action`].
+pub async fn execute_locked(
+    network: &mut Network,
+    _lock: File,
+    action: &Action,
+) -> Result<(), LocalnetError> {
+    let time_unix_ms = now_unix_ms();
+    apply_everywhere(network, action).await?;
+    episode::note(network, time_unix_ms, action)
+}
+
+/// Executes an action on all machines. The caller holds [`lock_faults`].
+pub(crate) async fn apply_everywhere(
+    network: &mut Network,
+    action: &Action,
+) -> Result<(), LocalnetError> {
+    if network.spans_machines() {
+        let named = indices_in(action);
+        if network.within_reach(&named).is_empty() {
+            named.first().map_or(Ok(()), |index| network.check_machine(*index))?;
         }
-        Ok(members.into_values().collect())
+        let request = |_| Request::Execute(action.clone());
+        network.ask_each::<()>(&network.within_reach(&network.indices()), request).map(drop)
+    } else {
+        effects::apply(network, action).await
     }
+}
 
-    /// Tells a node that was removed from one that has never existed.
-    fn list_error(&self, error: PeerListError) -> LocalnetError {
-        if let PeerListError::Unknown { peer, .. } = &error
-            && let Err(removed @ LocalnetError::RemovedPeer { .. }) = self.find(peer)
-        {
-            return removed;
-        }
-        error.into()
+/// Checks that the links of these nodes can be delayed or limited now.
+pub fn check_shapeable(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
+    // only QUIC, this would cut all links.
+    if network.description().deployment.transport == Transport::Quic {
+        return Err(LocalnetError::FaultsNeedTcp);
     }
-
-    /// Writes the names of a machine's nodes in place of its own, in a list or a partition.
-    fn with_machines_replaced(&self, text: &str) -> String {
-        let machines = self.by_machine(&self.indices());
-        let replace = |word| match machines.get(str::trim(word)) {
-            Some(peers) => peers.iter().map(|index| self.nodes()[*index].name.as_str()).collect(),
-            None => vec![word],
-        };
-        let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
-        lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
-    }
-
-    /// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
-    /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
-    /// down, or to start one that runs. A machine that has failed misses the action.
-    pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        if let Action::Switch(switch) = action {
-            return self.switch(&switch.as_ref().into(), &|_| {}).await.map(drop);
-        }
-        let lock = self.lock_for_action().await?;
-        self.execute_locked(lock, action).await
-    }
-
-    /// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
-    /// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
-    pub async fn lock_for_action(&mut self) -> Result<File, LocalnetError> {
-        let lock = self.lock_faults().await?;
-        // A node that was added meanwhile would bridge a partition that leaves it out.
-        self.complete_abandoned_change().await?;
-        self.refresh();
-        Ok(lock)
-    }
-
-    /// [Executes](Self::execute) a fault, after [`lock_for_action`](Self::lock_for_action).
-    pub async fn execute_locked(
-        &mut self,
-        _lock: File,
-        action: &Action,
-    ) -> Result<(), LocalnetError> {
-        let time_unix_ms = now_unix_ms();
-        self.apply_everywhere(action).await?;
-        self.note(time_unix_ms, action)
-    }
-
-    /// Executes an action on all machines. The caller holds [`Self::lock_faults`].
-    pub(crate) async fn apply_everywhere(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        if self.spans_machines() {
-            let named = indices_in(action);
-            if self.within_reach(&named).is_empty() {
-                named.first().map_or(Ok(()), |index| self.check_machine(*index))?;
+    for &index in indices {
+        network.check_machine(index)?;
+        let peer = || network.nodes()[index].name.clone();
+        match network.state(index) {
+            PeerState::Ready(_) => {}
+            PeerState::Paused { .. } => return Err(LocalnetError::Paused { peer: peer() }),
+            PeerState::Starting { .. } | PeerState::Stopped => {
+                return Err(LocalnetError::NotRunning { peer: peer() });
             }
-            let request = |_| Request::Execute(action.clone());
-            self.ask_each::<()>(&self.within_reach(&self.indices()), request).map(drop)
+        }
+    }
+    Ok(())
+}
+
+/// The faults of all running nodes.
+pub async fn faults(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError> {
+    let requests = network.ready(&network.indices()).into_iter().map(async |index| {
+        let peer = network.nodes()[index].name.clone();
+        let client = network.client(index);
+        match futures::try_join!(client.faults(), client.status()) {
+            Ok((faults, status)) => {
+                Ok(PeerFaults { peer, faults, clock_lead_ms: status.clock_lead_ms })
+            }
+            Err(error) => Err(LocalnetError::api(&peer, error)),
+        }
+    });
+    try_join_all(requests).await
+}
+
+/// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
+/// have cut their links themselves, and should be connected by now.
+pub(crate) async fn restore_faults(
+    network: &Network,
+    indices: &[usize],
+) -> Result<(), LocalnetError> {
+    let has_snapshots = network.description().is_play();
+    send_faults(network, if has_snapshots { indices } else { &[] }).await
+}
+
+/// Ends the faults of a network that does not run.
+pub(crate) fn forget_faults(folder: &Folder) {
+    for index in folder.indices() {
+        // Most nodes have no such file, and a damaged folder is reported when the node starts.
+        let _ = fs::remove_file(folder.data_path(index).join(FAULTS_FILE));
+    }
+}
+
+/// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
+/// are ignored, because such a fault has no effect.
+pub(crate) async fn forget_links(network: &Network, indices: &[usize], gone: &[usize]) {
+    let stays = |id: &String| gone.iter().all(|index| network.nodes()[*index].peer_id != *id);
+    let changed = |before: Faults| {
+        let mut after = before.clone();
+        for list in [&mut after.cut, &mut after.lost_to, &mut after.lost_from] {
+            list.retain(stays);
+        }
+        after.links.retain(|id, _| stays(id));
+        (after != before).then_some(after)
+    };
+    let changes = indices.iter().map(async |&index| {
+        let client = network.client(index);
+        if matches!(network.state(index), PeerState::Ready(_)) {
+            client.set_faults(&changed(client.faults().await.ok()?)?).await.ok().map(drop)
         } else {
-            self.apply(action).await
+            write_faults(network, index, &changed(read(&network.faults_path(index)).ok()?)?).ok()
         }
-    }
+    });
+    join_all(changes).await;
+}
 
-    /// Checks that the links of these nodes can be delayed or limited now.
-    pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
-        // only QUIC, this would cut all links.
-        if self.description().deployment.transport == Transport::Quic {
-            return Err(LocalnetError::FaultsNeedTcp);
+/// Suspends the processes of those of these nodes that run.
+pub(crate) async fn pause(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    network.signal(indices, Signal::SIGSTOP)?;
+    wait_paused(network, indices).await
+}
+
+/// Waits until the system has suspended the processes that were sent SIGSTOP.
+pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let deadline = Instant::now() + SUSPEND_TIME_MAX;
+    while indices.iter().any(|index| network.state(*index).is_active()) {
+        if Instant::now() > deadline {
+            let what = "suspending the nodes".to_owned();
+            let limit = SUSPEND_TIME_MAX;
+            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
         }
-        for &index in indices {
-            self.check_machine(index)?;
-            let peer = || self.nodes()[index].name.clone();
-            match self.state(index) {
-                PeerState::Ready(_) => {}
-                PeerState::Paused { .. } => return Err(LocalnetError::Paused { peer: peer() }),
-                PeerState::Starting { .. } | PeerState::Stopped => {
-                    return Err(LocalnetError::NotRunning { peer: peer() });
-                }
-            }
+        tokio::time::sleep(POLL / 10).await;
+    }
+    Ok(())
+}
+
+/// Lets paused nodes go on, with the faults that they have got meanwhile.
+pub(crate) async fn resume(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let mut paused = indices.to_vec();
+    paused.retain(|index| matches!(network.state(*index), PeerState::Paused { .. }));
+    network.signal(&paused, Signal::SIGCONT)?;
+    send_faults(network, &paused).await
+}
+
+async fn start_stopped(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let mut stopped = indices.to_vec();
+    stopped.retain(|index| network.state(*index) == PeerState::Stopped);
+    reconfigure::wait_for_ports(network, &stopped).await;
+    stopped.iter().try_for_each(|index| network.start(*index, network.is_attached()))
+}
+
+/// The nodes keep their keys, by which they know that they have lost their stores.
+async fn wipe(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    network.kill_all(indices).await?;
+    let files_of = |index: &usize| {
+        let [store, history] = [STORE, HISTORY_FILE].map(|it| network.data_path(*index).join(it));
+        let logs = log_paths(&store);
+        let report = network.data_path(*index).join(damage_report::FILE);
+        [store, history, report].into_iter().chain(logs)
+    };
+    indices.iter().flat_map(files_of).try_for_each(|path| {
+        synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))
+    })
+}
+
+/// Changes the faults of all nodes as an action says, even if one of them fails.
+async fn change_faults(network: &Network, action: &Action) -> Result<(), LocalnetError> {
+    let effect = Effect::new(action, network.description());
+    let changes = network.own(&network.indices()).into_iter().map(async |index| {
+        if !effect.concerns(index) {
+            return Ok(());
         }
-        Ok(())
-    }
-
-    /// The faults of all running nodes.
-    pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
-        let requests = self.ready(&self.indices()).into_iter().map(async |index| {
-            let peer = self.nodes()[index].name.clone();
-            let client = self.client(index);
-            match futures::try_join!(client.faults(), client.status()) {
-                Ok((faults, status)) => {
-                    Ok(PeerFaults { peer, faults, clock_lead_ms: status.clock_lead_ms })
-                }
-                Err(error) => Err(LocalnetError::api(&peer, error)),
-            }
-        });
-        try_join_all(requests).await
-    }
-
-    /// The nodes in `indices` whose API is ready.
-    pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
-        let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
-        indices.iter().copied().filter(is_ready).collect()
-    }
-
-    /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
-    /// have cut their links themselves, and should be connected by now.
-    pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let has_snapshots = self.description().is_play();
-        self.send_faults(if has_snapshots { indices } else { &[] }).await
-    }
-
-    /// The file with the faults that a node has, or with which it will start.
-    pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
-        let restored = self.data_path(index).join(RESTORED_FILE);
-        if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
-    }
-
-    /// Ends the faults of a network that does not run.
-    pub(crate) fn forget_faults(&self) {
-        for index in self.indices() {
-            // Most nodes have no such file, and a damaged folder is reported when the node starts.
-            let _ = fs::remove_file(self.data_path(index).join(FAULTS_FILE));
+        wait_started(network, index).await;
+        let before = read(&network.faults_path(index)).unwrap_or_default();
+        let after = effect.on(index, before.clone());
+        // A node that was resumed by hand may not have what its file says.
+        if after == before && !effect.is_repair_of(index) {
+            return Ok(());
         }
-    }
+        write_faults(network, index, &after)?;
+        let sent = send_faults(network, &[index]).await;
+        sent.or_else(|error| self::write_faults(network, index, &before).and(Err(error)))
+    });
+    join_all(changes).await.into_iter().collect()
+}
 
-    /// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
-    /// are ignored, because such a fault has no effect.
-    pub(crate) async fn forget_links(&self, indices: &[usize], gone: &[usize]) {
-        let stays = |id: &String| gone.iter().all(|index| self.nodes()[*index].peer_id != *id);
-        let changed = |before: Faults| {
-            let mut after = before.clone();
-            for list in [&mut after.cut, &mut after.lost_to, &mut after.lost_from] {
-                list.retain(stays);
-            }
-            after.links.retain(|id, _| stays(id));
-            (after != before).then_some(after)
-        };
-        let changes = indices.iter().map(async |&index| {
-            let client = self.client(index);
-            if matches!(self.state(index), PeerState::Ready(_)) {
-                client.set_faults(&changed(client.faults().await.ok()?)?).await.ok().map(drop)
-            } else {
-                self.write_faults(index, &changed(read(&self.faults_path(index)).ok()?)?).ok()
-            }
-        });
-        join_all(changes).await;
-    }
+fn write_faults(folder: &Folder, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
+    let path = folder.faults_path(index);
+    fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
+}
 
-    /// Suspends the processes of those of these nodes that run.
-    pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        self.signal(indices, Signal::SIGSTOP)?;
-        self.wait_paused(indices).await
-    }
-
-    /// Waits until the system has suspended the processes that were sent SIGSTOP.
-    pub(crate) async fn wait_paused(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let deadline = Instant::now() + SUSPEND_TIME_MAX;
-        while indices.iter().any(|index| self.state(*index).is_active()) {
-            if Instant::now() > deadline {
-                let what = "suspending the nodes".to_owned();
-                let limit = SUSPEND_TIME_MAX;
-                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
-            }
-            tokio::time::sleep(POLL / 10).await;
+/// Gives those of these nodes that run the faults in their files.
+async fn send_faults(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let sends = indices.iter().map(async |&index| {
+        wait_started(network, index).await;
+        let path = network.faults_path(index);
+        if !path.exists() || !network.state(index).is_active() {
+            return Ok(());
         }
-        Ok(())
-    }
+        let sent = network.client(index).set_faults(&read(&path)?).await;
+        sent.map(drop).map_err(|error| LocalnetError::api(&network.nodes()[index].name, error))
+    });
+    join_all(sends).await.into_iter().collect()
+}
 
-    /// Lets paused nodes go on, with the faults that they have got meanwhile.
-    pub(crate) async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let mut paused = indices.to_vec();
-        paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
-        self.signal(&paused, Signal::SIGCONT)?;
-        self.send_faults(&paused).await
+/// A node that is starting reads its file at some unknown moment, and has no API yet.
+async fn wait_started(network: &Network, index: usize) {
+    let deadline = Instant::now() + START_TIME_MAX;
+    while matches!(network.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
+        tokio::time::sleep(POLL).await;
     }
+}
 
-    async fn start_stopped(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let mut stopped = indices.to_vec();
-        stopped.retain(|index| self.state(*index) == PeerState::Stopped);
-        self.wait_for_ports(&stopped).await;
-        stopped.iter().try_for_each(|index| self.start(*index, self.is_attached))
-    }
-
-    /// The nodes keep their keys, by which they know that they have lost their stores.
-    async fn wipe(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
-        self.kill_all(indices).await?;
-        let files_of = |index: &usize| {
-            let [store, history] = [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
-            let logs = log_paths(&store);
-            let report = self.data_path(*index).join(damage_report::FILE);
-            [store, history, report].into_iter().chain(logs)
-        };
-        indices.iter().flat_map(files_of).try_for_each(|path| {
-            synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))
-        })
-    }
-
-    /// Changes the faults of all nodes as an action says, even if one of them fails.
-    async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
-        let effect = effects::Effect::new(action, self.description());
-        let changes = self.own(&self.indices()).into_iter().map(async |index| {
-            if !effect.concerns(index) {
-                return Ok(());
-            }
-            self.wait_started(index).await;
-            let before = read(&self.faults_path(index)).unwrap_or_default();
-            let after = effect.on(index, before.clone());
-            // A node that was resumed by hand may not have what its file says.
-            if after == before && !effect.is_repair_of(index) {
-                return Ok(());
-            }
-            self.write_faults(index, &after)?;
-            let sent = self.send_faults(&[index]).await;
-            sent.or_else(|error| self.write_faults(index, &before).and(Err(error)))
-        });
-        join_all(changes).await.into_iter().collect()
-    }
-
-    fn write_faults(&self, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
-        let path = self.faults_path(index);
-        fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
-    }
-
-    /// Gives those of these nodes that run the faults in their files.
-    async fn send_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let sends = indices.iter().map(async |&index| {
-            self.wait_started(index).await;
-            let path = self.faults_path(index);
-            if !path.exists() || !self.state(index).is_active() {
-                return Ok(());
-            }
-            let sent = self.client(index).set_faults(&read(&path)?).await;
-            sent.map(drop).map_err(|error| LocalnetError::api(&self.nodes()[index].name, error))
-        });
-        join_all(sends).await.into_iter().collect()
-    }
-
-    /// A node that is starting reads its file at some unknown moment, and has no API yet.
-    async fn wait_started(&self, index: usize) {
-        let deadline = Instant::now() + START_TIME_MAX;
-        while matches!(self.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
-            tokio::time::sleep(POLL).await;
-        }
-    }
-
-    /// Keeps other commands from executing actions until the returned file is closed.
-    pub(crate) async fn lock_faults(&self) -> Result<File, LocalnetError> {
-        let path = self.dir().join(".faults.lock");
-        let failed = |error| LocalnetError::io(&path, error);
-        let file = File::create(&path).map_err(failed)?;
-        loop {
-            match file.try_lock() {
-                Ok(()) => return Ok(file),
-                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
-                Err(TryLockError::Error(error)) => return Err(failed(error)),
-            }
+/// Keeps other commands from executing actions until the returned file is closed.
+pub(crate) async fn lock_faults(network: &Network) -> Result<File, LocalnetError> {
+    let path = network.dir().join(".faults.lock");
+    let failed = |error| LocalnetError::io(&path, error);
+    let file = File::create(&path).map_err(failed)?;
+    loop {
+        match file.try_lock() {
+            Ok(()) => return Ok(file),
+            Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+            Err(TryLockError::Error(error)) => return Err(failed(error)),
         }
     }
 }
@@ -431,7 +426,7 @@ mod tests {
         let settings = Settings { transport: Transport::Quic, ..Settings::default() };
         let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
             .expect("the directory is new");
-        let error = network.check_shapeable(&[0]).expect_err("the network uses only QUIC");
+        let error = check_shapeable(&network, &[0]).expect_err("the network uses only QUIC");
         assert!(matches!(error, LocalnetError::FaultsNeedTcp), "{error}");
     }
 }

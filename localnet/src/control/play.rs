@@ -1,6 +1,6 @@
 //! Blocks on demand, money, the chain's time, and reorganisations, on a devnet.
 //!
-//! Commands hold [`Network::lock_play`], so that they act one after the other, and act on a
+//! Commands hold [`lock_play`](crate::setup::snapshots::lock_play), so that they act one after the other, and act on a
 //! [`Side`]: the nodes that can be reached, once these are in step.
 
 mod reorg;
@@ -15,10 +15,11 @@ use synod_node::api::types::{
 };
 
 pub use self::reorg::{Reorganised, reorganise};
-pub use self::side::Side;
+pub(crate) use self::side::sides;
+pub use self::side::{Side, side};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 use crate::pay::payments::{PaymentOrder, PaymentReceipt, pay};
 use crate::pay::reservations::Reservations;
 use crate::pay::sweep::Quantity;
@@ -71,7 +72,7 @@ pub async fn mine(
 pub async fn forward_time(network: &Network, by: Duration) -> Result<ChainTime, LocalnetError> {
     let mut peers = Vec::new();
     for index in network.indices() {
-        peers.push(network.reach(index).await?);
+        peers.push(reach::reach(network, index).await?);
     }
     let mut times = Vec::new();
     for peer in &peers {

@@ -8,8 +8,9 @@ use synod_dht::overlay::Quorum;
 use synod_ledger::{STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
-use super::{Description, links_between};
+use crate::description::{Description, links_between};
 use crate::error::LocalnetError;
+use crate::pay::wallets;
 use crate::setup::settings::{Consensus, NODES_MAX, Transport};
 
 impl Description {
@@ -38,7 +39,7 @@ impl Description {
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }
-        names.into_iter().try_for_each(crate::pay::wallets::check_name)
+        names.into_iter().try_for_each(wallets::check_name)
     }
 
     fn check_dht(&self) -> Result<(), LocalnetError> {

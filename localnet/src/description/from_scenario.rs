@@ -9,7 +9,10 @@ use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
-use super::{ChainDescription, Deployment, Description, Node, Nodes, Overlays, Validators};
+use crate::description::chain::ChainDescription;
+use crate::description::nodes::{Node, Nodes};
+use crate::description::validators::Validators;
+use crate::description::{Deployment, Description, Overlays};
 use crate::scenario::wallet_name;
 use crate::setup::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 

@@ -7,7 +7,7 @@ use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, SearchKind,
 };
 
-use super::{Description, Overlays};
+use crate::description::{Description, Overlays};
 use crate::setup::create::{DATA, GENESIS, listen_addresses};
 
 impl Description {

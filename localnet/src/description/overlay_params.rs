@@ -1,6 +1,9 @@
 //! The parameters of a network's overlays. They are fields of a scenario's `[overlays]`, and the
 //! scenario's code reads and checks them.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
@@ -11,7 +14,7 @@ use synod_scenario::config::{OverlaysConfig, PeerSelection};
 use synod_scenario::real;
 use synod_sim::model::Span;
 
-use super::{Description, Overlays};
+use crate::description::{Description, Overlays};
 use crate::error::LocalnetError;
 use crate::setup::settings::Gossip;
 
@@ -190,6 +193,3 @@ fn fields(config: &OverlaysConfig) -> OverlayFields {
         _ => unreachable!("a section is a table"),
     }
 }
-
-#[cfg(test)]
-mod tests;

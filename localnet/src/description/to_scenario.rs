@@ -12,8 +12,8 @@ use synod_scenario::config::{
 };
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
-use super::Description;
 use crate::control::faults::selection;
+use crate::description::Description;
 use crate::error::LocalnetError;
 use crate::setup::settings::{Consensus, Gossip};
 

@@ -4,7 +4,7 @@ use synod_consensus::engine::ValidatorId;
 use synod_ledger::Validator;
 use synod_node::net::peer_of;
 
-use super::Nodes;
+use crate::description::nodes::Nodes;
 
 /// The node of each validator. It is empty if the engine has no validators.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

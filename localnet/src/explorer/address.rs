@@ -6,9 +6,9 @@ use synod_collections::SharedSort;
 use synod_ledger::{Address, Height, OutputKind, TxId};
 use synod_node::api::types::{AddressInfo, CoinPage, ConflictedQuery, HistoryPage, HistoryQuery};
 
-use super::Explorer;
-use super::poll::{Groups, Reason};
-use super::rows::{Owner, PAGE_ROWS, PARTIES_MAX, Page, TransactionRow, Units};
+use crate::explorer::Explorer;
+use crate::explorer::poll::{Groups, Reason};
+use crate::explorer::rows::{Owner, PAGE_ROWS, PARTIES_MAX, Page, TransactionRow, Units};
 use crate::inspect::balances::Balance;
 use crate::inspect::transaction_report::{Outcome, outcome};
 use crate::nodes::reach::ReachablePeer;

@@ -13,9 +13,9 @@ use synod_node::api::types::{
     BlockInfo, BlockQuery, BlockRef, ChainQuery, ForkInfo, HeaderInfo, NodeStatus, Validity,
 };
 
-use super::Explorer;
-use super::poll::{Groups, Reason};
-use super::rows::{BlockName, BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
+use crate::explorer::Explorer;
+use crate::explorer::poll::{Groups, Reason};
+use crate::explorer::rows::{BlockName, BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
 use crate::nodes::reach::ReachablePeer;
 
 #[derive(Serialize)]

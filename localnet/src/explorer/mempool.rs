@@ -5,9 +5,9 @@ use serde::Serialize;
 use synod_ledger::TxId;
 use synod_node::api::types::{CoinRef, MempoolPage};
 
-use super::Explorer;
-use super::poll::Groups;
-use super::rows::{PAGE_ROWS, Page, TransactionRow};
+use crate::explorer::Explorer;
+use crate::explorer::poll::Groups;
+use crate::explorer::rows::{PAGE_ROWS, Page, TransactionRow};
 
 #[derive(Serialize)]
 pub(super) struct MempoolReport {

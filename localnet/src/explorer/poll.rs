@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 
 /// The nodes that a query asks.
 #[derive(Default)]
@@ -63,7 +63,7 @@ impl Poll {
     pub(super) async fn begin(network: &Network, indices: &[usize]) -> Self {
         let mut requests = Vec::new();
         for index in indices {
-            requests.push(timeout(STATUS_TIME_MAX, network.reach(*index)));
+            requests.push(timeout(STATUS_TIME_MAX, reach::reach(network, *index)));
         }
         let mut poll = Self::default();
         for (answer, index) in join_all(requests).await.into_iter().zip(indices) {

@@ -5,9 +5,9 @@ use serde::Serialize;
 use synod_ledger::{BlockId, Height, TxId};
 use synod_node::api::types::{BlockRef, IdBeginning};
 
-use super::Explorer;
-use super::poll::Groups;
-use super::rows::{Owner, PAGE_ROWS};
+use crate::explorer::Explorer;
+use crate::explorer::poll::Groups;
+use crate::explorer::rows::{Owner, PAGE_ROWS};
 
 #[derive(Serialize)]
 pub(super) struct Matches {

@@ -13,10 +13,10 @@ use synod_node::api::types::{
     TransactionInfo, TransactionStatus,
 };
 
-use super::Explorer;
-use super::block::Fork;
-use super::poll::{Groups, Poll, Reason};
-use super::rows::{BlockName, Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
+use crate::explorer::Explorer;
+use crate::explorer::block::Fork;
+use crate::explorer::poll::{Groups, Poll, Reason};
+use crate::explorer::rows::{BlockName, Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
 use crate::inspect::transaction_proof::Verified;
 use crate::inspect::transaction_report::{
     Outcome, Sighting, TransactionReport, is_unknown, outcome,

@@ -12,9 +12,10 @@ use crate::error::LocalnetError;
 use crate::inspect::conflicts;
 use crate::inspect::fork::Fork;
 use crate::inspect::stakes::NodeStake;
-use crate::machines::MachineStatus;
-use crate::nodes::network::{Network, PeerState};
+use crate::machines::{self, MachineStatus};
+use crate::nodes::network::{Network, PeerState, inspect};
 use crate::setup::settings::Consensus;
+use crate::switch;
 
 /// The state of a network.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -93,7 +94,7 @@ pub struct PeerStatus {
     pub peer_id: String,
     /// The address of the node's API.
     pub api: String,
-    /// Its stake. Only [`Network::status_with_stakes`] fills it in.
+    /// Its stake. Only [`status_with_stakes`](crate::inspect::stakes::status_with_stakes) fills it in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stake: Option<NodeStake>,
     /// The status that the node reported, if it answered.
@@ -114,110 +115,108 @@ pub struct SafetyViolation {
     pub proof: ViolationInfo,
 }
 
-impl Network {
-    /// Requests the status of all nodes concurrently.
-    pub async fn status(&self) -> NetworkStatus {
-        let machines = self.machine_statuses();
-        let peers = self.indices().into_iter().map(|index| self.peer_status(index, &machines));
-        let peers = join_all(peers).await;
-        let answering =
-            self.indices().into_iter().zip(&peers).filter(|(_, it)| it.status.is_some());
-        let answering = Vec::from_iter(answering.map(|(index, _)| index));
-        let (faults, joined) = join(self.first_faults(&answering), self.joined(&answering)).await;
-        let tip = common_tip(&peers);
-        let clients = Vec::from_iter(answering.iter().map(|index| self.client(*index)));
-        let nodes = Vec::from_iter(clients.iter().zip(reported(&peers)));
-        let conflict = conflicts::find_among(&nodes).await;
-        NetworkStatus {
-            chain_id: self.description().chain.id.clone(),
-            consensus: self.description().chain.consensus,
-            era: Some(self.description().chain.era).filter(|era| *era > 1),
-            agree: tip.is_some() && conflict.is_none(),
-            conflict,
-            tip,
-            height_max: reported(&peers).map(|status| status.height).max(),
-            cut: faults.iter().any(cuts_links),
-            has_other_faults: faults.into_iter().any(|it| self.does_more_than_cut(it)),
-            joined,
-            machines,
-            without_stopped: self.without_stopped(&peers),
-            peers,
+/// Requests the status of all nodes concurrently.
+pub async fn status(network: &Network) -> NetworkStatus {
+    let machines = machines::machine_statuses(network);
+    let peers = network.indices().into_iter().map(|index| peer_status(network, index, &machines));
+    let peers = join_all(peers).await;
+    let answering = network.indices().into_iter().zip(&peers).filter(|(_, it)| it.status.is_some());
+    let answering = Vec::from_iter(answering.map(|(index, _)| index));
+    let (faults, joined) =
+        join(first_faults(network, &answering), self::joined(network, &answering)).await;
+    let tip = common_tip(&peers);
+    let clients = Vec::from_iter(answering.iter().map(|index| network.client(*index)));
+    let nodes = Vec::from_iter(clients.iter().zip(reported(&peers)));
+    let conflict = conflicts::find_among(&nodes).await;
+    NetworkStatus {
+        chain_id: network.description().chain.id.clone(),
+        consensus: network.description().chain.consensus,
+        era: Some(network.description().chain.era).filter(|era| *era > 1),
+        agree: tip.is_some() && conflict.is_none(),
+        conflict,
+        tip,
+        height_max: reported(&peers).map(|status| status.height).max(),
+        cut: faults.iter().any(cuts_links),
+        has_other_faults: faults.into_iter().any(|it| does_more_than_cut(network, it)),
+        joined,
+        machines,
+        without_stopped: without_stopped(network, &peers),
+        peers,
+    }
+}
+
+fn without_stopped(network: &Network, peers: &[PeerStatus]) -> Option<String> {
+    let all = || network.indices().into_iter().zip(peers);
+    all().find(|(index, peer)| peer.pid.is_none() && network.validators().contains(*index))?;
+    let usable = all().filter(|(_, peer)| peer.pid.is_some() && peer.state != "paused");
+    Some(switch::commands_to_go_on_with(network, &Vec::from_iter(usable.map(|(index, _)| index))))
+}
+
+/// The faults of the first of these nodes.
+async fn first_faults(network: &Network, asked: &[usize]) -> Vec<Faults> {
+    let faults =
+        asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).faults().await);
+    join_all(faults).await.into_iter().flatten().collect()
+}
+
+fn does_more_than_cut(network: &Network, faults: Faults) -> bool {
+    let others = Faults {
+        cut: Vec::new(),
+        lost_to: Vec::new(),
+        lost_from: Vec::new(),
+        notice_ms: None,
+        // Validators do not mine, so nothing is suspended.
+        resting: faults.resting && !network.description().chain.consensus.has_validators(),
+        ..faults
+    };
+    others != Faults::default()
+}
+
+/// The nodes that have joined on their own, as the first of these peers see them.
+pub async fn joined(network: &Network, asked: &[usize]) -> Vec<JoinedNode> {
+    let lists =
+        asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).peers().await);
+    let own: BTreeSet<&str> =
+        network.nodes().ever().map(|(_, peer)| peer.peer_id.as_str()).collect_set();
+    let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
+    for other in join_all(lists).await.into_iter().flatten().flatten() {
+        let ConnectedPeer { peer_id, address, agent, height, .. } = other;
+        if !own.contains(peer_id.as_str()) {
+            let new = JoinedNode { peer_id: peer_id.clone(), address, agent, height, peers: 0 };
+            let node = joined.entry(peer_id).or_insert(new);
+            node.height = node.height.max(height);
+            node.peers += 1;
         }
     }
+    joined.into_values().collect()
+}
 
-    fn without_stopped(&self, peers: &[PeerStatus]) -> Option<String> {
-        let all = || self.indices().into_iter().zip(peers);
-        all().find(|(index, peer)| peer.pid.is_none() && self.validators().contains(*index))?;
-        let usable = all().filter(|(_, peer)| peer.pid.is_some() && peer.state != "paused");
-        Some(self.commands_to_go_on_with(&Vec::from_iter(usable.map(|(index, _)| index))))
-    }
-
-    /// The faults of the first of these nodes.
-    async fn first_faults(&self, asked: &[usize]) -> Vec<Faults> {
-        let faults =
-            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).faults().await);
-        join_all(faults).await.into_iter().flatten().collect()
-    }
-
-    fn does_more_than_cut(&self, faults: Faults) -> bool {
-        let others = Faults {
-            cut: Vec::new(),
-            lost_to: Vec::new(),
-            lost_from: Vec::new(),
-            notice_ms: None,
-            // Validators do not mine, so nothing is suspended.
-            resting: faults.resting && !self.description().chain.consensus.has_validators(),
-            ..faults
-        };
-        others != Faults::default()
-    }
-
-    /// The nodes that have joined on their own, as the first of these peers see them.
-    pub async fn joined(&self, asked: &[usize]) -> Vec<JoinedNode> {
-        let lists =
-            asked.iter().take(ASKED_MAX).map(async |index| self.client(*index).peers().await);
-        let own: BTreeSet<&str> =
-            self.nodes().ever().map(|(_, peer)| peer.peer_id.as_str()).collect_set();
-        let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
-        for other in join_all(lists).await.into_iter().flatten().flatten() {
-            let ConnectedPeer { peer_id, address, agent, height, .. } = other;
-            if !own.contains(peer_id.as_str()) {
-                let new = JoinedNode { peer_id: peer_id.clone(), address, agent, height, peers: 0 };
-                let node = joined.entry(peer_id).or_insert(new);
-                node.height = node.height.max(height);
-                node.peers += 1;
-            }
+async fn peer_status(network: &Network, index: usize, machines: &[MachineStatus]) -> PeerStatus {
+    let entry = &network.nodes()[index];
+    let state = network.state(index);
+    let (status, error) = match &state {
+        PeerState::Ready(_) => match network.client(index).status().await {
+            Ok(status) => (Some(status), None),
+            Err(error) => (None, Some(error.to_string())),
+        },
+        // A request to a machine for each stopped node would hold up the status.
+        PeerState::Stopped if !network.spans_machines() => {
+            (None, inspect::damage_report(network, index))
         }
-        joined.into_values().collect()
-    }
-
-    async fn peer_status(&self, index: usize, machines: &[MachineStatus]) -> PeerStatus {
-        let entry = &self.nodes()[index];
-        let state = self.state(index);
-        let (status, error) = match &state {
-            PeerState::Ready(_) => match self.client(index).status().await {
-                Ok(status) => (Some(status), None),
-                Err(error) => (None, Some(error.to_string())),
-            },
-            // A request to a machine for each stopped node would hold up the status.
-            PeerState::Stopped if !self.spans_machines() => (None, self.damage_report(index)),
-            PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => {
-                (None, None)
-            }
-        };
-        let machine = machines.iter().find(|it| Some(&*it.name) == self.machine_of(index));
-        let has_failed = machine.is_some_and(|machine| machine.error.is_some());
-        PeerStatus {
-            name: entry.name.clone(),
-            state: if has_failed { "unreachable" } else { state.name() },
-            machine: machine.map(|machine| machine.name.clone()),
-            pid: state.pid(),
-            peer_id: entry.peer_id.clone(),
-            api: entry.api_address(),
-            stake: None,
-            status,
-            error,
-        }
+        PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => (None, None),
+    };
+    let machine = machines.iter().find(|it| Some(&*it.name) == network.machine_of(index));
+    let has_failed = machine.is_some_and(|machine| machine.error.is_some());
+    PeerStatus {
+        name: entry.name.clone(),
+        state: if has_failed { "unreachable" } else { state.name() },
+        machine: machine.map(|machine| machine.name.clone()),
+        pid: state.pid(),
+        peer_id: entry.peer_id.clone(),
+        api: entry.api_address(),
+        stake: None,
+        status,
+        error,
     }
 }
 

@@ -10,9 +10,9 @@ use synod_load::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
-use super::Targets;
-use super::prepare::{COINS_PER_CLIENT, await_block, stopped};
 use crate::error::LocalnetError;
+use crate::load::prepare::{COINS_PER_CLIENT, await_block, stopped};
+use crate::load::targets::Targets;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::reservations::Reservations;

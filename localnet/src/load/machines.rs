@@ -14,10 +14,10 @@ use synod_load::{ChangeProbe, ClientCoins, Counts, LoadPlan, LoadProgress, TICK}
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
-use super::report::MachineLoad;
-use super::targets::{Target, Targets};
-use super::{out_error, send_from_here, sign};
 use crate::error::LocalnetError;
+use crate::load::report::MachineLoad;
+use crate::load::targets::{Target, Targets};
+use crate::load::{out_error, send_from_here, sign};
 use crate::machines::{Channel, Machines, Request, Session, in_parallel};
 use crate::nodes::network::Network;
 

@@ -13,8 +13,9 @@ use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
-use super::{Targets, is_usable};
 use crate::error::LocalnetError;
+use crate::load::is_usable;
+use crate::load::targets::Targets;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::reservations::{LoadClaim, Reservations, Reserved};

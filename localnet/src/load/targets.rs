@@ -11,8 +11,8 @@ use synod_node::api::client::Client;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-use super::machines::Site;
 use crate::error::LocalnetError;
+use crate::load::machines::Site;
 use crate::machines::Machines;
 use crate::nodes::network::{ChangeWatch, Network};
 use crate::nodes::reach::ReachablePeer;
@@ -151,9 +151,15 @@ impl Target {
             peer: index,
         });
         let machine = network.nodes()[index].place.as_ref().map(|place| &place.machine);
-        let Candidate { name, weight, .. } = network.candidate(index);
+        let Candidate { name, weight, .. } = witness::candidate(network, index);
         let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
-        Self { name, client, site, weight, is_near: machine == network.share_of.as_ref() }
+        Self {
+            name,
+            client,
+            site,
+            weight,
+            is_near: machine.map(String::as_str) == network.share_of(),
+        }
     }
 
     /// The height of its chain, if it answers and has a peer.

@@ -5,18 +5,17 @@
 //! [`Approval`], which only the user's own secret can make. Those that name none need no approval,
 //! and earlier releases have stored none.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use synod_files::{Durability, PRIVATE_MODE};
 use synod_machine::Bytes;
 
-use super::hosts::is_name;
-use super::roster::random;
-use super::{Host, Placement};
+use crate::machines::hosts::{Host, is_name};
+use crate::machines::placement::Placement;
+use crate::machines::roster::random;
 
 /// The proof that this user has given a value on a command line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

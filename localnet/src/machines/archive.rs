@@ -12,6 +12,9 @@
 //! A store is deleted only after its copy is whole and synced. All files in a node's data folder
 //! travel, whatever their names and their state.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Read, Seek as _, Write};
@@ -23,9 +26,10 @@ use synod_files::{remove_all, sync};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
-use super::Keep;
 use crate::description::is_peer_name;
 use crate::error::LocalnetError;
+use crate::machines::collect::Keep;
+use crate::machines::roster;
 use crate::setup::create::{DATA, IDENTITY_FILE, LOG, STORE};
 use crate::setup::files;
 
@@ -192,7 +196,7 @@ struct Draft(PathBuf);
 impl Draft {
     fn beside(path: &Path) -> Result<Self, LocalnetError> {
         // A supervisor whose job ends may write the same archive as a command.
-        Ok(Self(path.with_file_name(format!("{DRAFT}{}", super::roster::random::<8>()?))))
+        Ok(Self(path.with_file_name(format!("{DRAFT}{}", roster::random::<8>()?))))
     }
 
     fn write(
@@ -306,7 +310,7 @@ fn for_each_entry(
 /// A new name for older data of the node in `folder`.
 fn replaced_name(folder: &Path) -> Result<String, LocalnetError> {
     let peer = folder.file_name().unwrap_or_default().display();
-    Ok(format!("{REPLACED}{peer}-{}", super::roster::random::<8>()?))
+    Ok(format!("{REPLACED}{peer}-{}", roster::random::<8>()?))
 }
 
 /// The path of the store in a node's folder.
@@ -336,6 +340,3 @@ const REPLACED: &str = "replaced-";
 const DRAFT: &str = ".draft-";
 /// The unit of the tar format.
 const BLOCK_BYTES: usize = 512;
-
-#[cfg(test)]
-mod tests;

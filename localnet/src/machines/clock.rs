@@ -5,8 +5,9 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Request, Session};
 use crate::error::LocalnetError;
+use crate::machines::request::{Request, Session};
+use crate::machines::roster::Roster;
 use crate::nodes::network::Network;
 
 /// The difference between a machine's clock and that of the machine which runs the command.
@@ -43,15 +44,13 @@ impl Session {
     }
 }
 
-impl Network {
-    /// How far the clock of a node's machine was ahead when it was started, in milliseconds.
-    pub fn clock_ahead_ms(&self, index: usize) -> f64 {
-        let ahead_ms = |machine| {
-            let roster = super::Roster::load(self.dir()).ok()??;
-            roster.clocks.get(machine).map(|clock| clock.ahead_ms)
-        };
-        self.machine_of(index).and_then(ahead_ms).unwrap_or(0.0)
-    }
+/// How far the clock of a node's machine was ahead when it was started, in milliseconds.
+pub fn clock_ahead_ms(network: &Network, index: usize) -> f64 {
+    let ahead_ms = |machine| {
+        let roster = Roster::load(network.dir()).ok()??;
+        roster.clocks.get(machine).map(|clock| clock.ahead_ms)
+    };
+    network.machine_of(index).and_then(ahead_ms).unwrap_or(0.0)
 }
 
 /// The time in milliseconds since the Unix epoch.

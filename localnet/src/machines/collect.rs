@@ -8,12 +8,16 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::roster::{Machine, Roster};
-use super::ssh::Launcher;
-use super::{Deadline, Request, Session, archive, in_parallel, slurm};
 use crate::error::LocalnetError;
+use crate::machines::deadline::Deadline;
+use crate::machines::request::{Request, Session};
+use crate::machines::roster::{Machine, Roster};
+use crate::machines::ssh::Launcher;
+use crate::machines::{archive, in_parallel, slurm};
+use crate::nodes::folder::Folder;
 use crate::nodes::lifecycle::StoppedPeers;
 use crate::nodes::network::Network;
+use crate::setup::create::DATA;
 
 /// The nodes whose stores and logs a machine has not returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -151,34 +155,34 @@ pub(super) fn abandon(dir: &Path, machines: &[String]) -> Result<(), LocalnetErr
     Ok(())
 }
 
-impl Network {
-    /// The machine that has a node's files now, unless they are in the network's directory.
-    pub(crate) fn holder_of(&self, index: usize) -> Option<&str> {
-        let folder = self.dir().join(&self.nodes()[index].name);
-        self.machine_of(index).filter(|_| !folder.join(crate::setup::create::DATA).exists())
-    }
+/// The machine that has a node's files now, unless they are in the network's directory.
+pub(crate) fn holder_of(folder: &Folder, index: usize) -> Option<&str> {
+    let dir = folder.dir().join(&folder.nodes()[index].name);
+    folder.machine_of(index).filter(|_| !dir.join(DATA).exists())
+}
 
-    /// Unpacks a node's files, if its supervisor has returned them at the end of its job.
-    pub(crate) fn unpack_returned(&self, index: usize) -> Result<(), LocalnetError> {
-        let folder = self.dir().join(&self.nodes()[index].name);
-        let has_returned = |machine: &&str| archive::has_returned(&folder, machine);
-        let Some(machine) = self.holder_of(index).filter(has_returned) else { return Ok(()) };
-        let _lock = Roster::lock(self.dir())?;
-        archive::settle(&folder, machine)
-    }
+/// Unpacks a node's files, if its supervisor has returned them at the end of its job.
+pub(crate) fn unpack_returned(folder: &Folder, index: usize) -> Result<(), LocalnetError> {
+    let dir = folder.dir().join(&folder.nodes()[index].name);
+    let has_returned = |machine: &&str| archive::has_returned(&dir, machine);
+    let Some(machine) = holder_of(folder, index).filter(has_returned) else {
+        return Ok(());
+    };
+    let _lock = Roster::lock(folder.dir())?;
+    archive::settle(&dir, machine)
+}
 
-    /// Copies the present files of all nodes from their machines into folders in `dir`.
-    pub(crate) fn download_peers(&self, dir: &Path) -> Result<(), LocalnetError> {
-        let results = in_parallel(self.by_machine(&self.indices()), |(machine, indices)| {
-            let mut session = self.machines.session(machine)?;
-            let path = dir.join(format!("{machine}.tar"));
-            indices.into_iter().map(|index| &self.nodes()[index].name).try_for_each(|peer| {
-                archive::create(&path, |file| session.download(peer, Keep::All, file))?;
-                archive::unpack(&path, &dir.join(peer), dir)
-            })
-        });
-        results.into_iter().collect()
-    }
+/// Copies the present files of all nodes from their machines into folders in `dir`.
+pub(crate) fn download_peers(network: &Network, dir: &Path) -> Result<(), LocalnetError> {
+    let results = in_parallel(network.by_machine(&network.indices()), |(machine, indices)| {
+        let mut session = network.machines().session(machine)?;
+        let path = dir.join(format!("{machine}.tar"));
+        indices.into_iter().map(|index| &network.nodes()[index].name).try_for_each(|peer| {
+            archive::create(&path, |file| session.download(peer, Keep::All, file))?;
+            archive::unpack(&path, &dir.join(peer), dir)
+        })
+    });
+    results.into_iter().collect()
 }
 
 /// The reason for a machine that answers, but lacks nodes that were sent to it.

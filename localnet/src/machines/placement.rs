@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols::Fingerprint;
 
-use super::approval::{Approval, is_harmless};
-use super::{Host, Roster, roster};
 use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
+use crate::machines::approval::{Approval, is_harmless};
+use crate::machines::hosts::Host;
+use crate::machines::roster::{self, Roster};
 use crate::nodes::network::PENDING;
 use crate::setup::files;
 use crate::setup::settings::Transport;

@@ -10,10 +10,10 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_scenario::config::Action;
 
-use super::Keep;
-use super::channel::{Channel, Key, SILENCE_MAX};
 use crate::error::LocalnetError;
 use crate::load::LoadPart;
+use crate::machines::channel::{Channel, Key, SILENCE_MAX};
+use crate::machines::collect::Keep;
 use crate::switch::stores::StoreTask;
 
 /// A request. Numbers are the indices of nodes, and texts their names.

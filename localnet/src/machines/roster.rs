@@ -10,10 +10,12 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::slurm::SlurmJob;
 use synod_machine::Bytes;
 
-use super::approval::{Approval, is_harmless, is_harmless_host};
-use super::channel::Key;
-use super::{ClockOffset, Host, Placement};
 use crate::error::LocalnetError;
+use crate::machines::approval::{Approval, is_harmless, is_harmless_host};
+use crate::machines::channel::Key;
+use crate::machines::clock::ClockOffset;
+use crate::machines::hosts::Host;
+use crate::machines::placement::Placement;
 use crate::setup::files;
 
 /// The machines of a network.

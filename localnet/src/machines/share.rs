@@ -2,30 +2,34 @@
 //! requests about it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
 use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
+use std::{fs, io};
 
 use nix::sys::signal::Signal;
 use synod_collections::Collect;
 use tokio::runtime::Handle;
 
-use super::roster::Roster;
-use super::supervisor::Assignment;
-use super::{Channel, Keep, Request, archive, clock, hosts, lock, placement};
+use crate::control::{episode, faults};
 use crate::description::{is_peer_name, peer_name};
 use crate::error::LocalnetError;
 use crate::load;
-use crate::nodes::lifecycle::{StoppedPeers, stop_processes};
-use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::machines::channel::Channel;
+use crate::machines::collect::Keep;
+use crate::machines::request::Request;
+use crate::machines::roster::Roster;
+use crate::machines::supervisor::Assignment;
+use crate::machines::{archive, clock, hosts, lock, placement};
+use crate::nodes::lifecycle::{self, StoppedPeers, stop_processes};
+use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE, inspect, reconfigure};
 use crate::nodes::process::find_peers;
 use crate::setup::lock::NetworkLock;
 use crate::setup::settings::Transport;
 use crate::setup::{files, ports};
+use crate::switch::stores;
 
 pub(super) struct Share {
     machine: String,
@@ -86,11 +90,10 @@ impl Share {
         match request {
             Request::Configure(files) => channel.answer(self.configure(&files)),
             Request::Discard(peers) => channel.answer(self.discard(&peers)),
-            Request::Execute(action) => {
-                channel.answer(self.change(&[], async |network| network.apply(&action).await))
-            }
+            Request::Execute(action) => channel
+                .answer(self.change(&[], async |network| faults::apply(network, &action).await)),
             Request::FollowLog { peer, lines_max } => {
-                match self.with(&[peer]).and_then(|it| it.follow_log(peer, lines_max)) {
+                match self.with(&[peer]).and_then(|it| inspect::follow_log(&it, peer, lines_max)) {
                     Ok(mut log) => loop {
                         channel.answer(log.new_lines())?;
                         channel.receive::<()>()?;
@@ -104,15 +107,14 @@ impl Share {
                 Ok(network) => load::serve(*part, &network, &self.runtime, channel),
                 Err(error) => channel.answer(Err::<(), _>(error)),
             },
-            Request::Log { peer, lines_max } => {
-                channel.answer(self.with(&[peer]).and_then(|it| it.log_lines(peer, lines_max)))
-            }
+            Request::Log { peer, lines_max } => channel
+                .answer(self.with(&[peer]).and_then(|it| inspect::log_lines(&it, peer, lines_max))),
             Request::Damage(peer) => {
-                channel.answer(self.with(&[peer]).map(|it| it.damage_report(peer)))
+                channel.answer(self.with(&[peer]).map(|it| inspect::damage_report(&it, peer)))
             }
-            Request::LogTail(peer) => {
-                channel.answer(self.change(&[peer], async |network| Ok(network.log_tail(peer))))
-            }
+            Request::LogTail(peer) => channel.answer(
+                self.change(&[peer], async |network| Ok(inspect::log_tail(&network, peer))),
+            ),
             Request::Ports { wanted, reserved } => channel.answer(self.ports(wanted, reserved)),
             Request::Receive(peer) => {
                 let received = self.receive(&peer, channel);
@@ -124,22 +126,23 @@ impl Share {
                 channel.answer(self.with(&[]).and_then(|it| it.signal(&peers, signal)))
             }
             Request::Start(peers) => channel.answer(self.change(&peers, async |network| {
-                network.wait_for_ports(&peers).await;
+                reconfigure::wait_for_ports(&network, &peers).await;
                 network.start_each(&peers, true).await
             })),
             Request::States => channel.answer(io::Result::Ok(self.states())),
             Request::Stop => channel.answer(self.runtime.block_on(self.stop())),
-            Request::Store(peer, task) => {
-                channel.answer(self.with(&[peer]).and_then(|it| it.do_store_task(peer, &task)))
-            }
+            Request::Store(peer, task) => channel
+                .answer(self.with(&[peer]).and_then(|it| stores::do_store_task(&it, peer, &task))),
             Request::StoreBytes(peer) => {
-                channel.answer(self.with(&[peer]).map(|it| it.store_bytes(peer)))
+                channel.answer(self.with(&[peer]).map(|it| inspect::store_bytes(&it, peer)))
             }
             Request::Time => channel.answer(io::Result::Ok(clock::now_ms())),
             Request::Traces(peers) => {
-                channel.answer(self.with(&[]).and_then(|it| it.traces(&it.own(&peers))))
+                channel.answer(self.with(&[]).and_then(|it| episode::traces(&it, &it.own(&peers))))
             }
-            Request::Usage(peers) => channel.answer(self.with(&[]).map(|it| it.usage_of(&peers))),
+            Request::Usage(peers) => {
+                channel.answer(self.with(&[]).map(|it| inspect::usage_of(&it, &peers)))
+            }
         }
     }
 
@@ -189,7 +192,7 @@ impl Share {
     async fn stop(&self) -> Result<StoppedPeers, LocalnetError> {
         let mut running = self.running.lock().await;
         let stopped = match running.take() {
-            Some(mut network) => network.stop_all().await?,
+            Some(mut network) => lifecycle::stop_all(&mut network).await?,
             None => StoppedPeers::default(),
         };
         stop_processes(find_peers(&self.dir)).await?;

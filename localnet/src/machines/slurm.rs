@@ -11,11 +11,12 @@ use synod_collections::SharedSort;
 use synod_experiment::slurm::{SlurmCluster, SlurmJob};
 use synod_text::escape;
 
-use super::deadline::Deadline;
-use super::roster::{self, Roster};
-use super::supervisor::{Assignment, Greeting};
-use super::{Session, own_address_towards};
 use crate::error::LocalnetError;
+use crate::machines::deadline::Deadline;
+use crate::machines::own_address_towards;
+use crate::machines::request::Session;
+use crate::machines::roster::{self, Roster};
+use crate::machines::supervisor::{Assignment, Greeting};
 use crate::nodes::logs;
 use crate::nodes::network::POLL;
 use crate::setup::files;

@@ -22,14 +22,15 @@ use synod_collections::Collect;
 
 use self::login::{Login, Turn};
 use self::payload::Payload;
-use super::deadline::Deadline;
-use super::hosts::{Destination, folder};
-use super::roster::{self, Roster};
-use super::supervisor::{Assignment, Greeting, MARK};
-use super::{Host, Session};
 use crate::error::LocalnetError;
+use crate::machines::deadline::Deadline;
+use crate::machines::hosts::{Destination, Host, folder};
+use crate::machines::request::Session;
+use crate::machines::roster::{self, Roster};
+use crate::machines::supervisor::{Assignment, Greeting, MARK};
 use crate::nodes::logs;
 use crate::nodes::network::POLL;
+use crate::pay::wallets::PASSPHRASE_VARIABLE;
 
 /// Starts the supervisors of one network.
 pub(super) struct Launcher<'a> {
@@ -236,7 +237,7 @@ fn command(host: &Host, login: &Login) -> Result<Command, String> {
         command.args(login.arguments()).args(Destination::parse(&host.destination)?.arguments());
         command.arg(format!("sh -c '{}'", script()));
     }
-    command.env_remove(crate::pay::wallets::PASSPHRASE_VARIABLE);
+    command.env_remove(PASSPHRASE_VARIABLE);
     // Ctrl-C must reach only this process, which stops the machines in order.
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
     Ok(command)

@@ -15,11 +15,13 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Bytes;
 use tokio::sync::{Notify, Semaphore};
 
-use super::channel::{Channel, Key};
-use super::share::Share;
-use super::{Request, slurm};
 use crate::error::LocalnetError;
+use crate::machines::channel::{Channel, Key};
+use crate::machines::request::Request;
+use crate::machines::share::Share;
+use crate::machines::slurm;
 use crate::nodes::network::POLL;
+use crate::nodes::process;
 
 /// What a supervisor is told when it starts.
 #[derive(Serialize, Deserialize)]
@@ -100,7 +102,7 @@ impl Supervisor {
         let listening = TcpListener::bind((ip, 0)).and_then(|it| Ok((it.local_addr()?, it)));
         let (address, listener) =
             listening.map_err(|error| failed(format!("it cannot listen at {ip}: {error}")))?;
-        crate::nodes::process::raise_open_files();
+        process::raise_open_files();
         let supervisor = Arc::new(Self {
             share: Share::open(assignment, ip, program).await?,
             address,

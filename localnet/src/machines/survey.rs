@@ -12,11 +12,13 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::channel::{Channel, Key};
-use super::roster::{Machine, Roster};
-use super::{ClockOffset, Request, Session, archive, in_parallel, lock};
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, POLL, PeerState};
+use crate::machines::channel::{Channel, Key};
+use crate::machines::clock::ClockOffset;
+use crate::machines::request::{Request, Session};
+use crate::machines::roster::{Machine, Roster};
+use crate::machines::{Machines, archive, in_parallel, lock};
+use crate::nodes::network::{self, Network, POLL, PeerState};
 
 /// The state of a machine.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -53,68 +55,46 @@ struct Failure {
     retry: JoinHandle<bool>,
 }
 
-impl Network {
+impl Machines {
     /// The state of a node on another machine. If that does not answer, the node counts as stopped.
-    pub(crate) fn state_on(&self, machine: &str, index: usize) -> PeerState {
-        let mut survey = lock(&self.machines.survey);
-        let states = survey.fresh(self.dir()).answers.get(machine).and_then(|it| it.as_ref().ok());
+    pub(crate) fn state_of(&self, machine: &str, index: usize) -> PeerState {
+        let mut survey = lock(&self.survey);
+        let states = survey.fresh(&self.dir).answers.get(machine).and_then(|it| it.as_ref().ok());
         states.and_then(|states| states.get(&index).cloned()).unwrap_or(PeerState::Stopped)
     }
 
     /// Whether the supervisor of a machine answers.
     pub(crate) fn answers(&self, machine: &str) -> bool {
-        lock(&self.machines.survey)
-            .fresh(self.dir())
-            .answers
-            .get(machine)
-            .is_some_and(Result::is_ok)
+        lock(&self.survey).fresh(&self.dir).answers.get(machine).is_some_and(Result::is_ok)
     }
+}
 
-    /// Those of these nodes whose machine has not failed or stopped.
-    pub(crate) fn within_reach(&self, indices: &[usize]) -> Vec<usize> {
-        let is_reached = |index: &usize| self.machine_of(*index).is_none_or(|it| self.answers(it));
-        indices.iter().copied().filter(is_reached).collect()
+/// Fails if the network runs, and a machine's nodes could not be stopped with the others.
+pub(crate) fn check_machines_answer(network: &Network) -> Result<(), LocalnetError> {
+    match network.silent_machines().first() {
+        Some(machine) if network::is_up(network) => Err(LocalnetError::machine(
+            machine,
+            "it does not answer, so its nodes cannot be stopped; run `synod down` first",
+        )),
+        Some(_) | None => Ok(()),
     }
+}
 
-    /// Fails with the reason if the machine of a node does not answer.
-    pub fn check_machine(&self, index: usize) -> Result<(), LocalnetError> {
-        match self.machine_of(index) {
-            Some(machine) if !self.answers(machine) => self.machines.session(machine).map(drop),
-            Some(_) | None => Ok(()),
-        }
-    }
-
-    /// The names of the machines that do not answer.
-    pub fn silent_machines(&self) -> Vec<&str> {
-        self.by_machine(&self.indices()).into_keys().filter(|it| !self.answers(it)).collect()
-    }
-
-    /// Fails if the network runs, and a machine's nodes could not be stopped with the others.
-    pub(crate) fn check_machines_answer(&self) -> Result<(), LocalnetError> {
-        match self.silent_machines().first() {
-            Some(machine) if self.is_up() => Err(LocalnetError::machine(
-                machine,
-                "it does not answer, so its nodes cannot be stopped; run `synod down` first",
-            )),
-            Some(_) | None => Ok(()),
-        }
-    }
-
-    /// The states of all machines. There are none unless the network spans machines.
-    pub fn machine_statuses(&self) -> Vec<MachineStatus> {
-        in_parallel(self.by_machine(&self.indices()), |(name, indices)| {
-            let peers: Vec<_> = indices.iter().map(|it| self.nodes()[*it].name.clone()).collect();
-            let is_held = |peer: &String| archive::is_held_by(&self.dir().join(peer), name);
-            let session = self.check_machine(indices[0]).and_then(|()| self.machines.session(name));
-            let (state, clock, error) = match session.and_then(|mut session| session.clock()) {
-                Ok(clock) => ("running", Some(clock), None),
-                Err(error) if peers.iter().any(is_held) => ("failed", None, Some(error.reason())),
-                Err(_) => ("stopped", None, None),
-            };
-            let address = self.nodes()[indices[0]].ip();
-            MachineStatus { name: name.to_owned(), state, address, peers, clock, error }
-        })
-    }
+/// The states of all machines. There are none unless the network spans machines.
+pub fn machine_statuses(network: &Network) -> Vec<MachineStatus> {
+    in_parallel(network.by_machine(&network.indices()), |(name, indices)| {
+        let peers: Vec<_> = indices.iter().map(|it| network.nodes()[*it].name.clone()).collect();
+        let is_held = |peer: &String| archive::is_held_by(&network.dir().join(peer), name);
+        let session =
+            network.check_machine(indices[0]).and_then(|()| network.machines().session(name));
+        let (state, clock, error) = match session.and_then(|mut session| session.clock()) {
+            Ok(clock) => ("running", Some(clock), None),
+            Err(error) if peers.iter().any(is_held) => ("failed", None, Some(error.reason())),
+            Err(_) => ("stopped", None, None),
+        };
+        let address = network.nodes()[indices[0]].ip();
+        MachineStatus { name: name.to_owned(), state, address, peers, clock, error }
+    })
 }
 
 impl Survey {

@@ -8,10 +8,10 @@ use synod_scenario::metrics::{ChainMetric, Figures, SearchMetric};
 use synod_scenario::overlay::compare::ShortComparison;
 use synod_scenario::real::PEERS_MAX;
 
-use super::figures::{Measured, log_of};
-use super::searches::{RealSearches, mark_unobserved};
-use super::{Options, on_network};
 use crate::error::LocalnetError;
+use crate::measure::figures::{Measured, log_of};
+use crate::measure::searches::{RealSearches, mark_unobserved};
+use crate::measure::{Options, on_network};
 use crate::scenario::{RealScenario, RunningScenario};
 
 /// Runs the searches of a cell. Its processes end when this function returns or the calling thread

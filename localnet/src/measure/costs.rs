@@ -10,7 +10,7 @@ use synod_scenario::ScenarioPlan;
 use synod_scenario::measure::{ProcessUsage, Stall};
 use synod_scenario::metrics::Figures;
 
-use super::MeasuredSearches;
+use crate::measure::searches::MeasuredSearches;
 
 /// What nodes have done.
 #[derive(Clone, Debug, Default)]

@@ -1,10 +1,9 @@
 //! Runs an experiment's cells with real processes.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use std::{fs, io};
 
 use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
@@ -15,10 +14,10 @@ use synod_experiment::timeline::Timeline;
 use synod_machine::Time;
 use synod_scenario::config::Bundle;
 
-use super::figures::Measured;
-use super::{MACHINES, Options, comparison, metrics, window};
 use crate::error::LocalnetError;
 use crate::machines::Placement;
+use crate::measure::figures::Measured;
+use crate::measure::{MACHINES, Options, comparison, metrics, window};
 use crate::scenario::RealScenario;
 use crate::setup::create::LOG;
 

@@ -11,8 +11,8 @@ use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::{EraMeter, LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{EraFigures, Figures};
 
-use super::Meter;
-use super::costs::Counters;
+use crate::measure::costs::Counters;
+use crate::measure::meter::Meter;
 
 /// The log and the figures of a real run.
 pub(super) struct Measured {

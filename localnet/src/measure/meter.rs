@@ -8,9 +8,10 @@ use synod_consensus::Chain;
 use synod_machine::Time;
 use synod_scenario::measure::EraMeter;
 
-use super::costs::Counters;
-use super::{SearchMeter, metrics_page};
-use crate::nodes::network::{Network, PeerState};
+use crate::measure::costs::Counters;
+use crate::measure::metrics_page;
+use crate::measure::searches::SearchMeter;
+use crate::nodes::network::{Network, PeerState, inspect};
 
 /// The last counters of each process that was read.
 #[derive(Debug)]
@@ -55,7 +56,7 @@ impl Meter {
             Some((index, run.pid, page, overlays))
         });
         let readings = join_all(readings).await;
-        let usages = network.usage_of(indices);
+        let usages = inspect::usage_of(network, indices);
         for (index, pid, page, overlays) in readings.into_iter().flatten() {
             let Some(usage) = usages.get(&index) else { continue };
             if let (Some(meter), Some(overlays)) = (&mut self.searches, overlays) {

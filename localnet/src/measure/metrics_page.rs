@@ -6,7 +6,7 @@ use synod_collections::Collect;
 use synod_machine::MessageCount;
 use synod_scenario::measure::RunLog;
 
-use super::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
+use crate::measure::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 
 /// Adds a node's counters to a sample.
 pub(super) fn add(page: &str, sample: &mut Counters) {

@@ -10,7 +10,7 @@ use synod_scenario::metrics::{Figures, SearchMetric};
 use synod_scenario::overlay::compare::{Comparison, Latency};
 use synod_scenario::overlay::{OverlayCounts, SearchResults, Superpeers};
 
-use super::metrics_page;
+use crate::measure::metrics_page;
 use crate::scenario::{RunningScenario, Searcher, find_mode};
 
 /// What both backends know of the searches in one overlay. [`SearchResults`] defines the figures.

@@ -6,7 +6,7 @@ use synod_scenario::Watch;
 use synod_scenario::checked_run::{RunOptions, examine_observed};
 use synod_scenario::measure::Measurement;
 
-use super::costs::{Extent, MeasuredSpan};
+use crate::measure::costs::{Extent, MeasuredSpan};
 use crate::scenario::RealScenario;
 
 /// Simulates what [`run`](super::run()) runs. `watch` is called now and then, and can stop the run.

@@ -8,13 +8,13 @@ use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::Stall;
 
-use super::costs::{Extent, MeasuredSpan};
-use super::figures::{Scope, WindowCounters};
-use super::searches::RealSearches;
-use super::{Options, figures, on_network};
 use crate::error::LocalnetError;
 use crate::inspect::fork::Fork;
-use crate::inspect::status::NetworkStatus;
+use crate::inspect::status::{self, NetworkStatus};
+use crate::measure::costs::{Extent, MeasuredSpan};
+use crate::measure::figures::{self, Scope, WindowCounters};
+use crate::measure::searches::RealSearches;
+use crate::measure::{Options, on_network};
 use crate::nodes::lifecycle::StartProgress;
 use crate::scenario::{RealScenario, RunningScenario};
 
@@ -37,7 +37,7 @@ pub async fn run(
     };
     on_network(real_scenario, options, on_start, async |network| {
         // Nodes make blocks while the others start.
-        let first_height = network.status().await.height_max.map_or(0, |height| height.0);
+        let first_height = status::status(&network).await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
         let before = run.runner.meter.total(run.network).await;
         let from = run.now();
@@ -61,7 +61,7 @@ pub async fn run(
         let ends = [before, run.runner.meter.total(run.network).await];
         let searches = RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default();
         let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
-        let status = run.network.status().await;
+        let status = status::status(&run.network).await;
         let violation = violation(&run, &status);
         let scope =
             Scope::Whole { is_drained: status.ready_count() > 0 && status.mempool_max() == 0 };
@@ -99,7 +99,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
         return Some(format!("no progress: the chain has height {height}, expected {expected}"));
     }
     run.end_load();
-    let status = run.network.status().await;
+    let status = status::status(&run.network).await;
     let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
     let running: Vec<_> = honest.map(|(_, peer)| peer).filter(|peer| peer.pid.is_some()).collect();
     let full =

@@ -7,11 +7,11 @@ use synod_experiment::knee::Attempt;
 use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
-use super::figures::{self, Measured, Scope, WindowCounters};
-use super::metrics::OF_PROCESSES;
-use super::searches::{RealSearches, mark_unobserved};
-use super::{Options, on_network};
 use crate::error::LocalnetError;
+use crate::measure::figures::{self, Measured, Scope, WindowCounters};
+use crate::measure::metrics::OF_PROCESSES;
+use crate::measure::searches::{RealSearches, mark_unobserved};
+use crate::measure::{Options, on_network};
 use crate::scenario::{RealScenario, RunningScenario};
 
 /// The interval at which a run looks whether it can end.

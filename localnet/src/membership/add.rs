@@ -9,18 +9,20 @@ use std::time::Duration;
 use synod_ledger::Height;
 use synod_node::config::stake_key::HEIGHT_FILE;
 
-pub use self::catch_up::CatchUp;
-use super::set::NodeChange;
+pub use self::catch_up::{CatchUp, wait_caught_up};
+use crate::control::{episode, faults};
 use crate::description::{Description, miner_wallet};
 use crate::error::LocalnetError;
+use crate::membership::set::NodeChange;
 use crate::nodes::lifecycle::check_open_files;
-use crate::nodes::network::{ChangeLock, Network, StaleNode};
+use crate::nodes::network::{self, ChangeLock, Network, StaleNode, change};
 use crate::nodes::process;
 use crate::pay::wallets::Wallets;
 use crate::setup::create::{CONFIG, DATA, LOOPBACK, make_key, save_config};
-use crate::setup::miner::Miner;
+use crate::setup::miner::{self, Miner};
 use crate::setup::settings::{NODES_MAX, Transport};
 use crate::setup::{files, ports};
+use crate::{machines, scenario};
 
 /// The nodes to add.
 #[derive(Clone, Debug)]
@@ -43,7 +45,7 @@ impl Default for NewNodes {
     }
 }
 
-/// The result of [`Network::add_nodes`].
+/// The result of [`add_nodes`].
 #[derive(Debug)]
 pub struct Addition {
     /// The new nodes.
@@ -72,123 +74,124 @@ struct Goal {
     height: Height,
 }
 
-impl Network {
-    /// Adds nodes, all or none. If the network runs, starts them and waits for their APIs, at most
-    /// for `limit`; [`wait_caught_up`](Self::wait_caught_up) then waits for their chains.
-    pub async fn add_nodes(
-        &mut self,
-        request: &NewNodes,
-        limit: Duration,
-    ) -> Result<Addition, LocalnetError> {
-        let lock = self.lock_changes().await?;
-        self.check_files(&self.indices())?;
-        let (mut new, indices) = self.describe_added(request)?;
-        // No partition may begin or end between the choice of the side and the start.
-        let faults_lock = self.lock_faults().await?;
-        let side = self.choose_side(request).await?;
-        self.stage_nodes(&lock, &mut new, &indices, &side.contacts)?;
-        for &index in &indices {
-            let data = lock.staging()?.join(&new.nodes[index].name).join(DATA);
-            self.stage_faults(&side, &data)?;
-            if let Some(miner) = request.mining.miner.as_ref().filter(|miner| miner.mints()) {
-                miner.install(&data)?;
-                files::write(&data.join(HEIGHT_FILE), self.stake_height_file().await?.as_bytes())?;
-            }
+/// Adds nodes, all or none. If the network runs, starts them and waits for their APIs, at most
+/// for `limit`; [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) then waits for their chains.
+pub async fn add_nodes(
+    network: &mut Network,
+    request: &NewNodes,
+    limit: Duration,
+) -> Result<Addition, LocalnetError> {
+    let lock = change::lock_changes(network).await?;
+    network::check_files(network, &network.indices())?;
+    let (mut new, indices) = describe_added(network, request)?;
+    // No partition may begin or end between the choice of the side and the start.
+    let faults_lock = faults::lock_faults(network).await?;
+    let side = side::choose_side(network, request).await?;
+    stage_nodes(network, &lock, &mut new, &indices, &side.contacts)?;
+    for &index in &indices {
+        let data = lock.staging()?.join(&new.nodes[index].name).join(DATA);
+        side::stage_faults(network, &side, &data)?;
+        if let Some(miner) = request.mining.miner.as_ref().filter(|miner| miner.mints()) {
+            miner.install(&data)?;
+            files::write(
+                &data.join(HEIGHT_FILE),
+                miner::stake_height_file(network).await?.as_bytes(),
+            )?;
         }
-        let stale = self.commit(&lock, new).await?;
-        for &index in &indices {
-            self.note_side(index, side.beside)?;
-            self.cut_far_ends(&side, index).await?;
-        }
-        if side.goal.is_some() {
-            if let Some(unsent) = stale.iter().find(|node| indices.contains(&node.index)) {
-                return Err(LocalnetError::Check { what: unsent.to_string() });
-            }
-            self.start_each(&indices, self.is_attached).await?;
-            drop(faults_lock);
-            self.wait_ready(&indices, limit, |_| {}).await?;
-        }
-        let members = side.is_apart().then_some(side.members);
-        Ok(Addition { indices, side: members, stale, goal: side.goal })
     }
-
-    /// The description with the new nodes, which have no keys yet, and their indices.
-    pub(crate) fn describe_added(
-        &self,
-        request: &NewNodes,
-    ) -> Result<(Description, Vec<usize>), LocalnetError> {
-        self.check_addition(request)?;
-        let mut new = self.description().clone();
-        let mut indices = Vec::new();
-        for site in self.find_sites(request.count, request.machine.as_deref())? {
-            let index = new.nodes.add();
-            let api_port = fixed_api_port(&new, index)?;
-            let node = &mut new.nodes[index];
-            check_name_is_free(self.dir(), &node.name)?;
-            node.light = request.light;
-            node.place = site.place;
-            node.port = site.port;
-            node.api_port = api_port.unwrap_or(site.api_port);
-            request.mining.apply(node);
-            indices.push(index);
-        }
-        new.check()?;
-        Ok((new, indices))
+    let stale = change::commit(network, &lock, new).await?;
+    for &index in &indices {
+        episode::note_side(network, index, side.beside)?;
+        side::cut_far_ends(network, &side, index).await?;
     }
-
-    /// Stages the keys, wallets and configurations of new nodes. They dial `contacts` first,
-    /// because their usual bootstrap nodes may be down or cut off, or may have pruned their blocks.
-    pub(crate) fn stage_nodes(
-        &self,
-        lock: &ChangeLock,
-        new: &mut Description,
-        indices: &[usize],
-        contacts: &[usize],
-    ) -> Result<(), LocalnetError> {
-        let staging = lock.staging()?;
-        copy_passphrase(self.dir(), &staging)?;
-        for &index in indices {
-            make_key(&staging, &mut new.nodes[index], new.deployment.key_seed())?;
-            synod_crash::point("add/key-made");
+    if side.goal.is_some() {
+        if let Some(unsent) = stale.iter().find(|node| indices.contains(&node.index)) {
+            return Err(LocalnetError::Check { what: unsent.to_string() });
         }
-        let first = Vec::from_iter(contacts.iter().flat_map(|index| new.addresses(*index)));
-        for &index in indices {
-            let mut config = new.node_config(index);
-            config.bootstrap.retain(|address| !first.contains(address));
-            config.bootstrap.splice(..0, first.clone());
-            save_config(&staging.join(&new.nodes[index].name).join(CONFIG), &config)?;
-        }
-        Ok(())
+        network.start_each(&indices, network.is_attached()).await?;
+        drop(faults_lock);
+        network::wait_ready(network, &indices, limit, |_| {}).await?;
     }
+    let members = side.is_apart().then_some(side.members);
+    Ok(Addition { indices, side: members, stale, goal: side.goal })
+}
 
-    fn check_addition(&self, request: &NewNodes) -> Result<(), LocalnetError> {
-        let NewNodes { count, light, mining, .. } = request;
-        let refuse = |message| Err(LocalnetError::InvalidRequest { message });
-        let present = self.nodes().count();
-        if present.saturating_add(*count) > NODES_MAX {
-            return refuse(format!(
-                "a network has at most {NODES_MAX} nodes, and this one has {present}; add fewer, \
+/// The description with the new nodes, which have no keys yet, and their indices.
+pub(crate) fn describe_added(
+    network: &Network,
+    request: &NewNodes,
+) -> Result<(Description, Vec<usize>), LocalnetError> {
+    check_addition(network, request)?;
+    let mut new = network.description().clone();
+    let mut indices = Vec::new();
+    for site in machines::find_sites(network, request.count, request.machine.as_deref())? {
+        let index = new.nodes.add();
+        let api_port = fixed_api_port(&new, index)?;
+        let node = &mut new.nodes[index];
+        check_name_is_free(network.dir(), &node.name)?;
+        node.light = request.light;
+        node.place = site.place;
+        node.port = site.port;
+        node.api_port = api_port.unwrap_or(site.api_port);
+        request.mining.apply(node);
+        indices.push(index);
+    }
+    new.check()?;
+    Ok((new, indices))
+}
+
+/// Stages the keys, wallets and configurations of new nodes. They dial `contacts` first,
+/// because their usual bootstrap nodes may be down or cut off, or may have pruned their blocks.
+pub(crate) fn stage_nodes(
+    network: &Network,
+    lock: &ChangeLock,
+    new: &mut Description,
+    indices: &[usize],
+    contacts: &[usize],
+) -> Result<(), LocalnetError> {
+    let staging = lock.staging()?;
+    copy_passphrase(network.dir(), &staging)?;
+    for &index in indices {
+        make_key(&staging, &mut new.nodes[index], new.deployment.key_seed())?;
+        synod_crash::point("add/key-made");
+    }
+    let first = Vec::from_iter(contacts.iter().flat_map(|index| new.addresses(*index)));
+    for &index in indices {
+        let mut config = new.node_config(index);
+        config.bootstrap.retain(|address| !first.contains(address));
+        config.bootstrap.splice(..0, first.clone());
+        save_config(&staging.join(&new.nodes[index].name).join(CONFIG), &config)?;
+    }
+    Ok(())
+}
+
+fn check_addition(network: &Network, request: &NewNodes) -> Result<(), LocalnetError> {
+    let NewNodes { count, light, mining, .. } = request;
+    let refuse = |message| Err(LocalnetError::InvalidRequest { message });
+    let present = network.nodes().count();
+    if present.saturating_add(*count) > NODES_MAX {
+        return refuse(format!(
+            "a network has at most {NODES_MAX} nodes, and this one has {present}; add fewer, \
                  or remove some first"
-            ));
-        }
-        if *light && self.description().is_play() {
-            return refuse(
-                "`--light`: a devnet with blocks on demand cannot have light clients; add a full \
-                 node"
-                    .to_owned(),
-            );
-        }
-        if *light {
-            crate::scenario::check_blocks_are_pushed(self, "light clients")?;
-        }
-        if *count > 1 && mining.miner.as_ref().is_some_and(Miner::mints) {
-            return refuse(
-                "`--miner`: only one node can mint with a stake; leave out `--count`".to_owned(),
-            );
-        }
-        mining.check(self, None)?;
-        check_open_files(present + count, process::raise_open_files())
+        ));
     }
+    if *light && network.description().is_play() {
+        return refuse(
+            "`--light`: a devnet with blocks on demand cannot have light clients; add a full \
+                 node"
+                .to_owned(),
+        );
+    }
+    if *light {
+        scenario::check_blocks_are_pushed(network, "light clients")?;
+    }
+    if *count > 1 && mining.miner.as_ref().is_some_and(Miner::mints) {
+        return refuse(
+            "`--miner`: only one node can mint with a stake; leave out `--count`".to_owned(),
+        );
+    }
+    mining.check(network, None)?;
+    check_open_files(present + count, process::raise_open_files())
 }
 
 /// The port of a new node's API, if the network was created with `--api-port`.

@@ -1,6 +1,6 @@
 //! Removes nodes from a network, once others have what only they had.
 //!
-//! [`Network::hand_over`] drains the nodes and copies their data. It can be given up at any point.
+//! [`hand_over`] drains the nodes and copies their data. It can be given up at any point.
 //! [`Handover::complete`] stops them, and only then commits the change: a drain ends with its
 //! command, so a removed node that still ran could acknowledge transactions again. If a validator
 //! leaves, that commit also begins a new era.
@@ -20,11 +20,12 @@ use synod_node::config::SearchKind;
 use self::awake::Awake;
 pub use self::checks::IdleStake;
 pub use self::refusal::Refusal;
+use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeLock, Network, STOP_GRACE, StaleNode};
+use crate::nodes::network::{self, ChangeLock, Network, STOP_GRACE, StaleNode, change};
 use crate::search::census::MovedRecords;
-use crate::search::handover::HandedFile;
-use crate::switch::{SwitchRequest, Switched, ValidatorChange};
+use crate::search::handover::{self, HandedFile};
+use crate::switch::{self, SwitchRequest, Switched, ValidatorChange};
 
 /// Which nodes to remove, and how.
 #[derive(Clone, Debug)]
@@ -91,44 +92,42 @@ struct Plan {
     limit: Duration,
 }
 
-impl Network {
-    /// Checks that nodes can leave, drains them, and hands their data on. `on_step` gets a text for
-    /// each step.
-    pub async fn hand_over(
-        &mut self,
-        request: &RemoveRequest,
-        on_step: &dyn Fn(String),
-    ) -> Result<Handover<'_>, LocalnetError> {
-        let lock = self.lock_changes().await?;
-        let leaving = self.parse_peers(&request.nodes)?;
-        let mut staying = self.indices();
-        staying.retain(|index| !leaving.contains(index));
-        let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
-        checks::check_validators(self, &plan)?;
-        checks::check_roles(self.description(), &plan)?;
-        self.check_files(&plan.staying)?;
+/// Checks that nodes can leave, drains them, and hands their data on. `on_step` gets a text for
+/// each step.
+pub async fn hand_over<'a>(
+    network: &'a mut Network,
+    request: &RemoveRequest,
+    on_step: &dyn Fn(String),
+) -> Result<Handover<'a>, LocalnetError> {
+    let lock = change::lock_changes(network).await?;
+    let leaving = faults::parse_peers(network, &request.nodes)?;
+    let mut staying = network.indices();
+    staying.retain(|index| !leaving.contains(index));
+    let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
+    checks::check_validators(network, &plan)?;
+    checks::check_roles(network.description(), &plan)?;
+    network::check_files(network, &plan.staying)?;
 
-        let mut removal = Removal { running: self.running_count() > 0, ..Removal::default() };
-        for &index in &plan.leaving {
-            let node = &self.nodes()[index];
-            let name = node.name.clone();
-            removal.removed.push(RemovedNode { name, wallet: node.wallet(), ..Default::default() });
-        }
-        let mut awake = Awake::new(self);
-        if !removal.running {
-            on_step("starting the nodes for the handover".to_owned());
-            awake.start_network(&plan.staying, plan.limit).await?;
-            synod_crash::point("remove/network-started");
-        }
-        let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
-        handover.drain(on_step).await?;
-        synod_crash::point("remove/drained");
-        let makers = checks::check_makers(handover.awake.network, &handover.plan);
-        handover.removal.idle_stakes = makers.await?;
-        handover.copy(on_step).await?;
-        synod_crash::point("remove/handed-over");
-        Ok(handover)
+    let mut removal = Removal { running: network.running_count() > 0, ..Removal::default() };
+    for &index in &plan.leaving {
+        let node = &network.nodes()[index];
+        let name = node.name.clone();
+        removal.removed.push(RemovedNode { name, wallet: node.wallet(), ..Default::default() });
     }
+    let mut awake = Awake::new(network);
+    if !removal.running {
+        on_step("starting the nodes for the handover".to_owned());
+        awake.start_network(&plan.staying, plan.limit).await?;
+        synod_crash::point("remove/network-started");
+    }
+    let mut handover = Handover { drains: BTreeMap::new(), awake, lock, plan, removal };
+    handover.drain(on_step).await?;
+    synod_crash::point("remove/drained");
+    let makers = checks::check_makers(handover.awake.network, &handover.plan);
+    handover.removal.idle_stakes = makers.await?;
+    handover.copy(on_step).await?;
+    synod_crash::point("remove/handed-over");
+    Ok(handover)
 }
 
 impl Handover<'_> {
@@ -145,7 +144,8 @@ impl Handover<'_> {
         if servers.iter().all(|server| leaving.contains(server)) {
             new.overlays.index_server = None;
             if new.overlays.search.contains(&SearchKind::Index) {
-                let heir = network.index_heir(servers[0], staying).await.unwrap_or(staying[0]);
+                let heir =
+                    handover::index_heir(network, servers[0], staying).await.unwrap_or(staying[0]);
                 new.overlays.index_server = Some(new.nodes[heir].name.clone());
                 self.removal.index_server = new.overlays.index_server.clone();
             }
@@ -153,7 +153,7 @@ impl Handover<'_> {
         new.check()?;
 
         // From here on, no other command starts these nodes.
-        let _faults = network.lock_faults().await?;
+        let _faults = faults::lock_faults(network).await?;
         let folders: Vec<_> = leaving.iter().flat_map(|index| network.lock_node(*index)).collect();
         for &index in self.drains.keys() {
             let status = network.client(index).status().await;
@@ -165,15 +165,15 @@ impl Handover<'_> {
             drop(folders);
             self.awake.undo();
             let network = &mut *self.awake.network;
-            let switched = network.switch_from(&self.lock, new, &request, &|_| {}).await?;
-            network.forget_links(staying, leaving).await;
+            let switched = switch::switch_from(network, &self.lock, new, &request, &|_| {}).await?;
+            faults::forget_links(network, staying, leaving).await;
             return Ok(Removal { switch: Some(switched), ..self.removal });
         }
         network.stop(leaving, STOP_GRACE).await?;
         synod_crash::point("remove/stopped");
-        network.forget_links(staying, leaving).await;
+        faults::forget_links(network, staying, leaving).await;
         self.awake.undo();
-        self.removal.stale = self.awake.network.commit(&self.lock, new).await?;
+        self.removal.stale = change::commit(&mut self.awake.network, &self.lock, new).await?;
         Ok(self.removal)
     }
 
@@ -205,7 +205,7 @@ impl Handover<'_> {
             on_step(format!("handing on the blocks and transactions of {}", report.name));
             ledger::hand_on(network, plan, index, report).await?;
             on_step(format!("handing on the files of {}", report.name));
-            let files = network.hand_on_items(index, &plan.staying).await;
+            let files = handover::hand_on_items(network, index, &plan.staying).await;
             for file in files.unwrap_or_else(|error| vec![Err(error)]) {
                 match file.map_err(|error| Refusal::Files { reason: error.to_string() }) {
                     Ok(file) => report.files.push(file),

@@ -6,12 +6,15 @@ use std::time::Duration;
 use synod_consensus::engine::Makers;
 use synod_node::config::stake_key::HEIGHT_FILE;
 
+use crate::control::faults;
 use crate::description::{Description, Node};
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, PeerState, STOP_GRACE, StaleNode};
+use crate::machines;
+use crate::nodes::folder::Folder;
+use crate::nodes::network::{self, Network, PeerState, STOP_GRACE, StaleNode, change};
 use crate::setup::create::{CONFIG, read_config, save_config};
 use crate::setup::files;
-use crate::setup::miner::{Miner, remove_other_keys};
+use crate::setup::miner::{self, Miner, remove_other_keys};
 
 /// What to set. `None` leaves a value as it is.
 #[derive(Clone, Debug, Default)]
@@ -22,7 +25,7 @@ pub struct NodeChange {
     pub miner: Option<Miner>,
 }
 
-/// The result of [`Network::set_nodes`].
+/// The result of [`set_nodes`].
 #[derive(Debug)]
 pub struct ChangedNodes {
     /// The nodes that were changed.
@@ -33,99 +36,103 @@ pub struct ChangedNodes {
     pub stale: Vec<StaleNode>,
 }
 
-impl Network {
-    /// Changes the full nodes in a list, such as `peer1,peer3` or `all`. `limit` applies to a
-    /// restart.
-    pub async fn set_nodes(
-        &mut self,
-        names: &str,
-        change: &NodeChange,
-        limit: Duration,
-    ) -> Result<ChangedNodes, LocalnetError> {
-        let lock = self.lock_changes().await?;
-        self.check_files(&self.indices())?;
-        let indices = self.full_nodes_in(names)?;
-        let minter = change.miner.as_ref().filter(|miner| miner.mints());
-        if minter.is_some() && indices.len() > 1 {
-            let message = "`--miner`: only one node can mint with a stake; name one".to_owned();
+/// Changes the full nodes in a list, such as `peer1,peer3` or `all`. `limit` applies to a
+/// restart.
+pub async fn set_nodes(
+    network: &mut Network,
+    names: &str,
+    change: &NodeChange,
+    limit: Duration,
+) -> Result<ChangedNodes, LocalnetError> {
+    let lock = change::lock_changes(network).await?;
+    network::check_files(network, &network.indices())?;
+    let indices = full_nodes_in(network, names)?;
+    let minter = change.miner.as_ref().filter(|miner| miner.mints());
+    if minter.is_some() && indices.len() > 1 {
+        let message = "`--miner`: only one node can mint with a stake; name one".to_owned();
+        return Err(LocalnetError::InvalidRequest { message });
+    }
+    let is_running = network.running_count() > 0;
+    let mut new = network.description().clone();
+    let mut restarted = Vec::new();
+    for &index in &indices {
+        change.check(network, Some(index))?;
+        if is_running {
+            network.check_machine(index)?;
+        }
+        if minter.is_some() && network.state(index) != PeerState::Stopped {
+            network.check_not_paused(index)?;
+            restarted.push(index);
+        }
+        change.apply(&mut new.nodes[index]);
+    }
+    new.check()?;
+    for &index in &indices {
+        stage_mining(network, &lock.staging()?, &new, index, change)?;
+        // The key has no effect until the configuration names its address.
+        if let Some((name, key)) = minter.and_then(Miner::key_file) {
+            machines::write_data_file(
+                network,
+                index,
+                HEIGHT_FILE,
+                &miner::stake_height_file(network).await?,
+            )?;
+            machines::write_data_file(network, index, &name, &key)?;
+        }
+    }
+    // If this command is killed, no process may mint with a stake that counts as free.
+    network::note_restart_begun(network, &restarted)?;
+    network.stop(&restarted, STOP_GRACE).await?;
+    synod_crash::point("set/stopped");
+    let mut stale = change::commit(network, &lock, new).await?;
+    stale.retain(|node| indices.contains(&node.index));
+    if let Some(minter) = minter {
+        remove_other_keys(&network.data_path(indices[0]), &minter.address());
+    }
+    // With its old files, a node would mint with the old stake.
+    if let Some(unsent) = stale.iter().find(|node| restarted.contains(&node.index)) {
+        return Err(LocalnetError::Check { what: unsent.to_string() });
+    }
+    if !restarted.is_empty() {
+        network::restart(network, &restarted, limit).await?;
+    }
+    Ok(ChangedNodes { indices, restarted, stale })
+}
+
+/// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
+pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<usize>, LocalnetError> {
+    let (light, full): (Vec<usize>, Vec<usize>) = faults::parse_peers(folder, names)?
+        .into_iter()
+        .partition(|index| folder.nodes()[*index].light);
+    for index in light {
+        let name = &folder.nodes()[index].name;
+        if full.is_empty() || names.split(',').any(|word| word.trim() == name) {
+            let message =
+                format!("{name} is a light client, which makes no blocks; name a full node");
             return Err(LocalnetError::InvalidRequest { message });
         }
-        let is_running = self.running_count() > 0;
-        let mut new = self.description().clone();
-        let mut restarted = Vec::new();
-        for &index in &indices {
-            change.check(self, Some(index))?;
-            if is_running {
-                self.check_machine(index)?;
-            }
-            if minter.is_some() && self.state(index) != PeerState::Stopped {
-                self.check_not_paused(index)?;
-                restarted.push(index);
-            }
-            change.apply(&mut new.nodes[index]);
-        }
-        new.check()?;
-        for &index in &indices {
-            self.stage_mining(&lock.staging()?, &new, index, change)?;
-            // The key has no effect until the configuration names its address.
-            if let Some((name, key)) = minter.and_then(Miner::key_file) {
-                self.write_data_file(index, HEIGHT_FILE, &self.stake_height_file().await?)?;
-                self.write_data_file(index, &name, &key)?;
-            }
-        }
-        // If this command is killed, no process may mint with a stake that counts as free.
-        self.note_restart_begun(&restarted)?;
-        self.stop(&restarted, STOP_GRACE).await?;
-        synod_crash::point("set/stopped");
-        let mut stale = self.commit(&lock, new).await?;
-        stale.retain(|node| indices.contains(&node.index));
-        if let Some(minter) = minter {
-            remove_other_keys(&self.data_path(indices[0]), &minter.address());
-        }
-        // With its old files, a node would mint with the old stake.
-        if let Some(unsent) = stale.iter().find(|node| restarted.contains(&node.index)) {
-            return Err(LocalnetError::Check { what: unsent.to_string() });
-        }
-        if !restarted.is_empty() {
-            self.restart(&restarted, limit).await?;
-        }
-        Ok(ChangedNodes { indices, restarted, stale })
     }
+    Ok(full)
+}
 
-    /// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
-    pub(crate) fn full_nodes_in(&self, names: &str) -> Result<Vec<usize>, LocalnetError> {
-        let (light, full): (Vec<usize>, Vec<usize>) =
-            self.parse_peers(names)?.into_iter().partition(|index| self.nodes()[*index].light);
-        for index in light {
-            let name = &self.nodes()[index].name;
-            if full.is_empty() || names.split(',').any(|word| word.trim() == name) {
-                let message =
-                    format!("{name} is a light client, which makes no blocks; name a full node");
-                return Err(LocalnetError::InvalidRequest { message });
-            }
-        }
-        Ok(full)
+/// Stages a node's configuration with the new values, so that they also replace those that
+/// were edited by hand.
+fn stage_mining(
+    network: &Network,
+    staging: &Path,
+    new: &Description,
+    index: usize,
+    change: &NodeChange,
+) -> Result<(), LocalnetError> {
+    let mut config = read_config(&network.config_path(index))?;
+    config.mining = config.mining.or(new.node_config(index).mining);
+    if let Some(mining) = &mut config.mining {
+        mining.hash_rate = change.hash_rate.unwrap_or(mining.hash_rate);
+        mining.address = change.miner.as_ref().map_or(mining.address, Miner::address);
     }
-
-    /// Stages a node's configuration with the new values, so that they also replace those that
-    /// were edited by hand.
-    fn stage_mining(
-        &self,
-        staging: &Path,
-        new: &Description,
-        index: usize,
-        change: &NodeChange,
-    ) -> Result<(), LocalnetError> {
-        let mut config = read_config(&self.config_path(index))?;
-        config.mining = config.mining.or(new.node_config(index).mining);
-        if let Some(mining) = &mut config.mining {
-            mining.hash_rate = change.hash_rate.unwrap_or(mining.hash_rate);
-            mining.address = change.miner.as_ref().map_or(mining.address, Miner::address);
-        }
-        let folder = staging.join(&new.nodes[index].name);
-        files::create_dir(&folder)?;
-        save_config(&folder.join(CONFIG), &config)
-    }
+    let folder = staging.join(&new.nodes[index].name);
+    files::create_dir(&folder)?;
+    save_config(&folder.join(CONFIG), &config)
 }
 
 impl NodeChange {

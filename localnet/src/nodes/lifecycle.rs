@@ -8,17 +8,20 @@ use serde::{Deserialize, Serialize};
 use synod_collections::SharedSort;
 use synod_node::config::RunFile;
 
+use crate::control::{episode, faults};
 use crate::description::{Description, is_peer_name};
 use crate::error::LocalnetError;
 use crate::machines::{self, Keep, Placement, Uncollected};
-use crate::nodes::connectivity::Connectivity;
-use crate::nodes::network::{ChangeLock, Network, POLL, PeerState, STOP_GRACE};
+use crate::nodes::connectivity::{self, Connectivity};
+use crate::nodes::election;
+use crate::nodes::network::{
+    self, ChangeLock, Network, POLL, PeerState, STOP_GRACE, change, inspect, reconfigure,
+};
 use crate::nodes::process::{self, PeerProcess};
-use crate::scenario::RealScenario;
-use crate::setup::create;
-use crate::setup::files;
+use crate::scenario::{self, RealScenario};
 use crate::setup::lock::NetworkLock;
-use crate::setup::settings::Settings;
+use crate::setup::settings::{self, Settings};
+use crate::setup::{create, files, snapshots};
 
 /// The progress of starting a network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,7 +50,7 @@ pub struct PreparedNetwork {
     pub new_ports: Vec<String>,
 }
 
-/// The nodes that [`Network::stop_all`] stopped, by their names.
+/// The nodes that [`stop_all`] stopped, by their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoppedPeers {
     /// All nodes that were running.
@@ -73,304 +76,305 @@ impl StoppedPeers {
     }
 }
 
-impl Network {
-    /// Opens and locks the network in `dir`, or creates one if there is none.
-    ///
-    /// `choose` receives the settings of the existing network, if there is one, and returns those
-    /// to use from now on. An existing network must not be running, and settings that determine its
-    /// chain cannot change. They must fit `placement`, to which [`place`](Self::place) then brings
-    /// the nodes.
-    pub async fn prepare(
-        dir: &Path,
-        program: &Path,
-        placement: &Placement,
-        choose: impl Fn(Option<&Settings>) -> Settings,
-    ) -> Result<PreparedNetwork, LocalnetError> {
-        let choose_checked = |network: &Self| {
-            let current = network.description_with_params()?;
-            let chosen = network.without_first_stakes(choose(Some(&current.settings())));
-            let new = current.with_chosen(chosen)?;
-            placement.check(&new).map(|()| new)
-        };
-        let existing = match Self::open(dir, program) {
-            Err(LocalnetError::NoNetwork { .. }) => {
-                let description = choose(None).describe()?;
-                placement.check(&description)?;
-                check_open_files(description.nodes.count(), process::raise_open_files())?;
-                match Self::create_locked(dir, &description) {
-                    // Another command has just created it.
-                    Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
-                    created => return Self::open_created(dir, program, created?),
-                }
-            }
-            opened => opened?,
-        };
-        // A wrong setting is reported even if the network is running.
-        if !existing.has_pending_change() {
-            choose_checked(&existing)?;
-        }
-        check_open_files(existing.nodes().count(), process::raise_open_files())?;
-        let mut lock = existing.lock_soon().await?;
-        let changes = ChangeLock::for_start(existing.dir())?;
-        // Another command may have changed it before it was locked.
-        let mut network = Self::open(dir, program)?;
-        if lock.is_abandoned() {
-            network.stop_all().await?;
-            network.stop_unrecorded().await?;
-            lock.set_stopped();
-        }
-        let running = network.running_count();
-        if running > 0 {
-            return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
-        }
-        // No node runs, but a scenario may still be played, and faults may be left.
-        network.stop_all().await?;
-        network.stop_unrecorded().await?;
-        network.complete_change()?;
-        // That change may have added a node with faults.
-        network.forget_faults();
-        network.complete_return()?;
-        network.check_files(&network.indices())?;
-        network.correct_settings()?;
-        network.follow_ports()?;
-        network.reconfigure(choose_checked(&network)?)?;
-        network.wait_for_ports(&network.indices()).await;
-        let new_ports = network.replace_used_ports()?;
-        Ok(PreparedNetwork { network, lock, changes, created: false, new_ports })
-    }
-
-    /// Creates and locks the network of a scenario in `dir`, which must be new or empty.
-    pub fn prepare_scenario(
-        dir: &Path,
-        program: &Path,
-        placement: &Placement,
-        real_scenario: &RealScenario,
-    ) -> Result<PreparedNetwork, LocalnetError> {
-        let description = real_scenario.description();
-        description.check()?;
-        placement.check(&description)?;
-        if !placement.is_here() {
-            for engine in real_scenario.scenario().engines() {
-                machines::check_engine_travels(engine.name)?;
+/// Opens and locks the network in `dir`, or creates one if there is none.
+///
+/// `choose` receives the settings of the existing network, if there is one, and returns those
+/// to use from now on. An existing network must not be running, and settings that determine its
+/// chain cannot change. They must fit `placement`, to which [`place`](crate::machines::place) then brings
+/// the nodes.
+pub async fn prepare(
+    dir: &Path,
+    program: &Path,
+    placement: &Placement,
+    choose: impl Fn(Option<&Settings>) -> Settings,
+) -> Result<PreparedNetwork, LocalnetError> {
+    let choose_checked = |network: &Network| {
+        let current = reconfigure::description_with_params(network)?;
+        let chosen = settings::without_first_stakes(network, choose(Some(&current.settings())));
+        let new = current.with_chosen(chosen)?;
+        placement.check(&new).map(|()| new)
+    };
+    let existing = match Network::open(dir, program) {
+        Err(LocalnetError::NoNetwork { .. }) => {
+            let description = choose(None).describe()?;
+            placement.check(&description)?;
+            check_open_files(description.nodes.count(), process::raise_open_files())?;
+            match create_locked(dir, &description) {
+                // Another command has just created it.
+                Err(LocalnetError::NetworkExists { .. }) => Network::open(dir, program)?,
+                created => return open_created(dir, program, created?),
             }
         }
-        check_open_files(description.nodes.count(), process::raise_open_files())?;
-        let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
-        Self::open_created(dir, program, lock)
+        opened => opened?,
+    };
+    // A wrong setting is reported even if the network is running.
+    if !existing.has_pending_change() {
+        choose_checked(&existing)?;
     }
-
-    fn open_created(
-        dir: &Path,
-        program: &Path,
-        lock: NetworkLock,
-    ) -> Result<PreparedNetwork, LocalnetError> {
-        let changes = ChangeLock::for_start(dir)?;
-        let network = Self::open(dir, program)?;
-        Ok(PreparedNetwork { network, lock, changes, created: true, new_ports: Vec::new() })
+    check_open_files(existing.nodes().count(), process::raise_open_files())?;
+    let mut lock = lock_soon(&existing).await?;
+    let changes = ChangeLock::for_start(existing.dir())?;
+    // Another command may have changed it before it was locked.
+    let mut network = Network::open(dir, program)?;
+    if lock.is_abandoned() {
+        stop_all(&mut network).await?;
+        stop_unrecorded(&network).await?;
+        lock.set_stopped();
     }
+    let running = network.running_count();
+    if running > 0 {
+        return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
+    }
+    // No node runs, but a scenario may still be played, and faults may be left.
+    self::stop_all(&mut network).await?;
+    self::stop_unrecorded(&network).await?;
+    change::complete_change(&mut network)?;
+    // That change may have added a node with faults.
+    faults::forget_faults(&network);
+    snapshots::complete_return(&network)?;
+    network::check_files(&network, &network.indices())?;
+    reconfigure::correct_settings(&mut network)?;
+    reconfigure::follow_ports(&network)?;
+    let chosen = choose_checked(&network)?;
+    reconfigure::reconfigure(&mut network, chosen)?;
+    reconfigure::wait_for_ports(&network, &network.indices()).await;
+    let new_ports = reconfigure::replace_used_ports(&mut network)?;
+    Ok(PreparedNetwork { network, lock, changes, created: false, new_ports })
+}
 
-    /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
-    /// about to end.
-    async fn lock_soon(&self) -> Result<NetworkLock, LocalnetError> {
-        let deadline = Instant::now() + LOCK_GRACE;
-        loop {
-            match self.lock() {
-                Err(LocalnetError::Busy { .. }) if Instant::now() < deadline => {
-                    tokio::time::sleep(POLL).await
-                }
-                locked => return locked,
+/// Creates and locks the network of a scenario in `dir`, which must be new or empty.
+pub fn prepare_scenario(
+    dir: &Path,
+    program: &Path,
+    placement: &Placement,
+    real_scenario: &RealScenario,
+) -> Result<PreparedNetwork, LocalnetError> {
+    let description = real_scenario.description();
+    description.check()?;
+    placement.check(&description)?;
+    if !placement.is_here() {
+        for engine in real_scenario.scenario().engines() {
+            machines::check_engine_travels(engine.name)?;
+        }
+    }
+    check_open_files(description.nodes.count(), process::raise_open_files())?;
+    let lock = create::create_from_scenario(&with_parents(dir)?, real_scenario)?;
+    open_created(dir, program, lock)
+}
+
+fn open_created(
+    dir: &Path,
+    program: &Path,
+    lock: NetworkLock,
+) -> Result<PreparedNetwork, LocalnetError> {
+    let changes = ChangeLock::for_start(dir)?;
+    let network = Network::open(dir, program)?;
+    Ok(PreparedNetwork { network, lock, changes, created: true, new_ports: Vec::new() })
+}
+
+/// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
+/// about to end.
+async fn lock_soon(network: &Network) -> Result<NetworkLock, LocalnetError> {
+    let deadline = Instant::now() + LOCK_GRACE;
+    loop {
+        match network.lock() {
+            Err(LocalnetError::Busy { .. }) if Instant::now() < deadline => {
+                tokio::time::sleep(POLL).await
             }
+            locked => return locked,
         }
     }
+}
 
-    /// Creates the files of a network in `dir`, and the parents of `dir`.
-    pub(crate) fn create_locked(
-        dir: &Path,
-        description: &Description,
-    ) -> Result<NetworkLock, LocalnetError> {
-        create::create(&with_parents(dir)?, description)
+/// Creates the files of a network in `dir`, and the parents of `dir`.
+pub(crate) fn create_locked(
+    dir: &Path,
+    description: &Description,
+) -> Result<NetworkLock, LocalnetError> {
+    create::create(&with_parents(dir)?, description)
+}
+
+/// Starts all nodes and waits until they are connected, agree on a tip and have elected a
+/// leader. `limit` applies to each step. The nodes end with this process if `attached`.
+///
+/// After [`LocalnetError::StoresDamaged`], the other nodes have started as usual.
+pub async fn start_all(
+    network: &mut Network,
+    attached: bool,
+    limit: Duration,
+    on_progress: impl FnMut(StartProgress),
+) -> Result<(), LocalnetError> {
+    start_peers(network, &network.indices(), attached, limit, on_progress).await?;
+    election::wait_for_leader(network, limit).await
+}
+
+/// Like [`start_all`], for some nodes in this order. It waits for no leader,
+/// because the first election is a part of a scenario, as it is in the simulator.
+pub async fn start_peers(
+    network: &mut Network,
+    indices: &[usize],
+    attached: bool,
+    limit: Duration,
+    mut on_progress: impl FnMut(StartProgress),
+) -> Result<(), LocalnetError> {
+    episode::begin_episode(network)?;
+    if !network.description().has_scenario {
+        network.start_each(indices, attached).await?;
+    } else {
+        start_in_turn(network, indices, attached, limit, &mut on_progress).await?;
     }
-
-    /// Starts all nodes and waits until they are connected, agree on a tip and have elected a
-    /// leader. `limit` applies to each step. The nodes end with this process if `attached`.
-    ///
-    /// After [`LocalnetError::StoresDamaged`], the other nodes have started as usual.
-    pub async fn start_all(
-        &mut self,
-        attached: bool,
-        limit: Duration,
-        on_progress: impl FnMut(StartProgress),
-    ) -> Result<(), LocalnetError> {
-        self.start_peers(&self.indices(), attached, limit, on_progress).await?;
-        self.wait_for_leader(limit).await
-    }
-
-    /// Like [`start_all`](Self::start_all), for some nodes in this order. It waits for no leader,
-    /// because the first election is a part of a scenario, as it is in the simulator.
-    pub async fn start_peers(
-        &mut self,
-        indices: &[usize],
-        attached: bool,
-        limit: Duration,
-        mut on_progress: impl FnMut(StartProgress),
-    ) -> Result<(), LocalnetError> {
-        self.begin_episode()?;
-        if !self.description().has_scenario {
-            self.start_each(indices, attached).await?;
-        } else {
-            self.start_in_turn(indices, attached, limit, &mut on_progress).await?;
-        }
-        let mut others = indices.to_vec();
-        let mut damaged = Vec::new();
-        let mut timeout = None;
-        while !others.is_empty() && timeout.is_none() {
-            match self.wait_ready_and_connected(&others, limit, &mut on_progress).await {
-                Ok(()) => break,
-                Err(LocalnetError::StoresDamaged { peers, .. }) => damaged.extend(peers),
-                // The others may be waiting for a damaged one.
-                Err(error @ LocalnetError::TimedOut { .. }) if !damaged.is_empty() => {
-                    timeout = Some(Box::new(error));
-                }
-                Err(error) => return Err(error),
+    let mut others = indices.to_vec();
+    let mut damaged = Vec::new();
+    let mut timeout = None;
+    while !others.is_empty() && timeout.is_none() {
+        match wait_ready_and_connected(network, &others, limit, &mut on_progress).await {
+            Ok(()) => break,
+            Err(LocalnetError::StoresDamaged { peers, .. }) => damaged.extend(peers),
+            // The others may be waiting for a damaged one.
+            Err(error @ LocalnetError::TimedOut { .. }) if !damaged.is_empty() => {
+                timeout = Some(Box::new(error));
             }
-            others.retain(|index| damaged.iter().all(|it| it.name != self.nodes()[*index].name));
+            Err(error) => return Err(error),
         }
-        if damaged.is_empty() {
-            return Ok(());
+        others.retain(|index| damaged.iter().all(|it| it.name != network.nodes()[*index].name));
+    }
+    if damaged.is_empty() {
+        return Ok(());
+    }
+    Err(LocalnetError::StoresDamaged { peers: damaged, running: network.running_count(), timeout })
+}
+
+/// The mesh of a scenario's gossip grows node by node, as it does in the simulator.
+async fn start_in_turn(
+    network: &mut Network,
+    indices: &[usize],
+    attached: bool,
+    limit: Duration,
+    mut on_progress: impl FnMut(StartProgress),
+) -> Result<(), LocalnetError> {
+    let mut ready = Vec::new();
+    for &index in indices {
+        network.start_each(&[index], attached).await?;
+        on_progress(StartProgress::Starting { ready: ready.len() });
+        match network::wait_ready(network, &[index], limit, |_| {}).await {
+            // The wait for all nodes finds it again.
+            Err(LocalnetError::StoresDamaged { .. }) => continue,
+            result => result?,
         }
-        Err(LocalnetError::StoresDamaged { peers: damaged, running: self.running_count(), timeout })
+        connectivity::wait_linked(network, index, &ready, limit).await?;
+        ready.push(index);
     }
+    Ok(())
+}
 
-    /// The mesh of a scenario's gossip grows node by node, as it does in the simulator.
-    async fn start_in_turn(
-        &mut self,
-        indices: &[usize],
-        attached: bool,
-        limit: Duration,
-        mut on_progress: impl FnMut(StartProgress),
-    ) -> Result<(), LocalnetError> {
-        let mut ready = Vec::new();
-        for &index in indices {
-            self.start_each(&[index], attached).await?;
-            on_progress(StartProgress::Starting { ready: ready.len() });
-            match self.wait_ready(&[index], limit, |_| {}).await {
-                // The wait for all nodes finds it again.
-                Err(LocalnetError::StoresDamaged { .. }) => continue,
-                result => result?,
-            }
-            self.wait_linked(index, &ready, limit).await?;
-            ready.push(index);
-        }
-        Ok(())
+async fn wait_ready_and_connected(
+    network: &mut Network,
+    indices: &[usize],
+    limit: Duration,
+    mut on_progress: impl FnMut(StartProgress),
+) -> Result<(), LocalnetError> {
+    network::wait_ready(network, indices, limit, |ready| {
+        on_progress(StartProgress::Starting { ready })
+    })
+    .await?;
+    let on_connecting = |now| on_progress(StartProgress::Connecting(now));
+    tokio::select! {
+        connected = connectivity::wait_connected(network, indices, limit, on_connecting) => connected?,
+        stopped = wait_any_stopped(network, indices) => return Err(inspect::stopped_error(network, stopped)),
     }
+    episode::note_connected(network, indices)
+}
 
-    async fn wait_ready_and_connected(
-        &mut self,
-        indices: &[usize],
-        limit: Duration,
-        mut on_progress: impl FnMut(StartProgress),
-    ) -> Result<(), LocalnetError> {
-        self.wait_ready(indices, limit, |ready| on_progress(StartProgress::Starting { ready }))
-            .await?;
-        let on_connecting = |now| on_progress(StartProgress::Connecting(now));
-        tokio::select! {
-            connected = self.wait_connected(indices, limit, on_connecting) => connected?,
-            stopped = self.wait_any_stopped(indices) => return Err(self.stopped_error(stopped)),
-        }
-        self.note_connected(indices)
-    }
-
-    /// Waits until one of these nodes has no process, and returns its index.
-    pub(crate) async fn wait_any_stopped(&self, indices: &[usize]) -> usize {
-        loop {
-            tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
-            if let Some(index) = indices.iter().find(|it| self.state(**it) == PeerState::Stopped) {
-                return *index;
-            }
-        }
-    }
-
-    /// Stops all nodes that run, and ends their faults. Those that were killed no longer await
-    /// their restart. Other machines return their peers' files, and end.
-    pub async fn stop_all(&mut self) -> Result<StoppedPeers, LocalnetError> {
-        self.stop_keeping(Keep::All).await
-    }
-
-    async fn stop_keeping(&mut self, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
-        self.end_episode();
-        stop_processes(self.scenario_player().into_iter().collect()).await?;
-        let mut stopped = collect(self.dir(), self.program(), keep).await?;
-        let own = self.own(&self.indices());
-        let mut running = own.clone();
-        running.retain(|index| self.state(*index).pid().is_some());
-        let killed = self.stop(&running, STOP_GRACE).await?;
-        for index in own {
-            if self.state(index) == PeerState::Stopped {
-                // The nodes have stopped, even if their folders are damaged.
-                let _ = RunFile::remove(&self.data_path(index));
-            }
-        }
-        self.forget_faults();
-        let names = |indices: &[usize]| {
-            indices.iter().map(|index| self.nodes()[*index].name.clone()).collect()
-        };
-        stopped.add(StoppedPeers {
-            stopped: names(&running),
-            killed: names(&killed),
-            ..Default::default()
-        });
-        Ok(stopped)
-    }
-
-    /// Stops the nodes that are found only by their command lines. A command may have been killed
-    /// before it noted a process id, or the node's folder is damaged.
-    pub(crate) async fn stop_unrecorded(&self) -> Result<(), LocalnetError> {
-        let mut remaining = process::find_peers(self.dir());
-        remaining.retain(|process| self.nodes().find(&process.name()).is_some());
-        stop_processes(remaining).await.map(drop)
-    }
-
-    /// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
-    /// processes are found by their command lines.
-    pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
-        let _changes = Self::hold_off_changes(dir).await;
-        let mut opened = Self::open(dir, program);
-        let mut stopped = match &mut opened {
-            Ok(network) => network.stop_all().await?,
-            Err(_) => collect(dir, program, Keep::All).await?,
-        };
-        let mut remaining = process::find_peers(&resolve(dir)?);
-        // Nodes with other names joined the network on their own.
-        remaining.retain(|process| match &opened {
-            Ok(network) => network.find(&process.name()).is_ok(),
-            Err(_) => is_peer_name(&process.name()),
-        });
-        let killed = stop_processes(remaining.clone()).await?;
-        add_names(&mut stopped.stopped, &remaining);
-        add_names(&mut stopped.killed, &killed);
-        match opened {
-            Err(error) if stopped.stopped.is_empty() => Err(error),
-            Ok(_) | Err(_) => Ok(stopped),
+/// Waits until one of these nodes has no process, and returns its index.
+pub(crate) async fn wait_any_stopped(network: &Network, indices: &[usize]) -> usize {
+    loop {
+        tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
+        if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped) {
+            return *index;
         }
     }
+}
 
-    /// Runs `work` and stops all nodes afterwards, even if `work` failed. Returns the first error.
-    /// If the future is dropped, the nodes are killed. Other machines return only the logs.
-    pub async fn stop_after<T>(
-        self,
-        work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
-    ) -> Result<T, LocalnetError> {
-        let mut temporary = TemporaryNetwork(self);
-        let result = work(&mut temporary.0).await;
-        let stopped = temporary.0.stop_keeping(Keep::Logs).await;
-        let result = result?;
-        match stopped?.uncollected.first() {
-            Some(Uncollected { machine, peers, reason }) => {
-                let reason = format!("it failed with {}: {reason}", peers.join(", "));
-                Err(LocalnetError::machine(machine, reason))
-            }
-            None => Ok(result),
+/// Stops all nodes that run, and ends their faults. Those that were killed no longer await
+/// their restart. Other machines return their peers' files, and end.
+pub async fn stop_all(network: &mut Network) -> Result<StoppedPeers, LocalnetError> {
+    stop_keeping(network, Keep::All).await
+}
+
+async fn stop_keeping(network: &mut Network, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
+    episode::end_episode(network);
+    stop_processes(scenario::scenario_player(network).into_iter().collect()).await?;
+    let mut stopped = collect(network.dir(), network.program(), keep).await?;
+    let own = network.own(&network.indices());
+    let mut running = own.clone();
+    running.retain(|index| network.state(*index).pid().is_some());
+    let killed = network.stop(&running, STOP_GRACE).await?;
+    for index in own {
+        if network.state(index) == PeerState::Stopped {
+            // The nodes have stopped, even if their folders are damaged.
+            let _ = RunFile::remove(&network.data_path(index));
         }
+    }
+    faults::forget_faults(network);
+    let names = |indices: &[usize]| {
+        indices.iter().map(|index| network.nodes()[*index].name.clone()).collect()
+    };
+    stopped.add(StoppedPeers {
+        stopped: names(&running),
+        killed: names(&killed),
+        ..Default::default()
+    });
+    Ok(stopped)
+}
+
+/// Stops the nodes that are found only by their command lines. A command may have been killed
+/// before it noted a process id, or the node's folder is damaged.
+pub(crate) async fn stop_unrecorded(network: &Network) -> Result<(), LocalnetError> {
+    let mut remaining = process::find_peers(network.dir());
+    remaining.retain(|process| network.nodes().find(&process.name()).is_some());
+    stop_processes(remaining).await.map(drop)
+}
+
+/// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
+/// processes are found by their command lines.
+pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
+    let _changes = change::hold_off_changes(dir).await;
+    let mut opened = Network::open(dir, program);
+    let mut stopped = match &mut opened {
+        Ok(network) => stop_all(network).await?,
+        Err(_) => collect(dir, program, Keep::All).await?,
+    };
+    let mut remaining = process::find_peers(&resolve(dir)?);
+    // Nodes with other names joined the network on their own.
+    remaining.retain(|process| match &opened {
+        Ok(network) => network.find(&process.name()).is_ok(),
+        Err(_) => is_peer_name(&process.name()),
+    });
+    let killed = stop_processes(remaining.clone()).await?;
+    add_names(&mut stopped.stopped, &remaining);
+    add_names(&mut stopped.killed, &killed);
+    match opened {
+        Err(error) if stopped.stopped.is_empty() => Err(error),
+        Ok(_) | Err(_) => Ok(stopped),
+    }
+}
+
+/// Runs `work` and stops all nodes afterwards, even if `work` failed. Returns the first error.
+/// If the future is dropped, the nodes are killed. Other machines return only the logs.
+pub async fn stop_after<T>(
+    network: Network,
+    work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
+) -> Result<T, LocalnetError> {
+    let mut temporary = TemporaryNetwork(network);
+    let result = work(&mut temporary.0).await;
+    let stopped = stop_keeping(&mut temporary.0, Keep::Logs).await;
+    let result = result?;
+    match stopped?.uncollected.first() {
+        Some(Uncollected { machine, peers, reason }) => {
+            let reason = format!("it failed with {}: {reason}", peers.join(", "));
+            Err(LocalnetError::machine(machine, reason))
+        }
+        None => Ok(result),
     }
 }
 
@@ -499,11 +503,11 @@ mod tests {
         );
     }
 
-    async fn prepare(
+    async fn prepared(
         dir: &Path,
         choose: impl Fn(Option<&Settings>) -> Settings,
     ) -> PreparedNetwork {
-        Network::prepare(dir, Path::new("unused"), &Placement::Here, choose)
+        prepare(dir, Path::new("unused"), &Placement::Here, choose)
             .await
             .expect("the settings are valid")
     }
@@ -518,19 +522,19 @@ mod tests {
         let base = tempfile::tempdir().expect("a directory");
         let dir = base.path().join("net");
         let program = Path::new("unused");
-        let PreparedNetwork { network, created, .. } = prepare(&dir, two_peers).await;
+        let PreparedNetwork { network, created, .. } = prepared(&dir, two_peers).await;
         assert!(created);
         let faster = |current: Option<&Settings>| Settings {
             hash_rate: 7,
             ..current.expect("the network exists").clone()
         };
-        let again = prepare(&dir, faster).await;
+        let again = prepared(&dir, faster).await;
         assert!(!again.created);
         assert_eq!(again.network.description().chain.id, network.description().chain.id);
         assert_eq!(again.network.description().deployment.hash_rate, 7);
         // Another command is refused before it changes anything, and a wrong setting is named
         // first.
-        let error = Network::prepare(&dir, program, &Placement::Here, faster)
+        let error = prepare(&dir, program, &Placement::Here, faster)
             .await
             .expect_err("the network is locked");
         assert!(matches!(error, LocalnetError::Busy { .. }), "{error}");
@@ -538,7 +542,7 @@ mod tests {
             nodes: 3,
             ..current.expect("the network exists").clone()
         };
-        let error = Network::prepare(&dir, program, &Placement::Here, larger)
+        let error = prepare(&dir, program, &Placement::Here, larger)
             .await
             .expect_err("the number of peers is fixed");
         assert_eq!(error.code(), "contradiction");
@@ -567,7 +571,7 @@ mod tests {
             drop(network);
             change();
             let dir_now = if renamed.exists() { &renamed } else { &dir };
-            let stopped = Network::stop_in(dir_now, &program).await.expect(name);
+            let stopped = stop_in(dir_now, &program).await.expect(name);
             assert_eq!(
                 (stopped.stopped, stopped.killed),
                 (vec!["peer1".to_owned()], vec![]),
@@ -576,7 +580,7 @@ mod tests {
             assert_eq!(process::activity(pid, &dir.join("peer1/node.toml")), None, "{name}");
             let _ = fs::remove_dir_all(&dir); // One change has removed it already.
         }
-        let error = Network::stop_in(&dir, &program).await.expect_err("nothing is left");
+        let error = self::stop_in(&dir, &program).await.expect_err("nothing is left");
         assert_eq!(error.code(), "no_network");
     }
 
@@ -588,7 +592,7 @@ mod tests {
         let [config, log] = [dir.join("peer1/node.toml"), base.path().join("log")];
         let children = [(); 2]
             .map(|()| process::spawn(&program, &["node"], &config, &log, None).expect("it starts"));
-        let stopped = Network::stop_in(&dir, &program).await.expect("the node is found");
+        let stopped = stop_in(&dir, &program).await.expect("the node is found");
         assert_eq!(stopped.stopped, ["peer1"]);
         for child in children {
             assert_eq!(process::activity(child.id(), &config), None);

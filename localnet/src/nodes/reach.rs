@@ -9,7 +9,7 @@ use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, EraInfo, Status};
 
 use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeWatch, Network, PeerState};
+use crate::nodes::network::{ChangeWatch, Network};
 use crate::nodes::witness::Choice;
 
 /// A node whose API answered.
@@ -79,47 +79,30 @@ impl ReachablePeer {
     }
 }
 
-impl Network {
-    /// Reaches the node at `index`.
-    pub async fn reach(&self, index: usize) -> Result<ReachablePeer, LocalnetError> {
-        self.check_machine(index)?;
-        self.check_not_paused(index)?;
-        let name = self.nodes()[index].name.clone();
-        let peer = ReachablePeer::reach(name, self.client(index)).await?;
-        Ok(ReachablePeer { changes: Some(self.watch()), ..peer })
-    }
+/// Reaches the node at `index`.
+pub async fn reach(network: &Network, index: usize) -> Result<ReachablePeer, LocalnetError> {
+    network.check_machine(index)?;
+    network.check_not_paused(index)?;
+    let name = network.nodes()[index].name.clone();
+    let peer = ReachablePeer::reach(name, network.client(index)).await?;
+    Ok(ReachablePeer { changes: Some(network.watch()), ..peer })
+}
 
-    /// Reaches all nodes concurrently. It is an error if none of them answers.
-    pub async fn reach_all(
-        &self,
-    ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
-        let answers = self.nodes().iter().map(async |(index, entry)| {
-            let answer = self.reach(index).await;
-            answer.map_err(|error| UnreachablePeer {
-                peer: entry.name.clone(),
-                error: error.to_string(),
-            })
-        });
-        let answers = join_all(answers).await;
-        if answers.iter().any(Result::is_ok) {
-            return Ok(answers);
-        }
-        let last = answers.into_iter().filter_map(Result::err).next_back();
-        Err(LocalnetError::NoPeerAnswers {
-            last: last.map_or(NO_PEERS.to_owned(), |peer| peer.error),
-        })
+/// Reaches all nodes concurrently. It is an error if none of them answers.
+pub async fn reach_all(
+    network: &Network,
+) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
+    let answers = network.nodes().iter().map(async |(index, entry)| {
+        let answer = reach(network, index).await;
+        answer
+            .map_err(|error| UnreachablePeer { peer: entry.name.clone(), error: error.to_string() })
+    });
+    let answers = join_all(answers).await;
+    if answers.iter().any(Result::is_ok) {
+        return Ok(answers);
     }
-
-    /// Returns an error if the node is paused. The operating system still accepts connections for a
-    /// paused node, so a request would wait until it times out.
-    pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
-        match self.state(index) {
-            PeerState::Paused { .. } => {
-                Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
-            }
-            PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
-        }
-    }
+    let last = answers.into_iter().filter_map(Result::err).next_back();
+    Err(LocalnetError::NoPeerAnswers { last: last.map_or(NO_PEERS.to_owned(), |peer| peer.error) })
 }
 
 /// The error if the network has no nodes.

@@ -15,8 +15,10 @@ use synod_node::config::{
 use synod_node::net::Multiaddr;
 
 use crate::error::LocalnetError;
-use crate::nodes::process;
-use crate::setup::create::{LOOPBACK, listen_addresses};
+use crate::nodes::network::{LOG_TAIL_LINES, POLL};
+use crate::nodes::{logs, process};
+use crate::setup::create::{self, LOOPBACK, listen_addresses};
+use crate::setup::files;
 use crate::setup::settings::Transport;
 
 /// The time limit for a node to be ready.
@@ -56,7 +58,7 @@ pub(crate) fn write_config(
     fs::create_dir_all(folder.join("data")).map_err(|error| LocalnetError::io(folder, error))?;
     if options.genesis_file.is_none() {
         let genesis = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
-        crate::setup::files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
+        files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
     }
     let defaults = NetworkConfig::default();
     let config = Config {
@@ -87,7 +89,7 @@ pub(crate) fn write_config(
         overlays: OverlaysConfig::default(),
     };
     let path = folder.join("node.toml");
-    crate::setup::create::save_config(&path, &config)?;
+    create::save_config(&path, &config)?;
     Ok(path)
 }
 
@@ -121,7 +123,7 @@ impl StandaloneNode {
         let mut is_running = || matches!(self.child.try_wait(), Ok(None));
         if is_running() && kill(pid, Signal::SIGTERM).is_ok() {
             while is_running() && Instant::now() < deadline {
-                tokio::time::sleep(crate::nodes::network::POLL).await;
+                tokio::time::sleep(POLL).await;
             }
         }
     }
@@ -137,8 +139,7 @@ impl StandaloneNode {
                 return Ok(run);
             }
             if matches!(self.child.try_wait(), Ok(Some(_))) {
-                let log =
-                    crate::nodes::logs::tail(&self.log, 0, crate::nodes::network::LOG_TAIL_LINES);
+                let log = logs::tail(&self.log, 0, LOG_TAIL_LINES);
                 return Err(LocalnetError::PeerStopped {
                     peer: format!("the node in {}", self.data.display()),
                     log,

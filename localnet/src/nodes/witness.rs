@@ -22,7 +22,7 @@ use synod_load::ChainRank;
 use synod_node::api::client::Client;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::control::faults;
+use crate::control::{faults, play};
 use crate::error::LocalnetError;
 use crate::inspect::fork::Fork;
 use crate::nodes::network::Network;
@@ -46,47 +46,45 @@ pub(crate) struct Choice {
     fork: Option<Fork>,
 }
 
-impl Network {
-    /// Reaches the witness. It is an error if no node answers.
-    pub async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
-        let peer = choose(self.candidates().await?).await?;
-        Ok(ReachablePeer { changes: Some(self.watch()), ..peer })
-    }
+/// Reaches the witness. It is an error if no node answers.
+pub async fn witness(network: &Network) -> Result<ReachablePeer, LocalnetError> {
+    let peer = choose(candidates(network).await?).await?;
+    Ok(ReachablePeer { changes: Some(network.watch()), ..peer })
+}
 
-    /// The nodes that can be the witness now, at least one.
-    async fn candidates(&self) -> Result<Vec<Candidate>, LocalnetError> {
-        let mut indices = self.indices();
-        let description = self.description();
-        if description.is_play() && description.validators.is_empty() {
-            // Here the user decides which side goes on, and `synod mine` extends this one.
-            let side = self.sides().await?.swap_remove(0);
-            indices.retain(|index| side.has(&self.nodes()[*index].name));
-        }
-        let mut candidates = Vec::new();
-        let mut last = NO_PEERS.to_owned();
-        for index in indices {
-            match self.check_machine(index).and_then(|()| self.check_not_paused(index)) {
-                Ok(()) => candidates.push(self.candidate(index)),
-                Err(error) => last = error.to_string(),
-            }
-        }
-        if candidates.is_empty() {
-            return Err(LocalnetError::NoPeerAnswers { last });
-        }
-        Ok(candidates)
+/// The nodes that can be the witness now, at least one.
+async fn candidates(network: &Network) -> Result<Vec<Candidate>, LocalnetError> {
+    let mut indices = network.indices();
+    let description = network.description();
+    if description.is_play() && description.validators.is_empty() {
+        // Here the user decides which side goes on, and `synod mine` extends this one.
+        let side = play::sides(network).await?.swap_remove(0);
+        indices.retain(|index| side.has(&network.nodes()[*index].name));
     }
+    let mut candidates = Vec::new();
+    let mut last = NO_PEERS.to_owned();
+    for index in indices {
+        match network.check_machine(index).and_then(|()| network.check_not_paused(index)) {
+            Ok(()) => candidates.push(candidate(network, index)),
+            Err(error) => last = error.to_string(),
+        }
+    }
+    if candidates.is_empty() {
+        return Err(LocalnetError::NoPeerAnswers { last });
+    }
+    Ok(candidates)
+}
 
-    pub(crate) fn candidate(&self, index: usize) -> Candidate {
-        let description = self.description();
-        let node = &self.nodes()[index];
-        let stake = |id: usize| description.chain.params.get("stakes")?.get(id)?.as_u64();
-        let weight = match self.validators().id_of(index) {
-            Some(id) => stake(id.0.into()).unwrap_or(1),
-            None => u64::from(self.validators().is_empty() && !node.light),
-        };
-        let name = node.name.clone();
-        Candidate { name, client: self.client(index), weight }
-    }
+pub(crate) fn candidate(network: &Network, index: usize) -> Candidate {
+    let description = network.description();
+    let node = &network.nodes()[index];
+    let stake = |id: usize| description.chain.params.get("stakes")?.get(id)?.as_u64();
+    let weight = match network.validators().id_of(index) {
+        Some(id) => stake(id.0.into()).unwrap_or(1),
+        None => u64::from(network.validators().is_empty() && !node.light),
+    };
+    let name = node.name.clone();
+    Candidate { name, client: network.client(index), weight }
 }
 
 /// Reaches the witness among these nodes. It is an error if none answers.

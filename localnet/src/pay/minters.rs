@@ -3,7 +3,7 @@
 use synod_ledger::Address;
 
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 
 /// The addresses with whose keys nodes sign their blocks.
 #[derive(Clone, Debug, Default)]
@@ -21,7 +21,7 @@ impl Minters {
         let mut minters = Self::default();
         let mut answers = Vec::new();
         if let Some(network) = network.filter(|it| it.description().chain.id == chain) {
-            answers.extend(network.reach_all().await.into_iter().flatten().flatten());
+            answers.extend(reach::reach_all(&network).await.into_iter().flatten().flatten());
             minters.silent.extend(network.nodes().values().map(|it| (it.name.clone(), it.miner)));
         }
         if answers.iter().all(|other| other.status.peer_id != peer.status.peer_id) {

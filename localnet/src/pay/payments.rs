@@ -12,6 +12,7 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
 use synod_text::duration::format_duration;
 
+use crate::control::play;
 use crate::error::LocalnetError;
 use crate::inspect::utxos::{UtxoName, find_named};
 use crate::inspect::waiting;
@@ -242,19 +243,17 @@ impl PaymentReceipt {
     }
 }
 
-impl Network {
-    /// Why the node called `name` can confirm nothing, if the engine makes blocks only with a
-    /// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
-    /// validators beyond a partition are merely silent.
-    pub async fn lack_of_quorum(&self, name: &str) -> Option<String> {
-        if !self.description().chain.consensus.about().is_final() || self.is_changing() {
-            return None;
-        }
-        let side = self.sides().await.ok()?.into_iter().find(|side| side.has(name))?;
-        let lack = side.check_quorum(self).err()?;
-        // A switch stops the validators for a moment, and may replace them.
-        (!self.is_changing() && self.refreshed().is_none()).then(|| lack.to_string())
+/// Why the node called `name` can confirm nothing, if the engine makes blocks only with a
+/// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
+/// validators beyond a partition are merely silent.
+pub async fn lack_of_quorum(network: &Network, name: &str) -> Option<String> {
+    if !network.description().chain.consensus.about().is_final() || network.is_changing() {
+        return None;
     }
+    let side = play::sides(network).await.ok()?.into_iter().find(|side| side.has(name))?;
+    let lack = side.check_quorum(network).err()?;
+    // A switch stops the validators for a moment, and may replace them.
+    (!network.is_changing() && network.refreshed().is_none()).then(|| lack.to_string())
 }
 
 /// Builds the transaction from some of the wallet's UTXOs, which are sorted, largest first.

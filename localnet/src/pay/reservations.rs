@@ -21,7 +21,7 @@ use synod_node::api::types::CoinInfo;
 
 use crate::error::LocalnetError;
 use crate::pay::spending::outpoint;
-use crate::pay::wallets;
+use crate::pay::wallets::FOLDER;
 
 /// The reserved UTXOs of a network's wallets.
 #[derive(Clone, Debug)]
@@ -91,7 +91,7 @@ impl Reserved {
 impl Reservations {
     /// The reservations of the network in `dir`.
     pub fn of(dir: &Path) -> Self {
-        Self { path: dir.join(wallets::FOLDER).join(FILE) }
+        Self { path: dir.join(FOLDER).join(FILE) }
     }
 
     /// The file.
@@ -314,7 +314,7 @@ mod tests {
     }
 
     fn reservations(dir: &Path) -> Reservations {
-        std::fs::create_dir(dir.join(wallets::FOLDER)).expect("the folder is new");
+        std::fs::create_dir(dir.join(FOLDER)).expect("the folder is new");
         Reservations::of(dir)
     }
 

@@ -10,9 +10,9 @@ use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
-use super::real_scenario::gossip_of;
 use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
+use crate::scenario::real_scenario::gossip_of;
 use crate::setup::create::CONFIG;
 
 /// The number of draws that stand for the distribution of the jitter.
@@ -33,7 +33,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         nodes.ever().map(|(_, it)| (it.peer_id.clone(), it.name.clone())).collect_map();
     emulation.removed = nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
     if description.has_scenario {
-        let (scenario, plan) = super::stored_plan(dir)?;
+        let (scenario, plan) = crate::scenario::stored_plan(dir)?;
         let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);
         emulation.gossip = has_own_gossip.then(|| plan.gossip_of(PeerId(index as u32)));
         emulation.relay = plan.chain.relay();

@@ -7,9 +7,9 @@ use synod_scenario::config::{GossipConfig, Relay};
 use synod_scenario::input::Choices;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
-use super::{INPUTS, SCENARIO};
 use crate::description::Description;
 use crate::error::LocalnetError;
+use crate::scenario::{INPUTS, SCENARIO};
 use crate::setup::files;
 use crate::setup::settings::Gossip;
 
@@ -137,8 +137,7 @@ mod tests {
     use synod_node::config::{Config, load_genesis};
 
     use super::*;
-    use crate::nodes::network::Network;
-    use crate::scenario::emulation;
+    use crate::nodes::lifecycle;
 
     const SCENARIO: &str = "
         name = 'ring'
@@ -155,7 +154,7 @@ mod tests {
         let scenario = Scenario::parse(SCENARIO).expect("a valid scenario");
         let read = |_: &str| Ok(",here,there\nhere,1,81\nthere,90,1\n".to_owned());
         let real_scenario = RealScenario::new(&scenario, 3, read).expect("real nodes can run it");
-        let prepared = Network::prepare_scenario(
+        let prepared = lifecycle::prepare_scenario(
             &base.path().join("net"),
             "-".as_ref(),
             &Default::default(),
@@ -169,7 +168,9 @@ mod tests {
         let neighbours = [1, 4].map(|index| network.nodes()[index].addresses(Default::default()));
         assert_eq!(config.bootstrap, neighbours.concat());
         assert_eq!(config.mining.map(|mining| mining.hash_rate), Some(60_000));
-        let routes = emulation(&network.config_path(0)).expect("the files are whole").routes;
+        let routes = crate::scenario::emulation(&network.config_path(0))
+            .expect("the files are whole")
+            .routes;
         let delay =
             |index: usize| routes.to[&network.nodes()[index].peer_id.parse().expect("an id")].delay;
         assert_eq!([delay(1), delay(2)], [40_500, 500].map(Duration::from_micros));

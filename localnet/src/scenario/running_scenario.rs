@@ -17,14 +17,18 @@ use synod_scenario::real::START_SPREAD;
 use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
-use super::real_scenario::wallet_name;
-use super::{SCENARIO, Schedule, ScheduleRunner, Searcher};
-use crate::control::episode::now_unix_ms;
+use crate::control::episode::{self, now_unix_ms};
 use crate::error::LocalnetError;
 use crate::measure::{Meter, SearchMeter};
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
+use crate::nodes::network::{self, Network, inspect};
 use crate::nodes::process::{self, PeerProcess};
 use crate::pay::wallets::Wallets;
+use crate::scenario::SCENARIO;
+use crate::scenario::real_scenario::wallet_name;
+use crate::scenario::schedule::Schedule;
+use crate::scenario::schedule_runner::ScheduleRunner;
+use crate::scenario::searcher::Searcher;
 use crate::setup::files;
 
 /// The id of the process that plays a network's scenario, in the network's directory.
@@ -70,7 +74,8 @@ impl<'a> RunningScenario<'a> {
         network: &'a mut Network,
         plan: &'a ScenarioPlan,
     ) -> Result<Self, LocalnetError> {
-        let late_ms = network.connected_unix_ms()?.map_or(0, |it| now_unix_ms().saturating_sub(it));
+        let late_ms =
+            episode::connected_unix_ms(network)?.map_or(0, |it| now_unix_ms().saturating_sub(it));
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
         let peers = 0..plan.graph.peer_count() as usize;
         let full_peers = Vec::from_iter(peers.filter(|peer| plan.is_full(PeerId(*peer as u32))));
@@ -124,7 +129,7 @@ impl<'a> RunningScenario<'a> {
             |index: &usize| !self.plan.has_chain() || self.seen().tips.get(*index) == Some(&None);
         let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
-            Some(index) => Err(self.network.stopped_error(index)),
+            Some(index) => Err(inspect::stopped_error(&self.network, index)),
             None => Ok(()),
         }
     }
@@ -159,7 +164,7 @@ pub async fn play(
     network: &mut Network,
     mut on_error: impl FnMut(LocalnetError),
 ) -> Result<(), LocalnetError> {
-    let (_, plan) = super::stored_plan(network.dir())?;
+    let (_, plan) = crate::scenario::stored_plan(network.dir())?;
     let mut reset = std::pin::pin!(network.watch().until_reset());
     let mut running = RunningScenario::begin(network, &plan)?;
     loop {
@@ -177,32 +182,32 @@ pub async fn play(
         let network = &mut *running.network;
         network.refresh();
         // Another command's switch stops all nodes for a moment.
-        let has_ended =
-            network.indices().into_iter().all(|it| network.has_ended(it) && network.is_down(it));
-        let is_gone = network.scenario_player().is_none_or(|it| it.pid != std::process::id());
+        let has_ended = network
+            .indices()
+            .into_iter()
+            .all(|it| network.has_ended(it) && network::is_down(network, it));
+        let is_gone = scenario_player(network).is_none_or(|it| it.pid != std::process::id());
         if is_gone || has_ended && running.runner.is_finished() {
             return Ok(());
         }
     }
 }
 
-impl Network {
-    /// Starts a process that runs [`play`]. It ends with the network.
-    pub fn start_scenario_player(&self, attached: bool) -> Result<(), LocalnetError> {
-        let supervisor = attached.then(std::process::id);
-        let [scenario, log] = [SCENARIO, PLAYER_LOG].map(|name| self.dir().join(name));
-        let child =
-            process::spawn(self.program(), &["scenario", "play"], &scenario, &log, supervisor);
-        let pid = child.map_err(|error| LocalnetError::io(self.program(), error))?.id();
-        files::write(&self.dir().join(PLAYER_PID), format!("{pid}\n").as_bytes())
-    }
+/// Starts a process that runs [`play`]. It ends with the network.
+pub fn start_scenario_player(network: &Network, attached: bool) -> Result<(), LocalnetError> {
+    let supervisor = attached.then(std::process::id);
+    let [scenario, log] = [SCENARIO, PLAYER_LOG].map(|name| network.dir().join(name));
+    let child =
+        process::spawn(network.program(), &["scenario", "play"], &scenario, &log, supervisor);
+    let pid = child.map_err(|error| LocalnetError::io(network.program(), error))?.id();
+    files::write(&network.dir().join(PLAYER_PID), format!("{pid}\n").as_bytes())
+}
 
-    /// That process, if it runs.
-    pub(crate) fn scenario_player(&self) -> Option<PeerProcess> {
-        let pid = fs::read_to_string(self.dir().join(PLAYER_PID)).ok()?.trim().parse().ok()?;
-        let config = self.dir().join(SCENARIO);
-        process::activity(pid, &config).map(|_| PeerProcess { pid, config })
-    }
+/// That process, if it runs.
+pub(crate) fn scenario_player(folder: &Folder) -> Option<PeerProcess> {
+    let pid = fs::read_to_string(folder.dir().join(PLAYER_PID)).ok()?.trim().parse().ok()?;
+    let config = folder.dir().join(SCENARIO);
+    process::activity(pid, &config).map(|_| PeerProcess { pid, config })
 }
 
 #[cfg(test)]

@@ -12,13 +12,14 @@ use synod_scenario::config::{Action, PeerSelection, Switch};
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
-use super::Searcher;
-use super::schedule::{Due, Schedule};
-use crate::control::faults::indices_in;
+use crate::control::faults::{self, indices_in};
 use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::measure::Meter;
-use crate::nodes::network::Network;
+use crate::nodes::network::{Network, change};
+use crate::scenario::schedule::{Due, Schedule};
+use crate::scenario::searcher::Searcher;
+use crate::scenario::switch;
 
 /// A schedule that is being executed.
 pub(crate) struct ScheduleRunner {
@@ -80,7 +81,7 @@ impl ScheduleRunner {
                 continue;
             }
             // An action must not start or stop a node that is being added or removed.
-            let _changes = Network::hold_off_changes(network.dir()).await;
+            let _changes = change::hold_off_changes(network.dir()).await;
             network.refresh();
             if !is_churn {
                 let plan = self.era_plan.as_ref().unwrap_or(plan);
@@ -105,7 +106,7 @@ impl ScheduleRunner {
                 _ => {}
             }
             self.tell_searcher(&action);
-            network.execute(&action).await?;
+            faults::execute(network, &action).await?;
         }
         self.clock.sleep_until(until).await;
         self.searcher.as_ref().map_or(Ok(()), Searcher::check)
@@ -126,11 +127,11 @@ impl ScheduleRunner {
     ) -> Result<(), LocalnetError> {
         let era = &plan.later_eras()[self.switches];
         self.switches += 1;
-        let changes = network.lock_changes().await?;
-        let request = super::switch::request(switch, era, network.nodes());
+        let changes = change::lock_changes(network).await?;
+        let request = switch::request(switch, era, network.nodes());
         lock(&self.seen).is_switching = true;
         self.meter.pause(network, self.clock.now()).await;
-        let switched = network.switch_locked(&changes, &request, &|_| {}).await;
+        let switched = crate::switch::switch_locked(network, &changes, &request, &|_| {}).await;
         self.meter.resume(network, self.clock.now()).await;
         lock(&self.seen).is_switching = false;
         self.started.extend(switched?.started.iter().filter_map(|it| network.nodes().find(it)));

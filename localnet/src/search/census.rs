@@ -31,26 +31,24 @@ pub struct MovedRecords {
     pub moved: usize,
 }
 
-impl Network {
-    /// Asks the running nodes which records they store.
-    pub async fn record_census(&self) -> Census {
-        if !self.has_overlays() {
-            return Census::default();
-        }
-        let mut census = Census {
-            stores: BTreeMap::new(),
-            index_end: self.nodes().index_end(),
-            replicas: self.description().overlays_config().replica_count().into(),
-        };
-        let ready = self.ready(&self.within_reach(&self.indices()));
-        let ask = |index| async move { (index, self.client(index).stored_records().await) };
-        for (index, answer) in join_all(ready.into_iter().map(ask)).await {
-            for store in answer.unwrap_or_default() {
-                census.stores.entry(store.overlay).or_default().insert(index, store);
-            }
-        }
-        census
+/// Asks the running nodes which records they store.
+pub async fn record_census(network: &Network) -> Census {
+    if !network.has_overlays() {
+        return Census::default();
     }
+    let mut census = Census {
+        stores: BTreeMap::new(),
+        index_end: network.nodes().index_end(),
+        replicas: network.description().overlays_config().replica_count().into(),
+    };
+    let ready = network.ready(&network.within_reach(&network.indices()));
+    let ask = |index| async move { (index, network.client(index).stored_records().await) };
+    for (index, answer) in join_all(ready.into_iter().map(ask)).await {
+        for store in answer.unwrap_or_default() {
+            census.stores.entry(store.overlay).or_default().insert(index, store);
+        }
+    }
+    census
 }
 
 impl Census {

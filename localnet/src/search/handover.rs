@@ -9,9 +9,9 @@ use synod_node::api::types::{DrainQuery, ItemInfo, NewItem};
 
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 use crate::search::content::Holdings;
-use crate::search::overlays::is_saboteur;
+use crate::search::overlays::{self, is_saboteur};
 
 /// A file that only the leaver had.
 #[derive(Clone, Debug, Serialize)]
@@ -22,90 +22,88 @@ pub struct HandedFile {
     pub to: String,
 }
 
-impl Network {
-    /// Copies the files that only `leaver` has to nodes among `staying`, and lets these share its
-    /// blocks and transactions. Returns an error for each file that would be lost, or its name or a
-    /// keyword. Copies on nodes that are down or beyond a partition do not count, because searches
-    /// do not find them.
-    pub async fn hand_on_items(
-        &self,
-        leaver: usize,
-        staying: &[usize],
-    ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
-        if !self.has_overlays() {
-            return self.unshared_files(leaver, staying).await;
-        }
-        let leaving = Holdings::of(&self.reach(leaver).await?).await?;
-        let mut heirs = Vec::new();
-        for peer in self.overlay_heirs(leaver, staying).await {
-            heirs.extend(Holdings::of(&peer).await.ok());
-        }
-        let mut handed = Vec::new();
-        for file in &leaving.files {
-            if !heirs.iter().filter_map(|heir| heir.file(&file.hash)).any(|it| replaces(it, file)) {
-                let to = hand_on_file(&leaving.peer, file, &mut heirs).await;
-                handed.push(to.map(|to| HandedFile { item: file.clone(), to }));
-            }
-        }
-        hand_on_ledger(leaving.ledger, heirs).await;
-        Ok(handed)
+/// Copies the files that only `leaver` has to nodes among `staying`, and lets these share its
+/// blocks and transactions. Returns an error for each file that would be lost, or its name or a
+/// keyword. Copies on nodes that are down or beyond a partition do not count, because searches
+/// do not find them.
+pub async fn hand_on_items(
+    network: &Network,
+    leaver: usize,
+    staying: &[usize],
+) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
+    if !network.has_overlays() {
+        return unshared_files(network, leaver, staying).await;
     }
-
-    /// Without overlays, nodes keep their files but neither serve nor take any. Returns an error
-    /// for each file that only `leaver` has.
-    async fn unshared_files(
-        &self,
-        leaver: usize,
-        staying: &[usize],
-    ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
-        let stored_at = async |index: usize| {
-            let info = self.client(index).drain_info(DrainQuery { transactions: true }).await;
-            info.map(|it| it.files).map_err(|it| LocalnetError::api(&self.nodes()[index].name, it))
-        };
-        let mut files = stored_at(leaver).await?;
-        for index in self.ready(staying) {
-            if !files.is_empty() {
-                let copies = stored_at(index).await.unwrap_or_default();
-                files.retain(|file| !copies.iter().any(|copy| replaces(copy, file)));
-            }
+    let leaving = Holdings::of(&reach::reach(network, leaver).await?).await?;
+    let mut heirs = Vec::new();
+    for peer in overlay_heirs(network, leaver, staying).await {
+        heirs.extend(Holdings::of(&peer).await.ok());
+    }
+    let mut handed = Vec::new();
+    for file in &leaving.files {
+        if !heirs.iter().filter_map(|heir| heir.file(&file.hash)).any(|it| replaces(it, file)) {
+            let to = hand_on_file(&leaving.peer, file, &mut heirs).await;
+            handed.push(to.map(|to| HandedFile { item: file.clone(), to }));
         }
-        let refuse = |file: ItemInfo| LocalnetError::InvalidRequest {
-            message: format!(
-                "only {} has the file {:?}, and without overlays no other node takes it; run \
+    }
+    hand_on_ledger(leaving.ledger, heirs).await;
+    Ok(handed)
+}
+
+/// Without overlays, nodes keep their files but neither serve nor take any. Returns an error
+/// for each file that only `leaver` has.
+async fn unshared_files(
+    network: &Network,
+    leaver: usize,
+    staying: &[usize],
+) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
+    let stored_at = async |index: usize| {
+        let info = network.client(index).drain_info(DrainQuery { transactions: true }).await;
+        info.map(|it| it.files).map_err(|it| LocalnetError::api(&network.nodes()[index].name, it))
+    };
+    let mut files = stored_at(leaver).await?;
+    for index in network.ready(staying) {
+        if !files.is_empty() {
+            let copies = stored_at(index).await.unwrap_or_default();
+            files.retain(|file| !copies.iter().any(|copy| replaces(copy, file)));
+        }
+    }
+    let refuse = |file: ItemInfo| LocalnetError::InvalidRequest {
+        message: format!(
+            "only {} has the file {:?}, and without overlays no other node takes it; run \
                  `synod down` and `synod up --dht chord` first",
-                self.nodes()[leaver].name,
-                file.name
-            ),
-        };
-        Ok(files.into_iter().map(|file| Err(refuse(file))).collect())
-    }
+            network.nodes()[leaver].name,
+            file.name
+        ),
+    };
+    Ok(files.into_iter().map(|file| Err(refuse(file))).collect())
+}
 
-    /// The node among `staying` that should serve the index in place of `leaver`.
-    pub async fn index_heir(&self, leaver: usize, staying: &[usize]) -> Option<usize> {
-        let heirs = self.overlay_heirs(leaver, staying).await;
-        let running = heirs.iter().find_map(|peer| self.nodes().find(&peer.name));
-        let is_adversary = |index: &usize| self.nodes()[*index].adversary.is_some();
-        running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
-    }
+/// The node among `staying` that should serve the index in place of `leaver`.
+pub async fn index_heir(network: &Network, leaver: usize, staying: &[usize]) -> Option<usize> {
+    let heirs = overlay_heirs(network, leaver, staying).await;
+    let running = heirs.iter().find_map(|peer| network.nodes().find(&peer.name));
+    let is_adversary = |index: &usize| network.nodes()[*index].adversary.is_some();
+    running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
+}
 
-    /// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
-    /// partition. If it has none, they are those of the largest side.
-    async fn overlay_heirs(&self, leaver: usize, staying: &[usize]) -> Vec<ReachablePeer> {
-        let is_leaver = |peer: &ReachablePeer| peer.name == self.nodes()[leaver].name;
-        let mut sides = self.overlay_sides(&[staying, &[leaver]].concat()).await;
-        sides.shared_sort_by_key(|side| (side.iter().any(is_leaver), side.len()));
-        let mut heirs = Vec::new();
-        while heirs.is_empty()
-            && let Some(side) = sides.pop()
-        {
-            for peer in side {
-                if !is_leaver(&peer) && !is_saboteur(&peer).await {
-                    heirs.push(peer);
-                }
+/// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
+/// partition. If it has none, they are those of the largest side.
+async fn overlay_heirs(network: &Network, leaver: usize, staying: &[usize]) -> Vec<ReachablePeer> {
+    let is_leaver = |peer: &ReachablePeer| peer.name == network.nodes()[leaver].name;
+    let mut sides = overlays::overlay_sides(network, &[staying, &[leaver]].concat()).await;
+    sides.shared_sort_by_key(|side| (side.iter().any(is_leaver), side.len()));
+    let mut heirs = Vec::new();
+    while heirs.is_empty()
+        && let Some(side) = sides.pop()
+    {
+        for peer in side {
+            if !is_leaver(&peer) && !is_saboteur(&peer).await {
+                heirs.push(peer);
             }
         }
-        heirs
     }
+    heirs
 }
 
 /// Whether each search that finds `file` also finds `copy`.

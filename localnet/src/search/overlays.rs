@@ -14,24 +14,19 @@ use synod_collections::SharedSort;
 use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 use synod_node::config::SABOTEUR;
 
+pub use self::forming::{wait_formed, wait_rejoined};
+pub use self::settling::settle_overlays;
 use crate::nodes::connectivity::POLL_PER_PEER;
 use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::connected_groups;
+use crate::nodes::witness::{self, connected_groups};
 
-impl Network {
-    /// Whether the nodes take part in any overlay, if only for their gossip.
-    pub fn has_overlays(&self) -> bool {
-        let description = self.description();
-        description.overlays_config().with_table_of(description.deployment.gossip).is_on()
-    }
-
-    /// Those of these nodes that answer, grouped by who can reach whom.
-    pub(super) async fn overlay_sides(&self, indices: &[usize]) -> Vec<Vec<ReachablePeer>> {
-        let ready = self.ready(&self.within_reach(indices));
-        let candidates = Vec::from_iter(ready.into_iter().map(|index| self.candidate(index)));
-        connected_groups(&candidates).await
-    }
+/// Those of these nodes that answer, grouped by who can reach whom.
+pub(super) async fn overlay_sides(network: &Network, indices: &[usize]) -> Vec<Vec<ReachablePeer>> {
+    let ready = network.ready(&network.within_reach(indices));
+    let candidates =
+        Vec::from_iter(ready.into_iter().map(|index| witness::candidate(network, index)));
+    connected_groups(&candidates).await
 }
 
 /// Whether a node gives false answers in the overlays, from its start or by a fault.

@@ -173,6 +173,7 @@ mod tests {
 
     use super::*;
     use crate::pay::wallets::Wallets;
+    use crate::setup::create::keys::load_identity;
     use crate::setup::settings::Settings;
 
     fn small_network() -> Description {

@@ -1,6 +1,9 @@
 //! An invitation: one file with all that a node on another machine needs to join a network. It has
 //! no token and no secret key.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
@@ -163,6 +166,3 @@ fn diagnose(text: &str) -> String {
     };
     format!("not an output of `synod invite`: {cause}; have the file sent as an attachment")
 }
-
-#[cfg(test)]
-mod tests;

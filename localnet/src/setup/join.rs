@@ -15,19 +15,19 @@ use synod_node::config::{
 };
 use synod_node::net::Multiaddr;
 
+pub(crate) use self::contact::endpoint;
+pub use self::contact::{CONTACT_TIME, wait_for_contact};
 use crate::error::LocalnetError;
 use crate::machines::own_address_towards;
 use crate::nodes::network::Network;
+use crate::scenario;
 use crate::setup::create::{
-    CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, read_config,
+    self, CONFIG, DATA, GENESIS, LOOPBACK, ip_of, listen_addresses, load_identity, read_config,
     save_config, save_genesis,
 };
 use crate::setup::miner::{Miner, remove_other_keys};
 use crate::setup::settings::{Gossip, Transport};
 use crate::setup::{files, ports};
-
-pub(crate) use self::contact::endpoint;
-pub use self::contact::{CONTACT_TIME, wait_for_contact};
 
 /// A network that a node can join.
 #[derive(Clone, Debug)]
@@ -94,7 +94,7 @@ impl JoinTarget {
     /// The network in `dir`.
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
-        crate::scenario::check_blocks_are_pushed(&network, "nodes that join from outside")?;
+        scenario::check_blocks_are_pushed(&network, "nodes that join from outside")?;
         let description = network.description();
         let mut indices = network.indices();
         indices.sort_by_cached_key(|index| {
@@ -135,7 +135,7 @@ impl JoinTarget {
             });
         }
         if self.payments.is_some() {
-            crate::setup::create::check_route(&self.genesis, self.payments)?;
+            create::check_route(&self.genesis, self.payments)?;
         }
         Ok(())
     }

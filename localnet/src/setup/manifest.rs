@@ -17,6 +17,7 @@ use crate::description::{Description, Place};
 use crate::error::LocalnetError;
 use crate::nodes::network::PENDING;
 use crate::setup::create::GENESIS;
+use crate::setup::files;
 use crate::setup::settings::Settings;
 
 /// The version of the manifest's layout that this crate writes and reads.
@@ -151,7 +152,7 @@ impl Manifest {
 
     fn read(path: &Path) -> Result<Option<Self>, LocalnetError> {
         let text = match fs::read(path) {
-            Ok(bytes) => crate::setup::files::decode(path, &bytes)?,
+            Ok(bytes) => files::decode(path, &bytes)?,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(LocalnetError::io(path, error)),
         };
@@ -181,7 +182,7 @@ impl Manifest {
         let text = synod_formats::to_toml(self).expect("a manifest can be written as TOML");
         let header =
             "# Written by `synod up`, which takes the ports from here when it starts the nodes.\n";
-        crate::setup::files::write(path, format!("{header}{text}").as_bytes())
+        files::write(path, format!("{header}{text}").as_bytes())
     }
 }
 

@@ -15,9 +15,11 @@ use synod_node::config::stake_key;
 
 use crate::description::Description;
 use crate::error::LocalnetError;
+use crate::machines;
 use crate::nodes::network::Network;
-use crate::pay::wallets::{self, Named, UnlockedWallet, Wallets, is_test};
-use crate::setup::files;
+use crate::nodes::reach;
+use crate::pay::wallets::{FOLDER, Named, UnlockedWallet, Wallets, is_test};
+use crate::setup::{files, snapshots};
 
 /// The receiver of a node's block rewards.
 #[derive(Clone, Debug)]
@@ -154,7 +156,7 @@ impl Miner {
 
 /// The file that says which guest of a chain has got the key of a wallet in `dir`.
 fn guest_file(dir: &Path, chain_id: &str, address: Address) -> PathBuf {
-    dir.join(wallets::FOLDER).join(format!(".guest-{chain_id}-{address}"))
+    dir.join(FOLDER).join(format!(".guest-{chain_id}-{address}"))
 }
 
 /// The path of a guest's copy of the key of a wallet in `dir`, if there is one.
@@ -163,68 +165,72 @@ pub fn guest_key(dir: &Path, chain_id: &str, address: Address) -> Option<PathBuf
     Some(PathBuf::from(OsString::from_vec(noted))).filter(|key| key.exists())
 }
 
-impl Network {
-    /// The content of [`stake_key::HEIGHT_FILE`] for a node that gets a key now. All nodes count,
-    /// because the key may have signed on any side of a partition.
-    pub(crate) async fn stake_height_file(&self) -> Result<String, LocalnetError> {
-        let mut highest = Height::GENESIS;
-        for index in self.indices() {
-            self.unpack_returned(index)?;
-            let height = if self.state(index).pid().is_some() || self.holder_of(index).is_some() {
-                let node = self.reach(index).await.map_err(|error| {
-                    refusal(format!(
-                        "`--miner` needs the height of every node, because a stake that signs one \
+/// The content of [`stake_key::HEIGHT_FILE`] for a node that gets a key now. All nodes count,
+/// because the key may have signed on any side of a partition.
+pub(crate) async fn stake_height_file(network: &Network) -> Result<String, LocalnetError> {
+    let mut highest = Height::GENESIS;
+    for index in network.indices() {
+        machines::unpack_returned(network, index)?;
+        let height = if network.state(index).pid().is_some()
+            || machines::holder_of(network, index).is_some()
+        {
+            let node = reach::reach(network, index).await.map_err(|error| {
+                refusal(format!(
+                    "`--miner` needs the height of every node, because a stake that signs one \
                          height twice gets slashed: {error}"
-                    ))
-                })?;
-                node.status.height
-            } else {
-                self.stored_height(index).unwrap_or(Height::GENESIS)
-            };
-            highest = highest.max(height);
-        }
-        Ok(stake_key::encode_height(&self.description().chain.id, highest))
+                ))
+            })?;
+            node.status.height
+        } else {
+            snapshots::stored_height(network, index).unwrap_or(Height::GENESIS)
+        };
+        highest = highest.max(height);
     }
+    Ok(stake_key::encode_height(&network.description().chain.id, highest))
+}
 
-    /// Gives these nodes the keys of the test wallets for which they mint, if they lack them. The
-    /// files that replace those on an abandoned machine are older than a later `node set`.
-    pub(crate) fn restore_stake_keys(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        for &index in indices {
-            let node = &self.nodes()[index];
-            let data = self.data_path(index);
-            if let Some(name) = &node.miner_wallet
-                && !data.join(stake_key::file_name(&node.miner)).exists()
-                && self.chain()?.about().makers() == Makers::Stakers
-                && let Ok(Some(wallet)) = Wallets::of(self.dir()).unlock_test(name)
-                && wallet.secret.address() == node.miner
-            {
-                let height = indices.iter().filter_map(|index| self.stored_height(*index)).max();
-                let height = height.unwrap_or(Height::GENESIS);
-                let text = stake_key::encode_height(&self.description().chain.id, height);
-                files::write_secret(&data.join(stake_key::HEIGHT_FILE), text.as_bytes())?;
-                Miner::staking(self.dir(), wallet)?.install(&data)?;
-            }
+/// Gives these nodes the keys of the test wallets for which they mint, if they lack them. The
+/// files that replace those on an abandoned machine are older than a later `node set`.
+pub(crate) fn restore_stake_keys(
+    network: &Network,
+    indices: &[usize],
+) -> Result<(), LocalnetError> {
+    for &index in indices {
+        let node = &network.nodes()[index];
+        let data = network.data_path(index);
+        if let Some(name) = &node.miner_wallet
+            && !data.join(stake_key::file_name(&node.miner)).exists()
+            && network.chain()?.about().makers() == Makers::Stakers
+            && let Ok(Some(wallet)) = Wallets::of(network.dir()).unlock_test(name)
+            && wallet.secret.address() == node.miner
+        {
+            let height =
+                indices.iter().filter_map(|index| snapshots::stored_height(network, *index)).max();
+            let height = height.unwrap_or(Height::GENESIS);
+            let text = stake_key::encode_height(&network.description().chain.id, height);
+            files::write_secret(&data.join(stake_key::HEIGHT_FILE), text.as_bytes())?;
+            Miner::staking(network.dir(), wallet)?.install(&data)?;
         }
-        Ok(())
     }
+    Ok(())
+}
 
-    /// Checks that the nodes have only keys of test wallets, before they go to other machines.
-    pub(crate) fn check_keys_may_travel(&self) -> Result<(), LocalnetError> {
-        let wallets = Wallets::of(self.dir());
-        let key_files = wallets.names()?.into_iter().filter_map(|name| wallets.load(&name).ok());
-        let allowed: Vec<String> =
-            key_files.filter(is_test).map(|file| stake_key::file_name(&file.address)).collect();
-        for (index, node) in self.nodes().iter() {
-            if keys_in(&self.data_path(index)).any(|name| !allowed.contains(&name)) {
-                let name = &node.name;
-                return Err(refusal(format!(
-                    "{name} has the key of a wallet with its own passphrase, which is not sent to \
+/// Checks that the nodes have only keys of test wallets, before they go to other machines.
+pub(crate) fn check_keys_may_travel(network: &Network) -> Result<(), LocalnetError> {
+    let wallets = Wallets::of(network.dir());
+    let key_files = wallets.names()?.into_iter().filter_map(|name| wallets.load(&name).ok());
+    let allowed: Vec<String> =
+        key_files.filter(is_test).map(|file| stake_key::file_name(&file.address)).collect();
+    for (index, node) in network.nodes().iter() {
+        if keys_in(&network.data_path(index)).any(|name| !allowed.contains(&name)) {
+            let name = &node.name;
+            return Err(refusal(format!(
+                "{name} has the key of a wallet with its own passphrase, which is not sent to \
                      another machine; first run `synod node set {name} --miner miner-{name}`"
-                )));
-            }
+            )));
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// Deletes the keys of all wallets but `kept` from a node's data folder. One that cannot be deleted
@@ -267,10 +273,10 @@ mod tests {
         let zoe = Miner::staking(&dir, UnlockedWallet { name: "zoe".into(), secret });
         alice.install(&data).expect("a writable folder");
         zoe.expect("the wallet exists").install(&data).expect("a writable folder");
-        let error = network.check_keys_may_travel().expect_err("zoe's key is there");
+        let error = check_keys_may_travel(&network).expect_err("zoe's key is there");
         assert!(error.to_string().starts_with("peer1 has the key of a wallet"), "{error}");
         remove_other_keys(&data, &alice.address());
         assert_eq!(keys_in(&data).count(), 1);
-        network.check_keys_may_travel().expect("alice is a test wallet");
+        self::check_keys_may_travel(&network).expect("alice is a test wallet");
     }
 }

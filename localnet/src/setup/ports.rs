@@ -10,10 +10,9 @@
 //! Ports that browsers refuse are left out.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::io;
 use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _};
+use std::{fs, io};
 
 use crate::error::LocalnetError;
 use crate::setup::create::LOOPBACK;

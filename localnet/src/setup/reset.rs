@@ -13,12 +13,17 @@ use serde::Serialize;
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::Height;
 
+pub(crate) use self::discard::{discard_chain, discard_old_store};
+use crate::control::{episode, faults};
 use crate::description::Validators;
 use crate::error::LocalnetError;
-use crate::nodes::lifecycle::{StartProgress, stop_processes};
-use crate::nodes::network::{ChangeLock, Network};
+use crate::inspect::status;
+use crate::nodes::lifecycle::{self, StartProgress, stop_processes};
+use crate::nodes::network::{self, ChangeLock, Network, change, reconfigure};
 use crate::setup::create::{GENESIS, save_genesis};
 use crate::setup::lock::NetworkLock;
+use crate::setup::snapshots;
+use crate::{machines, scenario};
 
 /// What a reset deletes.
 #[derive(Clone, Debug, Serialize)]
@@ -32,11 +37,11 @@ pub struct OldChain {
     pub snapshots: Vec<String>,
 }
 
-/// The result of [`Network::reset`].
+/// The result of [`reset`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Reset {
-    /// Whether the network was running, and should be [started](Network::start_after_reset).
+    /// Whether the network was running, and should be [started](start_after_reset).
     pub was_running: bool,
     /// The missing or damaged files that were made again, by their paths within the directory.
     pub repaired: Vec<String>,
@@ -44,81 +49,80 @@ pub struct Reset {
     _start: Option<NetworkLock>,
 }
 
-impl Network {
-    /// What a reset would delete now.
-    pub async fn old_chain(&self) -> Result<OldChain, LocalnetError> {
-        let height = if self.running_count() > 0 { self.status().await.height_max } else { None };
-        let chain_id = self.description().chain.id.clone();
-        Ok(OldChain { chain_id, height, snapshots: self.snapshot_names()? })
-    }
+/// What a reset would delete now.
+pub async fn old_chain(network: &Network) -> Result<OldChain, LocalnetError> {
+    let height =
+        if network.running_count() > 0 { status::status(network).await.height_max } else { None };
+    let chain_id = network.description().chain.id.clone();
+    Ok(OldChain { chain_id, height, snapshots: snapshots::snapshot_names(network)? })
+}
 
-    /// Ends all nodes, and replaces the chain. What can be refused is refused before a node ends.
-    pub async fn reset(&mut self, changes: &ChangeLock) -> Result<Reset, LocalnetError> {
-        let _faults = self.lock_faults().await?;
-        let was_running = self.is_up();
-        self.check_machines_answer()?;
-        let repairs = self.find_repairs()?;
-        let mut repaired = Vec::from_iter(repairs.iter().map(|repair| repair.name.clone()));
-        let old = match self.intact_genesis() {
-            Some(genesis) => genesis,
-            None => {
-                repaired.push(GENESIS.to_owned());
-                self.genesis_from_settings()?
-            }
-        };
-        let mut new = self.description().clone();
-        new.chain.resets = new.chain.resets.wrapping_add(1).max(1);
-        let genesis = genesis::successor(&old, &new)?;
-        new.chain.id = genesis.chain_id().to_string();
-        new.chain.era = 1;
-        // No block of the new chain was made by an earlier version of a user's protocol.
-        new.chain.protocol = Fingerprint::of(new.chain.consensus.about().name);
-        if genesis.engine.stake_rules().is_some() && !new.has_scenario {
-            new.chain.follow_stakes(&genesis);
+/// Ends all nodes, and replaces the chain. What can be refused is refused before a node ends.
+pub async fn reset(network: &mut Network, changes: &ChangeLock) -> Result<Reset, LocalnetError> {
+    let _faults = faults::lock_faults(network).await?;
+    let was_running = network::is_up(network);
+    machines::check_machines_answer(network)?;
+    let repairs = repair::find_repairs(network)?;
+    let mut repaired = Vec::from_iter(repairs.iter().map(|repair| repair.name.clone()));
+    let old = match genesis::intact_genesis(network) {
+        Some(genesis) => genesis,
+        None => {
+            repaired.push(GENESIS.to_owned());
+            genesis::genesis_from_settings(network)?
         }
-        new.validators = Validators::by_keys(genesis.engine.validators(), &new.nodes);
-        if let Some(name) = new.validators.missing(genesis.engine.validators()).first() {
-            let message = format!(
-                "{name} is a validator, but its node was removed; first run `synod switch`, which \
+    };
+    let mut new = network.description().clone();
+    new.chain.resets = new.chain.resets.wrapping_add(1).max(1);
+    let genesis = genesis::successor(&old, &new)?;
+    new.chain.id = genesis.chain_id().to_string();
+    new.chain.era = 1;
+    // No block of the new chain was made by an earlier version of a user's protocol.
+    new.chain.protocol = Fingerprint::of(new.chain.consensus.about().name);
+    if genesis.engine.stake_rules().is_some() && !new.has_scenario {
+        new.chain.follow_stakes(&genesis);
+    }
+    new.validators = Validators::by_keys(genesis.engine.validators(), &new.nodes);
+    if let Some(name) = new.validators.missing(genesis.engine.validators()).first() {
+        let message = format!(
+            "{name} is a validator, but its node was removed; first run `synod switch`, which \
                  leaves it out"
-            );
-            return Err(LocalnetError::InvalidRequest { message });
-        }
-        save_genesis(&changes.staging()?, &genesis)?;
-        synod_crash::point("reset/genesis-staged");
-
-        // A `synod up` in the foreground holds this lock, and watches the nodes itself.
-        let mut start = if was_running { self.lock().ok() } else { None };
-        if let Some(lock) = &mut start {
-            lock.note_start(false).map_err(|error| LocalnetError::io(self.dir(), error))?;
-        }
-        self.end_old_nodes().await?;
-        synod_crash::point("reset/nodes-killed");
-        repairs.iter().try_for_each(|repair| repair.write(self.dir()))?;
-        self.commit(changes, new).await?;
-        Ok(Reset { was_running, repaired, _start: start })
+        );
+        return Err(LocalnetError::InvalidRequest { message });
     }
+    save_genesis(&changes.staging()?, &genesis)?;
+    synod_crash::point("reset/genesis-staged");
 
-    /// Starts all nodes on the new chain, and waits until they are connected.
-    pub async fn start_after_reset(
-        &mut self,
-        limit: Duration,
-        on_progress: impl FnMut(StartProgress),
-    ) -> Result<(), LocalnetError> {
-        let indices = self.indices();
-        self.check_files(&indices)?;
-        self.renew_machines(&indices, limit).await?;
-        self.wait_for_ports(&indices).await;
-        self.start_peers(&indices, false, limit, on_progress).await
+    // A `synod up` in the foreground holds this lock, and watches the nodes itself.
+    let mut start = if was_running { network.lock().ok() } else { None };
+    if let Some(lock) = &mut start {
+        lock.note_start(false).map_err(|error| LocalnetError::io(network.dir(), error))?;
     }
+    end_old_nodes(network).await?;
+    synod_crash::point("reset/nodes-killed");
+    repairs.iter().try_for_each(|repair| repair.write(network.dir()))?;
+    change::commit(network, changes, new).await?;
+    Ok(Reset { was_running, repaired, _start: start })
+}
 
-    /// Kills the nodes, whose stores need not be closed. The supervisors of machines go on.
-    async fn end_old_nodes(&mut self) -> Result<(), LocalnetError> {
-        self.end_episode();
-        stop_processes(self.scenario_player().into_iter().collect()).await?;
-        let mut running = self.indices();
-        running.retain(|index| self.state(*index).pid().is_some());
-        self.kill_all(&running).await?;
-        self.stop_unrecorded().await
-    }
+/// Starts all nodes on the new chain, and waits until they are connected.
+pub async fn start_after_reset(
+    network: &mut Network,
+    limit: Duration,
+    on_progress: impl FnMut(StartProgress),
+) -> Result<(), LocalnetError> {
+    let indices = network.indices();
+    network::check_files(network, &indices)?;
+    machines::renew_machines(network, &indices, limit).await?;
+    reconfigure::wait_for_ports(network, &indices).await;
+    lifecycle::start_peers(network, &indices, false, limit, on_progress).await
+}
+
+/// Kills the nodes, whose stores need not be closed. The supervisors of machines go on.
+async fn end_old_nodes(network: &mut Network) -> Result<(), LocalnetError> {
+    episode::end_episode(network);
+    stop_processes(scenario::scenario_player(network).into_iter().collect()).await?;
+    let mut running = network.indices();
+    running.retain(|index| network.state(*index).pid().is_some());
+    network.kill_all(&running).await?;
+    lifecycle::stop_unrecorded(network).await
 }

@@ -21,6 +21,7 @@ pub use synod_node::config::GossipKind as Gossip;
 use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
 use synod_scenario::real;
 
+pub(crate) use self::actual::without_first_stakes;
 pub use self::consensus::Consensus;
 pub use self::file::SettingsFile;
 use self::units::{coins, duration, hash_rate};

@@ -24,10 +24,18 @@ use synod_node::api::types::BlockRef;
 use synod_node::net::Identity;
 use synod_node::store::log_paths;
 
+pub use self::copy::copy;
+pub(crate) use self::copy::{copy_peer, copy_running};
 use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, store_name};
-pub use self::revert::{Returned, ReturnedEra};
+pub use self::revert::{Returned, ReturnedEra, return_to};
+pub(crate) use self::revert::{complete_return, start_to_pause};
+pub(crate) use self::stores::{
+    forget_contacts, has_store_of_other_chain, public_key, stored_height,
+};
+use crate::control::{faults, play};
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, POLL, PeerState};
+use crate::nodes::folder::Folder;
+use crate::nodes::network::{Network, POLL, PeerState, change};
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::wallets;
 use crate::setup::create::{GENESIS, IDENTITY_FILE, STORE};
@@ -50,7 +58,7 @@ pub struct Snapshot {
     pub era: Option<u32>,
 }
 
-/// The result of [`Network::snapshots`], by name.
+/// The result of [`snapshots`], by name.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct SnapshotList {
@@ -71,212 +79,216 @@ pub struct DamagedSnapshot {
     pub error: String,
 }
 
-impl Network {
-    /// The saved states.
-    pub fn snapshots(&self) -> Result<SnapshotList, LocalnetError> {
-        let mut list = SnapshotList::default();
-        for name in self.snapshot_names()? {
-            let folder = self.dir().join(FOLDER).join(&name);
-            let whole = About::read(&folder).and_then(|about| {
-                let stores =
-                    self.saved_nodes(&about).into_iter().map(|it| store_name(&self.nodes()[it]));
-                for file in stores.chain(about.snapshot.era.map(|_| GENESIS.to_owned())) {
-                    let path = folder.join(file);
-                    fs::metadata(&path).map_err(|error| LocalnetError::io(&path, error))?;
-                }
-                Ok(about)
-            });
-            match whole {
-                Ok(about) => list.snapshots.push(about.snapshot),
-                Err(error) => list.damaged.push(DamagedSnapshot { name, error: error.to_string() }),
+/// The saved states.
+pub fn snapshots(network: &Network) -> Result<SnapshotList, LocalnetError> {
+    let mut list = SnapshotList::default();
+    for name in snapshot_names(network)? {
+        let folder = network.dir().join(FOLDER).join(&name);
+        let whole = About::read(&folder).and_then(|about| {
+            let stores = folder::saved_nodes(network, &about)
+                .into_iter()
+                .map(|it| store_name(&network.nodes()[it]));
+            for file in stores.chain(about.snapshot.era.map(|_| GENESIS.to_owned())) {
+                let path = folder.join(file);
+                fs::metadata(&path).map_err(|error| LocalnetError::io(&path, error))?;
             }
-        }
-        Ok(list)
-    }
-
-    /// Saves the state of all nodes, once those that can reach each other are in step.
-    pub async fn save_snapshot(&mut self, name: &str) -> Result<Snapshot, LocalnetError> {
-        self.check_play()?;
-        let _lock = self.lock_changes().await?;
-        // Like a wallet's name, it becomes that of a file.
-        wallets::check_name(name)
-            .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
-        let path = self.dir().join(FOLDER).join(name);
-        if path.exists() {
-            return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
-        }
-        // A snapshot may lack only the stores of added nodes.
-        for (index, node) in self.nodes().iter() {
-            if !node.is_added && self.has_no_store_yet(index) {
-                return Err(LocalnetError::NotRunning { peer: node.name.clone() });
-            }
-        }
-        for side in self.sides().await? {
-            side.wait_in_step().await?;
-            if self.validators().is_empty() {
-                side.store_pending().await?;
-            }
-        }
-        let peer = self.side().await?.first().clone();
-        let height_min = peer.status_now().await?.height;
-        for _ in 0..ATTEMPTS_MAX {
-            let draft = Draft::create(path.with_file_name(".draft"))?;
-            let contents = self.copy_state(draft.path()).await?;
-            let (tip, height) = last_among(&peer, &self.verify_stores(draft.path())?).await?;
-            if height >= height_min {
-                let chain = &self.description().chain;
-                let era = Some(chain.era).filter(|era| *era > 1);
-                let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
-                About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
-                synod_crash::point("snapshot/drafted");
-                draft.rename(&path)?;
-                return Ok(snapshot);
-            }
-            tokio::time::sleep(POLL).await; // The last block is on its way to the disk.
-        }
-        let what = format!("no node has written block {height_min} to its disk yet; try again");
-        Err(LocalnetError::Check { what })
-    }
-
-    /// Removes a saved state. Returns it, unless its description is damaged.
-    pub async fn remove_snapshot(&self, name: &str) -> Result<Option<Snapshot>, LocalnetError> {
-        let _lock = self.lock_play().await?;
-        self.complete_return()?; // It may need this snapshot.
-        let folder = self.find_snapshot(name)?;
-        let snapshot = About::read(&folder).ok().map(|about| about.snapshot);
-        remove(&folder)?;
-        Ok(snapshot)
-    }
-
-    /// Checks that this is a devnet.
-    pub fn check_play(&self) -> Result<(), LocalnetError> {
-        if self.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
-    }
-
-    /// The folder of the snapshot with this name.
-    fn find_snapshot(&self, name: &str) -> Result<PathBuf, LocalnetError> {
-        let names = self.snapshot_names()?;
-        let path = self.dir().join(FOLDER).join(name);
-        // A file with a snapshot's name is in the way of `save`, so `remove` must find it.
-        if names.iter().any(|known| known == name)
-            || wallets::check_name(name).is_ok() && path.symlink_metadata().is_ok()
-        {
-            return Ok(path);
-        }
-        let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-        Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
-    }
-
-    /// Deletes all snapshots, for a reset.
-    pub(super) fn discard_snapshots(&self) -> Result<(), LocalnetError> {
-        let folder = self.dir().join(FOLDER);
-        self.snapshot_names()?.iter().try_for_each(|it| self.discard_snapshot(&folder.join(it)))
-    }
-
-    pub(super) fn snapshot_names(&self) -> Result<Vec<String>, LocalnetError> {
-        let folder = self.dir().join(FOLDER);
-        let entries = match fs::read_dir(&folder) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-            entries => entries.map_err(|error| LocalnetError::io(&folder, error))?,
-        };
-        let mut names = Vec::new();
-        for entry in entries {
-            let entry = entry.map_err(|error| LocalnetError::io(&folder, error))?;
-            let name = entry.file_name().to_string_lossy().into_owned();
-            if entry.path().is_dir() && !name.starts_with('.') {
-                names.push(name);
-            }
-        }
-        names.shared_sort();
-        Ok(names)
-    }
-
-    /// An empty folder on the file system of the nodes' stores.
-    fn draft(&self) -> Result<Draft, LocalnetError> {
-        Draft::create(self.dir().join(".draft"))
-    }
-
-    /// Whether a node lacks a store only because it has not run since it was added or reset.
-    fn has_no_store_yet(&self, index: usize) -> bool {
-        let data = self.data_path(index);
-        !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
-    }
-
-    /// Copies the stores and the faults of all nodes into a folder, and a genesis with eras.
-    async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
-        let mut contents = Contents::default();
-        let mut sources = Vec::new();
-        if self.description().chain.era > 1 {
-            sources.push((self.genesis_path(), GENESIS.to_owned()));
-        }
-        let mut logs = Vec::new();
-        for (index, entry) in self.nodes().iter() {
-            let data = self.data_path(index);
-            let faults = self.faults_path(index);
-            match self.state(index) {
-                PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
-                PeerState::Ready(_) | PeerState::Starting { .. } => {}
-                PeerState::Stopped => contents.stopped.push(entry.name.clone()),
-            }
-            if self.has_no_store_yet(index) {
-                continue;
-            }
-            sources.push((data.join(STORE), store_name(entry)));
-            let copies = log_paths(&folder.join(store_name(entry)));
-            logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
-            sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
-        }
-        self.while_suspended(&self.indices(), || {
-            for (source, name) in &sources {
-                copy_file(source, &folder.join(name))?;
-            }
-            logs.retain(|(log, _)| log.exists());
-            logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
-        })
-        .await?;
-        self.close_stores(folder)?;
-        for (_, name) in sources {
-            let digest = digest_of(&folder.join(&name))?;
-            contents.files.insert(name, digest);
-        }
-        Ok(contents)
-    }
-
-    /// Waits until no other command makes blocks, moves the time or works on snapshots, and keeps
-    /// them from it until the file is dropped. Fails unless this is a devnet.
-    pub async fn lock_play(&self) -> Result<File, LocalnetError> {
-        self.check_play()?;
-        let folder = self.dir().join(FOLDER);
-        files::create_dir(&folder)?;
-        let failed = |error| LocalnetError::io(&folder, error);
-        let file = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(folder.join(".lock"))
-            .map_err(failed)?;
-        loop {
-            match file.try_lock() {
-                Ok(()) => return Ok(file),
-                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
-                Err(TryLockError::Error(error)) => return Err(failed(error)),
-            }
+            Ok(about)
+        });
+        match whole {
+            Ok(about) => list.snapshots.push(about.snapshot),
+            Err(error) => list.damaged.push(DamagedSnapshot { name, error: error.to_string() }),
         }
     }
+    Ok(list)
+}
 
-    /// Runs `work` while none of these nodes writes to its disk.
-    async fn while_suspended(
-        &self,
-        indices: &[usize],
-        work: impl FnOnce() -> Result<(), LocalnetError>,
-    ) -> Result<(), LocalnetError> {
-        let mut indices = indices.to_vec();
-        indices.retain(|index| self.state(*index).is_active());
-        let suspended = Suspended { network: self, indices };
-        self.signal(&suspended.indices, Signal::SIGSTOP)?;
-        self.wait_paused(&suspended.indices).await?;
-        work()
+/// Saves the state of all nodes, once those that can reach each other are in step.
+pub async fn save_snapshot(network: &mut Network, name: &str) -> Result<Snapshot, LocalnetError> {
+    check_play(network)?;
+    let _lock = change::lock_changes(network).await?;
+    // Like a wallet's name, it becomes that of a file.
+    wallets::check_name(name).map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
+    let path = network.dir().join(FOLDER).join(name);
+    if path.exists() {
+        return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
     }
+    // A snapshot may lack only the stores of added nodes.
+    for (index, node) in network.nodes().iter() {
+        if !node.is_added && has_no_store_yet(network, index) {
+            return Err(LocalnetError::NotRunning { peer: node.name.clone() });
+        }
+    }
+    for side in play::sides(network).await? {
+        side.wait_in_step().await?;
+        if network.validators().is_empty() {
+            side.store_pending().await?;
+        }
+    }
+    let peer = play::side(network).await?.first().clone();
+    let height_min = peer.status_now().await?.height;
+    for _ in 0..ATTEMPTS_MAX {
+        let draft = Draft::create(path.with_file_name(".draft"))?;
+        let contents = copy_state(network, draft.path()).await?;
+        let (tip, height) =
+            last_among(&peer, &stores::verify_stores(network, draft.path())?).await?;
+        if height >= height_min {
+            let chain = &network.description().chain;
+            let era = Some(chain.era).filter(|era| *era > 1);
+            let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
+            About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
+            synod_crash::point("snapshot/drafted");
+            draft.rename(&path)?;
+            return Ok(snapshot);
+        }
+        tokio::time::sleep(POLL).await; // The last block is on its way to the disk.
+    }
+    let what = format!("no node has written block {height_min} to its disk yet; try again");
+    Err(LocalnetError::Check { what })
+}
+
+/// Removes a saved state. Returns it, unless its description is damaged.
+pub async fn remove_snapshot(
+    network: &Network,
+    name: &str,
+) -> Result<Option<Snapshot>, LocalnetError> {
+    let _lock = lock_play(network).await?;
+    revert::complete_return(network)?; // It may need this snapshot.
+    let folder = find_snapshot(network, name)?;
+    let snapshot = About::read(&folder).ok().map(|about| about.snapshot);
+    remove(&folder)?;
+    Ok(snapshot)
+}
+
+/// Checks that this is a devnet.
+pub fn check_play(folder: &Folder) -> Result<(), LocalnetError> {
+    if folder.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
+}
+
+/// The folder of the snapshot with this name.
+fn find_snapshot(network: &Network, name: &str) -> Result<PathBuf, LocalnetError> {
+    let names = snapshot_names(network)?;
+    let path = network.dir().join(FOLDER).join(name);
+    // A file with a snapshot's name is in the way of `save`, so `remove` must find it.
+    if names.iter().any(|known| known == name)
+        || wallets::check_name(name).is_ok() && path.symlink_metadata().is_ok()
+    {
+        return Ok(path);
+    }
+    let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
+}
+
+/// Deletes all snapshots, for a reset.
+pub(super) fn discard_snapshots(folder: &Folder) -> Result<(), LocalnetError> {
+    let dir = folder.dir().join(FOLDER);
+    snapshot_names(folder)?
+        .iter()
+        .try_for_each(|it| folder::discard_snapshot(folder, &dir.join(it)))
+}
+
+pub(super) fn snapshot_names(folder: &Folder) -> Result<Vec<String>, LocalnetError> {
+    let dir = folder.dir().join(FOLDER);
+    let entries = match fs::read_dir(&dir) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(|error| LocalnetError::io(&dir, error))?,
+    };
+    let mut names = Vec::new();
+    for entry in entries {
+        let entry = entry.map_err(|error| LocalnetError::io(&dir, error))?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if entry.path().is_dir() && !name.starts_with('.') {
+            names.push(name);
+        }
+    }
+    names.shared_sort();
+    Ok(names)
+}
+
+/// An empty folder on the file system of the nodes' stores.
+fn draft(folder: &Folder) -> Result<Draft, LocalnetError> {
+    Draft::create(folder.dir().join(".draft"))
+}
+
+/// Whether a node lacks a store only because it has not run since it was added or reset.
+fn has_no_store_yet(network: &Network, index: usize) -> bool {
+    let data = network.data_path(index);
+    !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
+}
+
+/// Copies the stores and the faults of all nodes into a folder, and a genesis with eras.
+async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, LocalnetError> {
+    let mut contents = Contents::default();
+    let mut sources = Vec::new();
+    if network.description().chain.era > 1 {
+        sources.push((network.genesis_path(), GENESIS.to_owned()));
+    }
+    let mut logs = Vec::new();
+    for (index, entry) in network.nodes().iter() {
+        let data = network.data_path(index);
+        let faults = network.faults_path(index);
+        match network.state(index) {
+            PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
+            PeerState::Ready(_) | PeerState::Starting { .. } => {}
+            PeerState::Stopped => contents.stopped.push(entry.name.clone()),
+        }
+        if has_no_store_yet(network, index) {
+            continue;
+        }
+        sources.push((data.join(STORE), store_name(entry)));
+        let copies = log_paths(&folder.join(store_name(entry)));
+        logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
+        sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
+    }
+    while_suspended(network, &network.indices(), || {
+        for (source, name) in &sources {
+            copy_file(source, &folder.join(name))?;
+        }
+        logs.retain(|(log, _)| log.exists());
+        logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
+    })
+    .await?;
+    stores::close_stores(network, folder)?;
+    for (_, name) in sources {
+        let digest = digest_of(&folder.join(&name))?;
+        contents.files.insert(name, digest);
+    }
+    Ok(contents)
+}
+
+/// Waits until no other command makes blocks, moves the time or works on snapshots, and keeps
+/// them from it until the file is dropped. Fails unless this is a devnet.
+pub async fn lock_play(folder: &Folder) -> Result<File, LocalnetError> {
+    check_play(folder)?;
+    let dir = folder.dir().join(FOLDER);
+    files::create_dir(&dir)?;
+    let failed = |error| LocalnetError::io(&dir, error);
+    let file = File::options()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(dir.join(".lock"))
+        .map_err(failed)?;
+    loop {
+        match file.try_lock() {
+            Ok(()) => return Ok(file),
+            Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+            Err(TryLockError::Error(error)) => return Err(failed(error)),
+        }
+    }
+}
+
+/// Runs `work` while none of these nodes writes to its disk.
+async fn while_suspended(
+    network: &Network,
+    indices: &[usize],
+    work: impl FnOnce() -> Result<(), LocalnetError>,
+) -> Result<(), LocalnetError> {
+    let mut indices = indices.to_vec();
+    indices.retain(|index| network.state(*index).is_active());
+    let suspended = Suspended { network: network, indices };
+    network.signal(&suspended.indices, Signal::SIGSTOP)?;
+    faults::wait_paused(network, &suspended.indices).await?;
+    work()
 }
 
 /// Suspended nodes, which go on when this is dropped, whatever happens.

@@ -9,12 +9,12 @@ use std::collections::BTreeMap;
 use synod_consensus::eras::{StoreSummary, Terminal};
 use synod_ledger::BlockId;
 
-use super::SwitchError;
-use super::plan::Plan;
-use super::stores::{StoreAnswer, StoreTask};
-use super::terminal::Stores;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::switch::error::SwitchError;
+use crate::switch::plan::Plan;
+use crate::switch::stores::{self, StoreAnswer, StoreTask};
+use crate::switch::terminal::Stores;
 
 /// What has to be written to stores before the commit.
 #[derive(Default)]
@@ -88,7 +88,9 @@ fn can_download(plan: &Plan, sides: &[Vec<usize>], index: usize, source: usize) 
 impl Copies {
     pub(super) async fn make(&self, network: &Network) -> Result<(), LocalnetError> {
         let on_each = |nodes: &[usize], task: StoreTask| {
-            network.on_stores(nodes, &task).into_iter().try_for_each(|answer| answer.map(drop))
+            stores::on_stores(network, nodes, &task)
+                .into_iter()
+                .try_for_each(|answer| answer.map(drop))
         };
         on_each(&self.new_stores, StoreTask::Create)?;
         synod_crash::point("switch/stores-created");
@@ -97,13 +99,14 @@ impl Copies {
                 let mut rest = &blocks[..];
                 while !rest.is_empty() {
                     let wanted = rest.iter().copied().take(BATCH_BLOCKS_MAX).collect();
-                    let batch = match network.on_store(*source, &StoreTask::ReadBlocks(wanted))? {
-                        StoreAnswer::Blocks(batch) if !batch.is_empty() => batch,
-                        _ => {
-                            let node = network.nodes()[receivers[0]].name.clone();
-                            return Err(SwitchError::Pruned { node }.into());
-                        }
-                    };
+                    let batch =
+                        match stores::on_store(network, *source, &StoreTask::ReadBlocks(wanted))? {
+                            StoreAnswer::Blocks(batch) if !batch.is_empty() => batch,
+                            _ => {
+                                let node = network.nodes()[receivers[0]].name.clone();
+                                return Err(SwitchError::Pruned { node }.into());
+                            }
+                        };
                     rest = rest.get(batch.len()..).unwrap_or_default();
                     on_each(receivers, StoreTask::AddBlocks(batch))?;
                     tokio::task::yield_now().await;
@@ -167,7 +170,7 @@ impl Sources<'_> {
         if let Some(known) = self.has_body.get(&(index, block)) {
             return Ok(*known);
         }
-        let answer = self.network.on_store(index, &StoreTask::HasBody(block))?;
+        let answer = stores::on_store(&self.network, index, &StoreTask::HasBody(block))?;
         let has_body = matches!(answer, StoreAnswer::HasBody(true));
         self.has_body.insert((index, block), has_body);
         Ok(has_body)

@@ -10,9 +10,9 @@ use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
 use synod_ledger::Height;
 use synod_machine::Time;
 
-use super::plan::Plan;
 use crate::control::episode::now_unix_ms;
 use crate::description::Nodes;
+use crate::switch::plan::Plan;
 
 /// The nodes that go on after a switch, and for whose clocks a terminal block is in the future.
 pub(super) struct Objection {

@@ -3,10 +3,10 @@
 use synod_consensus::engine::Makers;
 use synod_ledger::Address;
 
-use super::SwitchError;
-use super::plan::Plan;
 use crate::liveness::{self, Outlook, Stall};
 use crate::quorum::NextBlock;
+use crate::switch::error::SwitchError;
+use crate::switch::plan::Plan;
 
 impl Plan {
     /// The validators of the new era, or the nodes with a hash rate or a stake.

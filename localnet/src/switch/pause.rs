@@ -8,13 +8,19 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use synod_ledger::{Height, VersionedGenesis};
 
-use super::plan::Plan;
-use super::stores::NodeState;
-use super::{SwitchError, Switched};
+use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeLock, Network, POLL, PeerState, STOP_GRACE, StaleNode};
+use crate::nodes::network::{
+    self, ChangeLock, Network, POLL, PeerState, STOP_GRACE, StaleNode, change, inspect, reconfigure,
+};
+use crate::nodes::{connectivity, lifecycle};
 use crate::setup::create::save_genesis;
 use crate::setup::lock::NetworkLock;
+use crate::setup::snapshots;
+use crate::switch::Switched;
+use crate::switch::error::SwitchError;
+use crate::switch::plan::Plan;
+use crate::switch::stores::NodeState;
 
 /// A network whose nodes are stopped for a while. If this is dropped, they are started.
 pub(super) struct Pause<'a> {
@@ -66,7 +72,7 @@ impl<'a> Pause<'a> {
     ) -> Result<Vec<StaleNode>, LocalnetError> {
         self.check_stopped()?;
         save_genesis(&lock.staging()?, genesis)?;
-        let committed = self.network.commit(lock, plan.new.clone()).await;
+        let committed = change::commit(&mut self.network, lock, plan.new.clone()).await;
         let is_new = self.network.description().chain.era == plan.new.chain.era;
         if is_new || self.network.has_pending_change() {
             // A node that has not got all new files would go on in the old era.
@@ -87,13 +93,13 @@ impl<'a> Pause<'a> {
     /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
     pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<usize>, LocalnetError> {
         let started = self.to_start.clone();
-        self.network.wait_for_ports(&started).await;
+        reconfigure::wait_for_ports(&self.network, &started).await;
         self.start()?;
-        self.network.wait_ready(&started, limit, |_| {}).await?;
+        network::wait_ready(&mut self.network, &started, limit, |_| {}).await?;
         while let Some(&index) = self.to_pause.last() {
-            self.network.start_to_pause(index)?;
-            self.network.wait_ready(&[index], limit, |_| {}).await?;
-            self.network.pause(&[index]).await?;
+            snapshots::start_to_pause(&mut self.network, index)?;
+            network::wait_ready(&mut self.network, &[index], limit, |_| {}).await?;
+            faults::pause(&self.network, &[index]).await?;
             self.to_pause.pop();
         }
         Ok(started)
@@ -119,11 +125,17 @@ impl<'a> Pause<'a> {
             }
             // A light client gets no headers from the stores, so it stays behind if it is cut off.
             let has_cuts = states().any(|node| !node.folder.faults.cut.is_empty());
-            network.wait_connected(if has_cuts { &full } else { &started }, limit, |_| {}).await
+            connectivity::wait_connected(
+                network,
+                if has_cuts { &full } else { &started },
+                limit,
+                |_| {},
+            )
+            .await
         };
         tokio::select! {
             entered = entering => Ok(entered.err().map(|error| error.to_string())),
-            stopped = network.wait_any_stopped(&started) => Err(network.stopped_error(stopped)),
+            stopped = lifecycle::wait_any_stopped(network, &started) => Err(inspect::stopped_error(network, stopped)),
         }
     }
 
@@ -151,7 +163,7 @@ impl<'a> Pause<'a> {
         self.folders.clear();
         let mut result = Ok(());
         for index in mem::take(&mut self.to_start) {
-            match self.network.start(index, self.network.is_attached) {
+            match self.network.start(index, self.network.is_attached()) {
                 // Another command has waited for the lock of its folder.
                 Err(LocalnetError::Running { .. }) => {}
                 started => result = result.and(started),
@@ -169,12 +181,12 @@ impl Drop for Pause<'_> {
             while !self.network.has_ended(index) && Instant::now() < deadline {
                 std::thread::sleep(POLL);
             }
-            let _ = self.network.kill_own(index);
+            let _ = change::kill_own(&mut self.network, index);
         }
         let _ = self.start();
         for index in mem::take(&mut self.to_pause) {
             if self.network.state(index).pid().is_none() {
-                let _ = self.network.start_to_pause(index);
+                let _ = snapshots::start_to_pause(&mut self.network, index);
             }
             let _ = self.network.signal(&[index], Signal::SIGSTOP);
         }

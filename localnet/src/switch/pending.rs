@@ -21,15 +21,16 @@ use synod_node::store::{Store, StoreError, StoreIdentity, wait_unlocked};
 use synod_peer::Record;
 use synod_text::counted;
 
-use super::plan::Plan;
-use super::stores::{StoreAnswer, StoreTask};
 use crate::control::faults;
 use crate::error::LocalnetError;
+use crate::nodes::folder::Folder;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::reach::{self, ReachablePeer};
 use crate::pay::resubmit::submit;
 use crate::setup::create::STORE;
 use crate::setup::files;
+use crate::switch::plan::Plan;
+use crate::switch::stores::{self, StoreAnswer, StoreTask};
 
 /// What is left to do for pending transactions once the new era runs.
 pub(super) struct Pending {
@@ -94,7 +95,7 @@ impl Pending {
             }
             let Some(heir) = find_heir(plan, index) else { continue };
             // A store that cannot be read has its warning already.
-            let answer = network.on_store(index, &StoreTask::ReadTransactions);
+            let answer = stores::on_store(network, index, &StoreTask::ReadTransactions);
             let Ok(StoreAnswer::Transactions(texts)) = answer else { continue };
             let txs = texts.iter().flat_map(|text| decode(text)).collect();
             if let Err(error) = within(limit, give(network, heir, txs)).await {
@@ -115,21 +116,19 @@ impl Pending {
     }
 }
 
-impl Network {
-    /// The transactions that a stopped node of this machine has acknowledged, in hexadecimal.
-    pub(super) fn stored_transactions(
-        &self,
-        index: usize,
-        owner: &StoreIdentity,
-    ) -> Result<Vec<String>, StoreError> {
-        let path = self.data_path(index).join(STORE);
-        let records = wait_unlocked(|| Store::preview(&path, owner))?.hot_of_peer()?;
-        let texts = records.iter().filter_map(|(_, record)| match record {
-            Record::Replica(ReplicaRecord::Payment(tx)) => Some(hex::encode(&wire::encode(tx))),
-            _ => None,
-        });
-        Ok(texts.collect())
-    }
+/// The transactions that a stopped node of this machine has acknowledged, in hexadecimal.
+pub(super) fn stored_transactions(
+    folder: &Folder,
+    index: usize,
+    owner: &StoreIdentity,
+) -> Result<Vec<String>, StoreError> {
+    let path = folder.data_path(index).join(STORE);
+    let records = wait_unlocked(|| Store::preview(&path, owner))?.hot_of_peer()?;
+    let texts = records.iter().filter_map(|(_, record)| match record {
+        Record::Replica(ReplicaRecord::Payment(tx)) => Some(hex::encode(&wire::encode(tx))),
+        _ => None,
+    });
+    Ok(texts.collect())
 }
 
 /// The file that keeps [`Pending::unstored`] for the next try, because a refused switch restarts
@@ -176,7 +175,7 @@ async fn list_mempool(
     network: &Network,
     index: usize,
 ) -> Result<(ReachablePeer, Listing), LocalnetError> {
-    let peer = network.reach(index).await?;
+    let peer = reach::reach(network, index).await?;
     let mut entries = Vec::new();
     let mut sizes = BTreeSet::new();
     loop {
@@ -242,7 +241,7 @@ async fn give(network: &Network, heir: usize, txs: Vec<Tx>) -> Result<(), Localn
     if txs.is_empty() {
         return Ok(());
     }
-    let peer = network.reach(heir).await?;
+    let peer = reach::reach(network, heir).await?;
     let has_lost = |it: &ApiError| it.is(ErrorCode::TxConflict) || it.is(ErrorCode::TxMissingCoin);
     let mut refused = submit(&peer, txs).await?;
     refused.retain(|(_, error)| !has_lost(error));

@@ -16,17 +16,18 @@ use synod_scenario::config::{
 };
 use synod_sim::model::Span;
 
-use super::request::{STAKES, invalid};
-use super::stores::NodeState;
-use super::terminal::Stores;
-use super::{SwitchError, SwitchRequest, ValidatorChange};
 use crate::control::episode::now_unix_ms;
 use crate::description::{ChainDescription, Description, MINER_PREFIX, scenario_lottery};
 use crate::error::LocalnetError;
-use crate::machines::check_engine_travels;
-use crate::nodes::network::Network;
+use crate::machines::{self, check_engine_travels};
+use crate::nodes::network::{self, Network, reconfigure};
 use crate::setup::create::{check_route, founder};
 use crate::setup::settings::Consensus;
+use crate::setup::snapshots;
+use crate::switch::error::SwitchError;
+use crate::switch::request::{STAKES, SwitchRequest, ValidatorChange, invalid};
+use crate::switch::stores::{self, NodeState};
+use crate::switch::terminal::Stores;
 
 /// A request that has passed all checks for which no node must stop.
 pub(super) struct Plan {
@@ -62,8 +63,8 @@ impl Plan {
         mut base: Description,
         request: &SwitchRequest,
     ) -> Result<Self, LocalnetError> {
-        network.check_machines_answer()?;
-        network.check_configs(&base.nodes.indices())?;
+        machines::check_machines_answer(network)?;
+        network::check_configs(network, &base.nodes.indices())?;
         let old = network.chain()?;
         let engine = request.engine(base.chain.consensus)?;
         if network.spans_machines() {
@@ -89,7 +90,7 @@ impl Plan {
         check_route(&genesis, new.chain.payments)
             .map_err(|error| invalid(format!("{error}; add `--payments batches`")))?;
 
-        let nodes = network.node_states();
+        let nodes = stores::node_states(network);
         let is_running = nodes.values().any(NodeState::has_process);
         if is_running && base.check_protocol().is_err() {
             return Err(SwitchError::ProtocolChanged { name: old.about().name }.into());
@@ -114,7 +115,7 @@ impl Plan {
         plan.set_adversaries(network, request)?;
         plan.set_minters()?;
         plan.new.check()?;
-        plan.configs = network.configs_after(&plan.new)?;
+        plan.configs = reconfigure::configs_after(network, &plan.new)?;
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
@@ -299,7 +300,7 @@ fn context(
 ) -> Result<SwitchContext, LocalnetError> {
     let mut founders = Founders::simulated(&ChainConfig::default(), 0);
     for (index, node) in base.nodes.ever() {
-        network.public_key(index)?;
+        snapshots::public_key(network, index)?;
         founders.nodes.push(founder(node));
     }
     founders.stake_prefix = MINER_PREFIX;

@@ -10,12 +10,13 @@ use synod_scenario::config::{Coins, Switch};
 use synod_sim::model::Span;
 use synod_text::counted;
 
-use super::EraValidator;
-use crate::control::faults::selection;
+use crate::control::faults::{self, selection};
 use crate::description::{Description, check_block_time, peer_name, scenario_lottery};
 use crate::error::LocalnetError;
+use crate::membership::set;
 use crate::nodes::network::{Network, PeerState};
 use crate::setup::settings::Consensus;
+use crate::switch::EraValidator;
 
 /// What changes with a new era. What it leaves out stays as it is.
 #[derive(Clone, Debug)]
@@ -104,7 +105,8 @@ impl SwitchRequest {
     pub(super) fn order_warning(&self, network: &Network) -> Option<String> {
         let ValidatorChange::List(list) = &self.validators else { return None };
         self.params.get(STAKES)?;
-        let listed = list.split(',').filter_map(|name| network.parse_peers(name).ok()).flatten();
+        let listed =
+            list.split(',').filter_map(|name| faults::parse_peers(network, name).ok()).flatten();
         let mut listed = Vec::from_iter(listed);
         if listed.is_sorted() {
             return None;
@@ -257,7 +259,7 @@ impl ValidatorChange {
                         usable.retain(|it| matches!(network.state(*it), PeerState::Ready(_)));
                     }
                     usable.retain(|index| !named.contains(index));
-                    &format!("to let others vote, run {}", network.commands_to_go_on_with(&usable))
+                    &format!("to let others vote, run {}", commands_to_go_on_with(network, &usable))
                 }
                 _ => &match add_command(min.saturating_sub(network.nodes().full().len())) {
                     Some(add) => format!("run {add}, and then switch with `--validators {min}`"),
@@ -300,35 +302,31 @@ impl ValidatorChange {
                 ))),
             },
             Self::Add { nodes, .. } | Self::List(nodes) | Self::Remove(nodes) => {
-                network.full_nodes_in(nodes)
+                set::full_nodes_in(network, nodes)
             }
         }
     }
 }
 
-impl Network {
-    /// The commands after which all validators are among the `usable` nodes, or are new. They make
-    /// one switch, because a step on the way could lack a quorum or have too few validators.
-    pub(crate) fn commands_to_go_on_with(&self, usable: &[usize]) -> String {
-        let nodes = self.nodes();
-        let min = self.description().chain.consensus.validators_min();
-        let (mut next, leaving): (Vec<_>, Vec<_>) =
-            self.validators().nodes().into_iter().partition(|index| usable.contains(index));
-        if next.len() >= min {
-            return format!("`synod validator remove {}`", nodes.list(&leaving));
-        }
-        let is_spare =
-            |index: &usize| usable.contains(index) && !self.validators().contains(*index);
-        next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
-        let missing = min - next.len();
-        let present = next.iter().map(|index| nodes[*index].name.clone());
-        let names =
-            Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
-        let switch = format!("`synod switch --validators {}`", names.join(","));
-        match add_command(missing) {
-            None => switch,
-            Some(add) => format!("{add} and then {switch}"),
-        }
+/// The commands after which all validators are among the `usable` nodes, or are new. They make
+/// one switch, because a step on the way could lack a quorum or have too few validators.
+pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[usize]) -> String {
+    let nodes = network.nodes();
+    let min = network.description().chain.consensus.validators_min();
+    let (mut next, leaving): (Vec<_>, Vec<_>) =
+        network.validators().nodes().into_iter().partition(|index| usable.contains(index));
+    if next.len() >= min {
+        return format!("`synod validator remove {}`", nodes.list(&leaving));
+    }
+    let is_spare = |index: &usize| usable.contains(index) && !network.validators().contains(*index);
+    next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
+    let missing = min - next.len();
+    let present = next.iter().map(|index| nodes[*index].name.clone());
+    let names = Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
+    let switch = format!("`synod switch --validators {}`", names.join(","));
+    match add_command(missing) {
+        None => switch,
+        Some(add) => format!("{add} and then {switch}"),
     }
 }
 

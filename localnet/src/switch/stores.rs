@@ -14,9 +14,12 @@ use synod_parallel::ParallelMap;
 
 use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::machines::Request;
+use crate::machines::{self, Request};
+use crate::nodes::folder::Folder;
 use crate::nodes::network::{Network, PeerState};
 use crate::setup::create::{IDENTITY_FILE, STORE};
+use crate::setup::{reset, snapshots};
+use crate::switch::pending;
 
 /// An operation on a data folder, in the era that ends. Except for `Inspect`, its node is stopped.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -47,7 +50,7 @@ pub(crate) enum StoreTask {
 pub(crate) enum StoreAnswer {
     Blocks(BlockBatch),
     Done,
-    Folder(Box<Folder>),
+    Folder(Box<DataFolder>),
     HasBody(bool),
     /// `None` if the blocks for that were pruned.
     Stakes(Option<Vec<(Address, Amount)>>),
@@ -59,7 +62,7 @@ pub(crate) enum StoreAnswer {
 
 /// What the files beside a store tell.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Folder {
+pub(crate) struct DataFolder {
     pub(super) faults: Faults,
     /// Whether the node has the key of the wallet for which it mines.
     pub(super) has_stake_key: bool,
@@ -70,7 +73,7 @@ pub(crate) struct Folder {
 /// A node before a switch.
 pub(crate) struct NodeState {
     process: PeerState,
-    pub(super) folder: Folder,
+    pub(super) folder: DataFolder,
     /// Whether it keeps the rules of the chain. It may still sabotage overlays.
     pub(super) is_honest: bool,
 }
@@ -98,94 +101,93 @@ impl NodeState {
     }
 }
 
-impl Network {
-    /// Does a task wherever the node's folder is.
-    pub(super) fn on_store(
-        &self,
-        index: usize,
-        task: &StoreTask,
-    ) -> Result<StoreAnswer, LocalnetError> {
-        self.unpack_returned(index)?;
-        match self.holder_of(index) {
-            Some(machine) => self.machines.ask(machine, &Request::Store(index, task.clone())),
-            None => self.do_store_task(index, task),
+/// Does a task wherever the node's folder is.
+pub(super) fn on_store(
+    network: &Network,
+    index: usize,
+    task: &StoreTask,
+) -> Result<StoreAnswer, LocalnetError> {
+    machines::unpack_returned(network, index)?;
+    match machines::holder_of(network, index) {
+        Some(machine) => network.machines().ask(machine, &Request::Store(index, task.clone())),
+        None => do_store_task(network, index, task),
+    }
+}
+
+/// Does a task for several nodes at the same time. The answers are in their order.
+pub(super) fn on_stores(
+    network: &Network,
+    indices: &[usize],
+    task: &StoreTask,
+) -> Vec<Result<StoreAnswer, LocalnetError>> {
+    let mut answers = Vec::new();
+    _ = ParallelMap::new(indices.len().min(OPEN_STORES_MAX)).run(
+        indices.iter(),
+        |index, _| Some(on_store(network, *index, task)),
+        |answer| {
+            answers.extend(answer);
+            ControlFlow::Continue(())
+        },
+    );
+    answers
+}
+
+/// Does a task in a folder of this machine.
+pub(crate) fn do_store_task(
+    folder: &Folder,
+    index: usize,
+    task: &StoreTask,
+) -> Result<StoreAnswer, LocalnetError> {
+    let data = folder.data_path(index);
+    let store = || -> Result<_, LocalnetError> {
+        reset::discard_old_store(folder, index)?;
+        Ok(StoppedStore::new(&data, folder.chain()?, snapshots::public_key(folder, index)?))
+    };
+    let answer = match task {
+        StoreTask::AddBlocks(batch) => store()?.add_blocks(batch).map(|()| StoreAnswer::Done),
+        StoreTask::Create => store()?.create().map(|()| StoreAnswer::Done),
+        StoreTask::HasBody(id) => store()?.has_body(id).map(StoreAnswer::HasBody),
+        StoreTask::Inspect => Ok(StoreAnswer::Folder(Box::new(inspect_folder(folder, index)))),
+        StoreTask::ReadBlocks(ids) => store()?.read_blocks(ids).map(StoreAnswer::Blocks),
+        StoreTask::ReadTransactions => {
+            let owner = StoreIdentity::new(
+                folder.chain()?.genesis(),
+                snapshots::public_key(folder, index)?,
+            );
+            pending::stored_transactions(folder, index, &owner).map(StoreAnswer::Transactions)
         }
-    }
-
-    /// Does a task for several nodes at the same time. The answers are in their order.
-    pub(super) fn on_stores(
-        &self,
-        indices: &[usize],
-        task: &StoreTask,
-    ) -> Vec<Result<StoreAnswer, LocalnetError>> {
-        let mut answers = Vec::new();
-        _ = ParallelMap::new(indices.len().min(OPEN_STORES_MAX)).run(
-            indices.iter(),
-            |index, _| Some(self.on_store(*index, task)),
-            |answer| {
-                answers.extend(answer);
-                ControlFlow::Continue(())
-            },
-        );
-        answers
-    }
-
-    /// Does a task in a folder of this machine.
-    pub(crate) fn do_store_task(
-        &self,
-        index: usize,
-        task: &StoreTask,
-    ) -> Result<StoreAnswer, LocalnetError> {
-        let data = self.data_path(index);
-        let store = || -> Result<_, LocalnetError> {
-            self.discard_old_store(index)?;
-            Ok(StoppedStore::new(&data, self.chain()?, self.public_key(index)?))
-        };
-        let answer = match task {
-            StoreTask::AddBlocks(batch) => store()?.add_blocks(batch).map(|()| StoreAnswer::Done),
-            StoreTask::Create => store()?.create().map(|()| StoreAnswer::Done),
-            StoreTask::HasBody(id) => store()?.has_body(id).map(StoreAnswer::HasBody),
-            StoreTask::Inspect => Ok(StoreAnswer::Folder(Box::new(self.inspect_folder(index)))),
-            StoreTask::ReadBlocks(ids) => store()?.read_blocks(ids).map(StoreAnswer::Blocks),
-            StoreTask::ReadTransactions => {
-                let owner = StoreIdentity::new(self.chain()?.genesis(), self.public_key(index)?);
-                self.stored_transactions(index, &owner).map(StoreAnswer::Transactions)
-            }
-            StoreTask::Stakes(id) => store()?.stakes_after(*id).map(StoreAnswer::Stakes),
-            StoreTask::Summary => {
-                let summary = store()?.summary(self.nodes()[index].light);
-                summary.map(|summary| StoreAnswer::Summary(summary.map(Box::new)))
-            }
-            StoreTask::TxIds(blocks) => store()?.tx_ids(blocks).map(StoreAnswer::TxIds),
-        };
-        answer.map_err(|error| LocalnetError::io(&data.join(STORE), std::io::Error::other(error)))
-    }
-
-    /// The state of each node. A folder that is out of reach is reported when its store is read.
-    pub(crate) fn node_states(&self) -> BTreeMap<usize, NodeState> {
-        let indices = self.indices();
-        let mut states = BTreeMap::new();
-        for (&index, answer) in indices.iter().zip(self.on_stores(&indices, &StoreTask::Inspect)) {
-            let folder =
-                if let Ok(StoreAnswer::Folder(it)) = answer { *it } else { Folder::default() };
-            let behaviours = self.nodes()[index].adversary.iter().chain(&folder.faults.behaviour);
-            let is_honest = behaviours.into_iter().all(|it| HARMLESS.contains(&it.as_str()));
-            states.insert(index, NodeState { process: self.state(index), folder, is_honest });
+        StoreTask::Stakes(id) => store()?.stakes_after(*id).map(StoreAnswer::Stakes),
+        StoreTask::Summary => {
+            let summary = store()?.summary(folder.nodes()[index].light);
+            summary.map(|summary| StoreAnswer::Summary(summary.map(Box::new)))
         }
-        states
-    }
+        StoreTask::TxIds(blocks) => store()?.tx_ids(blocks).map(StoreAnswer::TxIds),
+    };
+    answer.map_err(|error| LocalnetError::io(&data.join(STORE), std::io::Error::other(error)))
+}
 
-    fn inspect_folder(&self, index: usize) -> Folder {
-        let data = self.data_path(index);
-        let key = data.join(IDENTITY_FILE);
-        Folder {
-            // A node whose file is damaged starts without faults.
-            faults: faults::read(&self.faults_path(index)).unwrap_or_default(),
-            has_stake_key: data.join(stake_key::file_name(&self.nodes()[index].miner)).exists(),
-            has_lost_store: !data.join(STORE).exists()
-                && key.exists()
-                && !Identity::is_unused(&key),
-        }
+/// The state of each node. A folder that is out of reach is reported when its store is read.
+pub(crate) fn node_states(network: &Network) -> BTreeMap<usize, NodeState> {
+    let indices = network.indices();
+    let mut states = BTreeMap::new();
+    for (&index, answer) in indices.iter().zip(on_stores(network, &indices, &StoreTask::Inspect)) {
+        let folder =
+            if let Ok(StoreAnswer::Folder(it)) = answer { *it } else { DataFolder::default() };
+        let behaviours = network.nodes()[index].adversary.iter().chain(&folder.faults.behaviour);
+        let is_honest = behaviours.into_iter().all(|it| HARMLESS.contains(&it.as_str()));
+        states.insert(index, NodeState { process: network.state(index), folder, is_honest });
+    }
+    states
+}
+
+fn inspect_folder(folder: &Folder, index: usize) -> DataFolder {
+    let data = folder.data_path(index);
+    let key = data.join(IDENTITY_FILE);
+    DataFolder {
+        // A node whose file is damaged starts without faults.
+        faults: faults::read(&folder.faults_path(index)).unwrap_or_default(),
+        has_stake_key: data.join(stake_key::file_name(&folder.nodes()[index].miner)).exists(),
+        has_lost_store: !data.join(STORE).exists() && key.exists() && !Identity::is_unused(&key),
     }
 }
 

@@ -9,13 +9,13 @@ use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
-use super::SwitchError;
-use super::future::Objection;
-use super::plan::Plan;
-use super::stores::{StoreAnswer, StoreTask};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::quorum;
+use crate::switch::error::SwitchError;
+use crate::switch::future::Objection;
+use crate::switch::plan::Plan;
+use crate::switch::stores::{self, StoreAnswer, StoreTask};
 
 /// The stores of all nodes.
 #[derive(Default)]
@@ -40,7 +40,8 @@ impl Stores {
             network.indices().into_iter().partition(|index| plan.nodes[index].is_honest);
         indices.extend(byzantine);
         let mut stores = Self::default();
-        for (&index, answer) in indices.iter().zip(network.on_stores(&indices, &StoreTask::Summary))
+        for (&index, answer) in
+            indices.iter().zip(stores::on_stores(network, &indices, &StoreTask::Summary))
         {
             let node = &network.nodes()[index];
             let summary = match answer {
@@ -141,11 +142,14 @@ impl Stores {
     ) -> Result<Vec<(Address, Amount)>, LocalnetError> {
         let mut failure = None;
         for index in terminal.holders.iter().map(|holder| self.nodes[*holder]) {
-            failure = Some(match network.on_store(index, &StoreTask::Stakes(terminal.id)) {
-                Ok(StoreAnswer::Stakes(Some(stakes))) => return Ok(stakes),
-                Ok(_) => SwitchError::Pruned { node: network.nodes()[index].name.clone() }.into(),
-                Err(error) => error,
-            });
+            failure =
+                Some(match stores::on_store(network, index, &StoreTask::Stakes(terminal.id)) {
+                    Ok(StoreAnswer::Stakes(Some(stakes))) => return Ok(stakes),
+                    Ok(_) => {
+                        SwitchError::Pruned { node: network.nodes()[index].name.clone() }.into()
+                    }
+                    Err(error) => error,
+                });
         }
         if let Some(error) = failure {
             return Err(error);

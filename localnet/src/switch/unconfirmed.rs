@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use synod_consensus::eras::Terminal;
 use synod_ledger::{BlockId, Height, TxId};
 
-use super::stores::{StoreAnswer, StoreTask};
-use super::terminal::Stores;
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::switch::stores::{self, StoreAnswer, StoreTask};
+use crate::switch::terminal::Stores;
 
 /// The transactions of the dropped blocks that are in no block which stays.
 pub(super) fn find(
@@ -43,7 +43,9 @@ fn transactions_in(
         if wanted.is_empty() {
             continue;
         }
-        if let StoreAnswer::TxIds(lists) = network.on_store(index, &StoreTask::TxIds(wanted))? {
+        if let StoreAnswer::TxIds(lists) =
+            stores::on_store(network, index, &StoreTask::TxIds(wanted))?
+        {
             for (block, ids) in lists {
                 blocks.remove(&block);
                 transactions.extend(ids);

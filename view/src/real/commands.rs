@@ -11,6 +11,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
 use synod_experiment::protocols;
+use synod_localnet::control::episode;
 use synod_localnet::setup::behaviours;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
@@ -67,7 +68,7 @@ impl RealNetwork {
         let action = actions_text(&command.actions(Span::from_millis(time_ms as u64)));
         let note = || {
             // A button must not wait for nodes, which it may just have paused.
-            let scenario = self.network().export_from_files().ok().map(|it| it.to_toml());
+            let scenario = episode::export_from_files(&self.network()).ok().map(|it| it.to_toml());
             let (text, line, action) = (text.clone(), line.clone(), action.clone());
             Note::Command { text, line, action, scenario }
         };
@@ -92,8 +93,7 @@ impl RealNetwork {
 
     /// What `synod scenario export` writes.
     pub(crate) async fn scenario(&self) -> Result<String, String> {
-        self.network()
-            .export()
+        episode::export(&self.network())
             .await
             .map(|export| export.to_toml())
             .map_err(|error| error.to_string())

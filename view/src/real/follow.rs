@@ -9,7 +9,8 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, journal_path, running_attacker};
-use synod_localnet::nodes::network::PeerState;
+use synod_localnet::machines;
+use synod_localnet::nodes::network::{self, PeerState};
 use synod_localnet::search::overlays::table_entries;
 use synod_node::api::client::Client;
 use synod_node::api::types::OverlaysInfo;
@@ -94,7 +95,8 @@ impl RealNetwork {
         self.note(&Note::Watch { node });
         let network = self.network();
         self.check_protocol(&network);
-        let ahead_ms = self.numbering.index(node).map_or(0.0, |it| network.clock_ahead_ms(it));
+        let ahead_ms =
+            self.numbering.index(node).map_or(0.0, |it| machines::clock_ahead_ms(&network, it));
         let has_timers = network.nodes().count() <= TIMED_NODES_MAX;
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
             let time_ms = self.since_origin(time_ms - ahead_ms);
@@ -170,7 +172,7 @@ impl RealNetwork {
                     PeerState::Paused { .. } => "paused",
                     PeerState::Ready(_) => "running",
                     _ if states.get(&index) == Some(&"stopped") => continue,
-                    _ if network.is_down(index) => "stopped",
+                    _ if network::is_down(&network, index) => "stopped",
                     PeerState::Starting { .. } | PeerState::Stopped => continue,
                 };
                 if states.insert(index, state) != Some(state) {

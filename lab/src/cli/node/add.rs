@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_localnet::membership::add::{CatchUp, NewNodes};
+use synod_localnet::inspect::status;
+use synod_localnet::membership::add::{self, CatchUp, NewNodes};
 use synod_localnet::nodes::network::Network;
-use synod_localnet::search::census::MovedRecords;
+use synod_localnet::search::census::{self, MovedRecords};
+use synod_localnet::search::overlays;
 use synod_localnet::setup::settings::NODES_MAX;
 use synod_node::config::parse_hash_rate;
 use synod_text::list;
@@ -98,11 +100,11 @@ async fn add(
     request: &NewNodes,
     limit: Duration,
 ) -> Result<AddReport, CommandError> {
-    violation::warn(network.status().await.fork().as_ref());
+    violation::warn(status::status(network).await.fork().as_ref());
     let step = if network.is_changing() { "waiting for another command" } else { "starting" };
     let spinner = context.shell.spinner(step);
-    let before = network.record_census().await;
-    let addition = network.add_nodes(request, limit).await?;
+    let before = census::record_census(network).await;
+    let addition = add::add_nodes(network, request, limit).await?;
     spinner.finish_and_clear();
     warn_once(addition.stale.iter().map(ToString::to_string));
 
@@ -111,13 +113,13 @@ async fn add(
         bar.set_length(goal.0);
         bar.set_position(height.0);
     };
-    let heights = network.wait_caught_up(&addition, limit, show).await?;
+    let heights = add::wait_caught_up(network, &addition, limit, show).await?;
     bar.finish_and_clear();
     if addition.is_running() {
         let spinner = context.shell.spinner("the overlays are forming");
         // Another command may have added or removed nodes meanwhile.
         network.refresh();
-        let lacking = network.settle_overlays(limit).await;
+        let lacking = overlays::settle_overlays(network, limit).await;
         spinner.finish_and_clear();
         warn_unformed(&lacking);
     }
@@ -127,7 +129,7 @@ async fn add(
         node.height = Some(height.0);
     }
     let side = addition.side.as_ref().map(|side| names(network, side));
-    let moved_records = network.record_census().await.moved_since(&before);
+    let moved_records = census::record_census(network).await.moved_since(&before);
     Ok(AddReport { added, side, running: addition.is_running(), moved_records })
 }
 

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
-use synod_localnet::membership::remove::{IdleStake, Removal, RemoveRequest};
+use synod_localnet::membership::remove::{self, IdleStake, Removal, RemoveRequest};
 use synod_localnet::nodes::network::Network;
+use synod_localnet::search::{census, overlays};
 use synod_text::{counted, escape, percent};
 
 use super::report::moved_line;
@@ -47,8 +48,8 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
     let step = if network.is_changing() { "waiting for another command" } else { "checking" };
     let spinner = context.shell.spinner(step);
     let show = |step| spinner.set_message(step);
-    let before = unless_interrupted(async { Ok(network.record_census().await) }).await?;
-    let handover = network.hand_over(&request, &show);
+    let before = unless_interrupted(async { Ok(census::record_census(&network).await) }).await?;
+    let handover = remove::hand_over(&mut network, &request, &show);
     let handover = unless_interrupted(async { Ok(handover.await?) }).await?;
     // A signal does not interrupt this short step, which would leave the nodes stopped.
     spinner.set_message("stopping");
@@ -60,8 +61,8 @@ pub(super) async fn run(context: &Context, args: RemoveArgs) -> Result<(), Comma
             if removal.switch.is_some() {
                 up::wait_for_leader(&network, limit).await;
             }
-            let lacking = network.settle_overlays(limit).await;
-            removal.moved_records = network.record_census().await.moved_since(&before);
+            let lacking = overlays::settle_overlays(&network, limit).await;
+            removal.moved_records = census::record_census(&network).await.moved_since(&before);
             Ok(lacking)
         });
         let lacking = settling.await.unwrap_or_default();

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use synod_localnet::LocalnetError;
-use synod_localnet::membership::set::NodeChange;
+use synod_localnet::membership::set::{self, NodeChange};
 use synod_localnet::nodes::network::Network;
 use synod_localnet::setup::miner::Miner;
 use synod_node::config::{load_genesis, parse_hash_rate};
@@ -58,7 +58,8 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
     let step = if network.is_changing() { "waiting for another command" } else { "changing" };
     let spinner = context.shell.spinner(step);
     let nodes = args.nodes.join(",");
-    let setting = async { Ok(network.set_nodes(&nodes, &change, RESTART_TIMEOUT).await?) };
+    let setting =
+        async { Ok(set::set_nodes(&mut network, &nodes, &change, RESTART_TIMEOUT).await?) };
     let changed = unless_interrupted(setting).await?;
     if !changed.restarted.is_empty() {
         let waiting = async {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_experiment::timeline::Timeline;
+use synod_localnet::setup::settings::Gossip;
 use synod_scenario::checked_run::{
     CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
 };
@@ -33,7 +34,6 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, write_remark};
 use crate::units::{format_count, format_duration};
-use synod_localnet::setup::settings::Gossip;
 
 /// `synod sim run`.
 #[derive(Debug, Args)]

@@ -5,9 +5,11 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use synod_localnet::LocalnetError;
 use synod_localnet::machines::{Deadline, Placement};
-use synod_localnet::nodes::lifecycle::StartProgress;
+use synod_localnet::nodes::lifecycle::{self, StartProgress};
 use synod_localnet::nodes::network::Network;
-use synod_localnet::scenario::{RealScenario, first_peers};
+use synod_localnet::nodes::{self, connectivity};
+use synod_localnet::scenario::{self, RealScenario, first_peers};
+use synod_localnet::search::overlays;
 
 use super::UpArgs;
 use crate::cli::context::Context;
@@ -34,24 +36,30 @@ pub(super) async fn start(
     }
     let bar = context.shell.spinner("starting");
     let deadline = Deadline::new(args.timeout, stop_flag());
-    let uncollected = network
-        .place(placement, &args.machines.abandon, &deadline, &|text| bar.set_message(text))?;
+    let uncollected = synod_localnet::machines::place(
+        network,
+        placement,
+        &args.machines.abandon,
+        &deadline,
+        &|text| bar.set_message(text),
+    )?;
     bar.suspend(|| machines::warn_of(&uncollected));
     let total = network.nodes().count();
     let show = |progress| bar.set_message(progress_text(progress, total));
     let peers = real_scenario.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
-    let peers = network.without(&peers, &uncollected);
-    let damage = match network.start_peers(&peers, !args.detach, args.timeout, show).await {
-        Ok(()) => None,
-        Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
-        Err(error) => return Err(error),
-    };
+    let peers = synod_localnet::machines::without(network, &peers, &uncollected);
+    let damage =
+        match lifecycle::start_peers(network, &peers, !args.detach, args.timeout, show).await {
+            Ok(()) => None,
+            Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
+            Err(error) => return Err(error),
+        };
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
         wait_usable(network, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
-    network.note_placement(placement)?;
+    synod_localnet::machines::note_placement(network, placement)?;
     if args.detach {
         network.detach()?;
     }
@@ -59,7 +67,7 @@ pub(super) async fn start(
     for approximation in real_scenario.approximations() {
         write_remark("note", &format!("real nodes only approximate {approximation}"));
     }
-    network.start_scenario_player(!args.detach)?;
+    scenario::start_scenario_player(network, !args.detach)?;
     Ok(damage)
 }
 
@@ -84,7 +92,7 @@ pub(in crate::cli) async fn wait_usable(network: &Network, limit: Duration, bar:
 
 /// Waits until validators that have just started have a leader, or warns that they have none.
 pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) {
-    if let Err(error) = network.wait_for_leader(limit).await {
+    if let Err(error) = nodes::wait_for_leader(network, limit).await {
         write_remark("warning", &format!("{error}; transactions stay pending until there is one"));
     }
 }
@@ -92,11 +100,11 @@ pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) 
 /// Waits until restarted nodes have their connections, a leader and their overlays, or warns of
 /// what they lack.
 pub(in crate::cli) async fn wait_back(network: &Network, restarted: &[usize], limit: Duration) {
-    let isolated = network.wait_reconnected(restarted, limit).await;
+    let isolated = connectivity::wait_reconnected(network, restarted, limit).await;
     if !isolated.is_empty() {
         let names = network.nodes().list(&isolated);
         write_remark("warning", &format!("too few connections yet at {names}; see `synod peers`"));
     }
     wait_for_leader(network, limit).await;
-    overlay::warn_unformed(&network.wait_rejoined(restarted, limit).await);
+    overlay::warn_unformed(&overlays::wait_rejoined(network, restarted, limit).await);
 }

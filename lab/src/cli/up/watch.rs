@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use synod_ledger::{BlockId, Height};
 use synod_localnet::inspect::status::{NetworkStatus, SafetyViolation};
-use synod_localnet::inspect::waiting;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::inspect::{stakes, waiting};
+use synod_localnet::nodes::network::{self, Network};
 use synod_localnet::setup::lock::NetworkLock;
 use synod_text::escape;
 
@@ -35,7 +35,7 @@ pub(super) async fn watch_status(
         network.reap();
         network.refresh();
         let was_changing = network.is_changing();
-        let now = network.status_with_stakes().await;
+        let now = stakes::status_with_stakes(network).await;
         // A change stops nodes and lists others before they run. None of these has failed.
         let is_changing = was_changing || network.is_changing() || network.refresh();
         if is_changing && (now.ready_count() < now.peers.len() || now.violation().is_some()) {
@@ -47,7 +47,7 @@ pub(super) async fn watch_status(
         let is_cut_off = network.hold_machines();
         let is_running = is_cut_off
             || now.peers.iter().any(|peer| peer.pid.is_some())
-            || network.awaits_restart();
+            || network::awaits_restart(network);
         if !is_running && !was_running {
             shell.print_text("All nodes have stopped.");
             return None;

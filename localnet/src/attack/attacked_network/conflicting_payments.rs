@@ -12,7 +12,7 @@ use crate::pay::reservations::{Reservations, Reserved};
 use crate::pay::spending::{COINS_MAX, outpoint, take_until, to_coin};
 
 /// The amount that the merchant is paid in an attack.
-pub(in crate::attack) const PRICE: Amount = Amount(Amount::COIN);
+pub(crate) const PRICE: Amount = Amount(Amount::COIN);
 
 /// Two payments that spend the same UTXOs.
 #[derive(Clone, Debug)]

@@ -36,7 +36,7 @@ impl AttackedNetwork {
 
     /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
     /// spread. It takes an index in the network, because light clients have no number.
-    pub(in crate::attack) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
+    pub(crate) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.network.nodes()[index].name.as_str();
         let started_at = Instant::now();
         loop {
@@ -76,7 +76,7 @@ impl AttackedNetwork {
     }
 
     /// Refuses a network without a hash rate, of which an attacker can have no share.
-    pub(in crate::attack) fn check_miners(&self) -> Result<(), LocalnetError> {
+    pub(crate) fn check_miners(&self) -> Result<(), LocalnetError> {
         if self.network.description().total_hash_rate() > 0 {
             return Ok(());
         }
@@ -87,10 +87,7 @@ impl AttackedNetwork {
 
     /// Refuses blocks on demand where they rule an attack out: if it `adds_miner`, or waits for
     /// validators. Other attacks go on with the blocks of their stakers, or of `synod mine`.
-    pub(in crate::attack) fn check_makes_blocks(
-        &self,
-        adds_miner: bool,
-    ) -> Result<(), LocalnetError> {
+    pub(crate) fn check_makes_blocks(&self, adds_miner: bool) -> Result<(), LocalnetError> {
         let description = self.network.description();
         let has_validators = !self.network.validators().is_empty();
         let occasion = if description.mines_on_demand() && (adds_miner || has_validators) {

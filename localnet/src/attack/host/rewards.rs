@@ -9,14 +9,14 @@ use crate::attack::report::AttackCosts;
 use crate::error::LocalnetError;
 
 /// The result of an attack on the rewards, with what only real nodes can tell.
-pub(in crate::attack) struct Played {
-    pub(in crate::attack) rewards: Rewards,
-    pub(in crate::attack) costs: AttackCosts,
+pub(crate) struct Played {
+    pub(crate) rewards: Rewards,
+    pub(crate) costs: AttackCosts,
 }
 
 impl Host<'_> {
     /// Plays an attack on the rewards, until it ends or `stop` completes.
-    pub(in crate::attack) async fn rewards(
+    pub(crate) async fn rewards(
         mut self,
         stop: impl Future<Output = ()>,
         on_progress: &mut dyn FnMut(AttackProgress<'_>),

@@ -7,8 +7,8 @@ use synod_scenario::config::{ChainConfig, EngineConfig, PeerSelection};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::Topology;
 
-use super::Export;
 use super::era::EraState;
+use super::export::Export;
 use super::roster::Roster;
 use crate::control::faults::selection;
 use crate::description::Description;
@@ -149,6 +149,7 @@ mod tests {
     use synod_node::config::{Defence, DhtKind, SearchKind};
 
     use super::*;
+    use crate::control::episode::export;
     use crate::scenario::RealScenario;
     use crate::setup::manifest::MANIFEST;
     use crate::setup::settings::{Consensus, Gossip, Settings};
@@ -165,7 +166,7 @@ mod tests {
         assert_ne!(of_first_release, manifest);
         std::fs::write(dir.join(MANIFEST), of_first_release).expect("a writable directory");
         let network = Network::open(&dir, "-".as_ref()).expect("a network");
-        let text = network.export_from_files().expect("a scenario").to_toml();
+        let text = export::export_from_files(&network).expect("a scenario").to_toml();
         assert!(text.contains("lottery = \"parent\""), "{text}");
         assert!(text.contains("stake-depth = 32"), "{text}");
     }
@@ -185,7 +186,8 @@ mod tests {
                 ..Settings::default()
             };
             let network = Network::create(&base.path().join("net"), &settings, "-".as_ref());
-            let text = network.expect("a network").export().await.expect("a scenario").to_toml();
+            let text =
+                export::export(&network.expect("a network")).await.expect("a scenario").to_toml();
             let scenario = Scenario::parse(&text).expect("a valid scenario");
             assert_eq!(scenario.links.locations, settings.regions);
             let real_scenario =

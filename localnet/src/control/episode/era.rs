@@ -26,27 +26,30 @@ pub(super) struct EraState {
     pub(super) description: Description,
 }
 
-impl Network {
-    /// Notes the current era, if it differs from the last note.
-    pub(super) fn note_era(&self) -> Result<(), LocalnetError> {
-        // A reset can replace a damaged genesis.
-        let Ok(genesis) = load_genesis(&self.genesis_path()) else { return Ok(()) };
-        let era = EraNote::of(self.description(), &genesis);
-        let last =
-            read_lines(&self.episode_path())?.into_iter().rev().find_map(|entry| match entry {
+/// Notes the current era, if it differs from the last note.
+pub(super) fn note_era(network: &Network) -> Result<(), LocalnetError> {
+    // A reset can replace a damaged genesis.
+    let Ok(genesis) = load_genesis(&network.genesis_path()) else { return Ok(()) };
+    let era = EraNote::of(network.description(), &genesis);
+    let last =
+        read_lines(&super::episode_path(network))?.into_iter().rev().find_map(
+            |entry| match entry {
                 Entry::Era { era, .. } => Some(era.id),
                 _ => None,
-            });
-        if last == Some(era.id) {
-            return Ok(());
-        }
-        self.append(&Entry::Era { time_unix_ms: now_unix_ms(), era })
+            },
+        );
+    if last == Some(era.id) {
+        return Ok(());
     }
+    super::append(network, &Entry::Era { time_unix_ms: now_unix_ms(), era })
+}
 
-    /// Notes that the user has chosen the block on which an era builds.
-    pub(crate) fn note_chosen_terminal(&self, chosen_era: ChainId) -> Result<(), LocalnetError> {
-        self.append(&Entry::Chosen { chosen_era })
-    }
+/// Notes that the user has chosen the block on which an era builds.
+pub(crate) fn note_chosen_terminal(
+    network: &Network,
+    chosen_era: ChainId,
+) -> Result<(), LocalnetError> {
+    super::append(network, &Entry::Chosen { chosen_era })
 }
 
 impl EraNote {

@@ -28,6 +28,7 @@ use super::{Entry, Traces, changes, description, now_unix_ms, read_lines};
 use crate::control::faults::{indices_in, selection};
 use crate::description::peer_name;
 use crate::error::LocalnetError;
+use crate::machines;
 use crate::nodes::network::Network;
 
 /// How long a scenario goes on after its last action.
@@ -72,194 +73,194 @@ impl Export {
     }
 }
 
-impl Network {
-    /// A scenario of this network with all faults, switches and changes of its nodes since it was
-    /// last started, at their times. Under proof of stake, it asks a running node for the stakes.
-    pub async fn export(&self) -> Result<Export, LocalnetError> {
-        let history = self.history()?;
-        let mut locked = BTreeMap::new();
-        if history.eras.states.iter().any(switches::has_stakers) {
-            locked = makers::locked_stakes(self, &history.rosters()).await;
+/// A scenario of this network with all faults, switches and changes of its nodes since it was
+/// last started, at their times. Under proof of stake, it asks a running node for the stakes.
+pub async fn export(network: &Network) -> Result<Export, LocalnetError> {
+    let history = self::history(network)?;
+    let mut locked = BTreeMap::new();
+    if history.eras.states.iter().any(switches::has_stakers) {
+        locked = makers::locked_stakes(network, &history.rosters()).await;
+    }
+    export_of(network, &history, &locked)
+}
+
+/// Like [`export`], but it waits for no node. So it knows nothing of the stakes
+/// that transactions have locked.
+pub fn export_from_files(network: &Network) -> Result<Export, LocalnetError> {
+    export_of(network, &history(network)?, &BTreeMap::new())
+}
+
+fn export_of(
+    network: &Network,
+    history: &History,
+    locked: &BTreeMap<Address, Amount>,
+) -> Result<Export, LocalnetError> {
+    let rosters = history.rosters();
+    let eras = &history.eras.states;
+    let mut export = description::of(network, &rosters, eras)?;
+    let switches = switches::of(&mut export, eras)?;
+    let pausing = makers::set_hash_rates(&mut export, network, &history.mining_rosters(), eras)?;
+    makers::set_stakes(&mut export, &rosters, eras, locked);
+    set_index_server(network, &mut export, &rosters);
+    history.set_actions(&mut export, pausing, &switches);
+    export.caveats.extend(membership_caveats(network, &rosters));
+    export.caveats.extend_from_slice(&history.eras.caveats);
+    export.caveats.extend(description::schedule_caveat(&eras[0].genesis));
+    export.scenario.check().map_err(description::undescribed)?;
+    Ok(export)
+}
+
+fn history(network: &Network) -> Result<History, LocalnetError> {
+    let present = Roster::of(network.description());
+    let mut first = None;
+    let mut history = History {
+        origin_unix_ms: None,
+        first: present.clone(),
+        eras: Eras::default(),
+        never_started: Vec::new(),
+        sides: BTreeMap::new(),
+        events: Vec::new(),
+    };
+    let mut traces = BTreeMap::new();
+    let mut notes = Vec::new();
+    let mut chosen = Vec::new();
+    for entry in read_lines(&super::episode_path(network))? {
+        match entry {
+            Entry::Action { time_unix_ms, action } => {
+                history.events.push((time_unix_ms, Event::Action(action)));
+            }
+            Entry::Chosen { chosen_era } => chosen.push(chosen_era),
+            Entry::Connected { time_unix_ms, absent } => {
+                history.origin_unix_ms = Some(time_unix_ms);
+                history.never_started = absent;
+            }
+            Entry::Era { time_unix_ms, era } => notes.push((time_unix_ms, era)),
+            Entry::Leaving { traces: kept } => _ = traces.insert(kept.index, kept),
+            Entry::Roster { roster, .. } if first.is_none() => first = Some(roster),
+            Entry::Roster { time_unix_ms, roster } => {
+                history.events.push((time_unix_ms, Event::Roster(roster)));
+            }
+            Entry::Running { .. } => {}
+            Entry::Side { index, beside } => _ = history.sides.insert(index, beside),
         }
-        self.export_of(&history, &locked)
     }
-
-    /// Like [`export`](Self::export), but it waits for no node. So it knows nothing of the stakes
-    /// that transactions have locked.
-    pub fn export_from_files(&self) -> Result<Export, LocalnetError> {
-        self.export_of(&self.history()?, &BTreeMap::new())
+    history.first = first.unwrap_or(history.first);
+    let is_running = super::is_episode_open(network) || network.running_count() > 0;
+    // A command was killed before its note, or a configuration was edited by hand.
+    if is_running && history.rosters().last() != Some(&&present) {
+        history.events.push((now_unix_ms(), Event::Roster(present)));
     }
+    add_eras(network, &mut history, notes, &chosen, is_running)?;
+    traces.extend(super::traces(network, &network.indices())?.into_iter().map(|it| (it.index, it)));
+    add_traces(network, &mut history, traces.into_values().collect(), is_running);
+    Ok(history)
+}
 
-    fn export_of(
-        &self,
-        history: &History,
-        locked: &BTreeMap<Address, Amount>,
-    ) -> Result<Export, LocalnetError> {
-        let rosters = history.rosters();
-        let eras = &history.eras.states;
-        let mut export = description::of(self, &rosters, eras)?;
-        let switches = switches::of(&mut export, eras)?;
-        let pausing = makers::set_hash_rates(&mut export, self, &history.mining_rosters(), eras)?;
-        makers::set_stakes(&mut export, &rosters, eras, locked);
-        self.set_index_server(&mut export, &rosters);
-        history.set_actions(&mut export, pausing, &switches);
-        export.caveats.extend(self.membership_caveats(&rosters));
-        export.caveats.extend_from_slice(&history.eras.caveats);
-        export.caveats.extend(description::schedule_caveat(&eras[0].genesis));
-        export.scenario.check().map_err(description::undescribed)?;
-        Ok(export)
+/// Adds the noted eras. The user has picked the terminal blocks before the `chosen` ones.
+fn add_eras(
+    network: &Network,
+    history: &mut History,
+    mut notes: Vec<(u64, EraNote)>,
+    chosen: &[ChainId],
+    is_running: bool,
+) -> Result<(), LocalnetError> {
+    let genesis = load_genesis(&network.genesis_path())?;
+    // A command was killed before its note.
+    if is_running && notes.last().is_some_and(|(_, note)| note.id != genesis.era_id()) {
+        notes.push((now_unix_ms(), EraNote::of(network.description(), &genesis)));
     }
+    let mut eras = Eras::new(&notes, network.description(), &genesis)?;
+    for (position, era) in eras.states.iter().enumerate().skip(1) {
+        history.events.push((eras.times[position], Event::Era(position)));
+        if chosen.contains(&era.genesis.era_id()) {
+            eras.caveats.push(format!(
+                "era {} builds on a block that `--at` has chosen; the scenario takes the best",
+                era.genesis.era_number()
+            ));
+        }
+    }
+    history.eras = eras;
+    Ok(())
+}
 
-    fn history(&self) -> Result<History, LocalnetError> {
-        let present = Roster::of(self.description());
-        let mut first = None;
-        let mut history = History {
-            origin_unix_ms: None,
-            first: present.clone(),
-            eras: Eras::default(),
-            never_started: Vec::new(),
-            sides: BTreeMap::new(),
-            events: Vec::new(),
+/// Adds the faults that were no actions, and sorts the events.
+fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_running: bool) {
+    let events = &mut history.events;
+    let mut signals = Vec::new();
+    for Traces { index, changes, signal, has_shut_down } in traces {
+        // To stop the whole network is no fault.
+        let signal = signal.filter(|_| is_running || !has_shut_down);
+        let ours = |time: u64| {
+            time.saturating_add_signed(-machines::clock_ahead_ms(network, index) as i64)
         };
-        let mut traces = BTreeMap::new();
-        let mut notes = Vec::new();
-        let mut chosen = Vec::new();
-        for entry in read_lines(&self.episode_path())? {
-            match entry {
-                Entry::Action { time_unix_ms, action } => {
-                    history.events.push((time_unix_ms, Event::Action(action)));
-                }
-                Entry::Chosen { chosen_era } => chosen.push(chosen_era),
-                Entry::Connected { time_unix_ms, absent } => {
-                    history.origin_unix_ms = Some(time_unix_ms);
-                    history.never_started = absent;
-                }
-                Entry::Era { time_unix_ms, era } => notes.push((time_unix_ms, era)),
-                Entry::Leaving { traces: kept } => _ = traces.insert(kept.index, kept),
-                Entry::Roster { roster, .. } if first.is_none() => first = Some(roster),
-                Entry::Roster { time_unix_ms, roster } => {
-                    history.events.push((time_unix_ms, Event::Roster(roster)));
-                }
-                Entry::Running { .. } => {}
-                Entry::Side { index, beside } => _ = history.sides.insert(index, beside),
-            }
+        for change in changes {
+            let actions = changes::actions(network.nodes(), index, &change).into_iter();
+            events.extend(actions.map(|it| (ours(change.time_unix_ms), Event::Action(it))));
         }
-        history.first = first.unwrap_or(history.first);
-        let is_running = self.is_episode_open() || self.running_count() > 0;
-        // A command was killed before its note, or a configuration was edited by hand.
-        if is_running && history.rosters().last() != Some(&&present) {
-            history.events.push((now_unix_ms(), Event::Roster(present)));
-        }
-        self.add_eras(&mut history, notes, &chosen, is_running)?;
-        traces.extend(self.traces(&self.indices())?.into_iter().map(|it| (it.index, it)));
-        self.add_traces(&mut history, traces.into_values().collect(), is_running);
-        Ok(history)
+        signals.extend(signal.map(|(time, it)| (index, (ours(time), Event::Action(it)))));
     }
-
-    /// Adds the noted eras. The user has picked the terminal blocks before the `chosen` ones.
-    fn add_eras(
-        &self,
-        history: &mut History,
-        mut notes: Vec<(u64, EraNote)>,
-        chosen: &[ChainId],
-        is_running: bool,
-    ) -> Result<(), LocalnetError> {
-        let genesis = load_genesis(&self.genesis_path())?;
-        // A command was killed before its note.
-        if is_running && notes.last().is_some_and(|(_, note)| note.id != genesis.era_id()) {
-            notes.push((now_unix_ms(), EraNote::of(self.description(), &genesis)));
+    events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+    let explained = halted_by(events, &history.never_started);
+    for (index, (time_unix_ms, signal)) in signals {
+        // A node that has never run was last written to before it was added.
+        let adds_it = |event: &Event| matches!(event, Event::Roster(it) if it.has(index));
+        let added = events.iter().find(|(_, it)| !history.first.has(index) && adds_it(it));
+        let time_unix_ms = added.map_or(0, |(time, _)| *time).max(time_unix_ms);
+        if !explained.contains(&index) {
+            events.push((time_unix_ms, signal));
         }
-        let mut eras = Eras::new(&notes, self.description(), &genesis)?;
-        for (position, era) in eras.states.iter().enumerate().skip(1) {
-            history.events.push((eras.times[position], Event::Era(position)));
-            if chosen.contains(&era.genesis.era_id()) {
-                eras.caveats.push(format!(
-                    "era {} builds on a block that `--at` has chosen; the scenario takes the best",
-                    era.genesis.era_number()
-                ));
-            }
-        }
-        history.eras = eras;
-        Ok(())
     }
+    events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+}
 
-    /// Adds the faults that were no actions, and sorts the events.
-    fn add_traces(&self, history: &mut History, traces: Vec<Traces>, is_running: bool) {
-        let events = &mut history.events;
-        let mut signals = Vec::new();
-        for Traces { index, changes, signal, has_shut_down } in traces {
-            // To stop the whole network is no fault.
-            let signal = signal.filter(|_| is_running || !has_shut_down);
-            let ours = |time: u64| time.saturating_add_signed(-self.clock_ahead_ms(index) as i64);
-            for change in changes {
-                let actions = changes::actions(self.nodes(), index, &change).into_iter();
-                events.extend(actions.map(|it| (ours(change.time_unix_ms), Event::Action(it))));
-            }
-            signals.extend(signal.map(|(time, it)| (index, (ours(time), Event::Action(it)))));
-        }
-        events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
-        let explained = halted_by(events, &history.never_started);
-        for (index, (time_unix_ms, signal)) in signals {
-            // A node that has never run was last written to before it was added.
-            let adds_it = |event: &Event| matches!(event, Event::Roster(it) if it.has(index));
-            let added = events.iter().find(|(_, it)| !history.first.has(index) && adds_it(it));
-            let time_unix_ms = added.map_or(0, |(time, _)| *time).max(time_unix_ms);
-            if !explained.contains(&index) {
-                events.push((time_unix_ms, signal));
-            }
-        }
-        events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+fn set_index_server(network: &Network, export: &mut Export, rosters: &[&Roster]) {
+    let has_index = network.description().overlays.search.contains(&SearchKind::Index);
+    let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
+        return;
+    };
+    // Several servers stay as they were set, unless all of them have left.
+    if overlays.servers.listed().count() > 1
+        && network.description().overlays.index_server.is_none()
+    {
+        return;
     }
-
-    fn set_index_server(&self, export: &mut Export, rosters: &[&Roster]) {
-        let has_index = self.description().overlays.search.contains(&SearchKind::Index);
-        let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
-            return;
-        };
-        // Several servers stay as they were set, unless all of them have left.
-        if overlays.servers.listed().count() > 1
-            && self.description().overlays.index_server.is_none()
-        {
-            return;
-        }
-        let first = rosters[0].index_server;
-        let last = rosters[rosters.len() - 1].index_server;
-        overlays.servers = selection(&[last]);
-        if first != last {
-            let [first, last] = [first, last].map(peer_name);
-            export.caveats.push(format!(
-                "the index server has moved from {first} to {last}; in the scenario it is always \
+    let first = rosters[0].index_server;
+    let last = rosters[rosters.len() - 1].index_server;
+    overlays.servers = selection(&[last]);
+    if first != last {
+        let [first, last] = [first, last].map(peer_name);
+        export.caveats.push(format!(
+            "the index server has moved from {first} to {last}; in the scenario it is always \
                  {last}"
-            ));
-        }
+        ));
     }
+}
 
-    fn membership_caveats(&self, rosters: &[&Roster]) -> Vec<String> {
-        let mut caveats = Vec::new();
-        if rosters.last() != Some(&&Roster::of(self.description())) {
-            caveats.push(
-                "nodes were changed while the network was stopped; the scenario repeats its last \
+fn membership_caveats(network: &Network, rosters: &[&Roster]) -> Vec<String> {
+    let mut caveats = Vec::new();
+    if rosters.last() != Some(&&Roster::of(network.description())) {
+        caveats.push(
+            "nodes were changed while the network was stopped; the scenario repeats its last \
                  run, without those changes"
-                    .to_owned(),
-            );
-        }
-        let peers = self.nodes().index_end();
-        let unused = (0..peers).filter(|index| rosters.iter().all(|it| !it.has(*index)));
-        let unused = Vec::from_iter(unused.map(peer_name)).join(", ");
-        if !unused.is_empty() {
-            caveats.push(format!(
-                "the network has run without {unused}; the scenario has them as nodes that never \
-                 start, which figures about a share of all nodes still count"
-            ));
-        }
-        if peers > PEERS_MAX {
-            caveats.push(format!(
-                "with the removed nodes, the scenario has {peers}; only the simulator runs more \
-                 than {PEERS_MAX}"
-            ));
-        }
-        caveats
+                .to_owned(),
+        );
     }
+    let peers = network.nodes().index_end();
+    let unused = (0..peers).filter(|index| rosters.iter().all(|it| !it.has(*index)));
+    let unused = Vec::from_iter(unused.map(peer_name)).join(", ");
+    if !unused.is_empty() {
+        caveats.push(format!(
+            "the network has run without {unused}; the scenario has them as nodes that never \
+                 start, which figures about a share of all nodes still count"
+        ));
+    }
+    if peers > PEERS_MAX {
+        caveats.push(format!(
+            "with the removed nodes, the scenario has {peers}; only the simulator runs more \
+                 than {PEERS_MAX}"
+        ));
+    }
+    caveats
 }
 
 impl History {

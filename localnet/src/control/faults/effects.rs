@@ -14,44 +14,42 @@ use crate::error::LocalnetError;
 use crate::nodes::network::Network;
 use crate::setup::settings::Gossip;
 
-impl Network {
-    /// Executes an action on the nodes of this machine.
-    pub(crate) async fn apply(&mut self, action: &Action) -> Result<(), LocalnetError> {
-        let indices = self.own(&indices_in(action));
-        match action {
-            Action::Crash { .. } => self.kill_all(&indices).await?,
-            Action::Forge { .. } | Action::Reap { .. } => {
-                return Err(LocalnetError::unreal("actions", "it needs a simulated node's memory"));
-            }
-            Action::Heal { .. } => {
-                self.change_faults(action).await?;
-                let all = self.own(&self.indices());
-                self.resume(&all).await?;
-                self.start_stopped(&all).await?;
-            }
-            Action::Pause { .. } => self.pause(&indices).await?,
-            Action::Resume { .. } => self.resume(&indices).await?,
-            Action::Start { .. } => self.start_stopped(&indices).await?,
-            Action::Switch(_) => {
-                let message = "a switch changes the whole network; use `synod switch`".to_owned();
-                return Err(LocalnetError::InvalidRequest { message });
-            }
-            Action::Wipe { .. } => self.wipe(&indices).await?,
-            Action::Bandwidth { .. }
-            | Action::Clock { .. }
-            | Action::Cut { .. }
-            | Action::Delay { .. }
-            | Action::Link { .. }
-            | Action::Loss { .. }
-            | Action::Omit { .. }
-            | Action::Partition { .. }
-            | Action::Reconnect { .. }
-            | Action::Repair { .. }
-            | Action::Rest { .. }
-            | Action::Turn { .. } => self.change_faults(action).await?,
+/// Executes an action on the nodes of this machine.
+pub(crate) async fn apply(network: &mut Network, action: &Action) -> Result<(), LocalnetError> {
+    let indices = network.own(&indices_in(action));
+    match action {
+        Action::Crash { .. } => network.kill_all(&indices).await?,
+        Action::Forge { .. } | Action::Reap { .. } => {
+            return Err(LocalnetError::unreal("actions", "it needs a simulated node's memory"));
         }
-        Ok(())
+        Action::Heal { .. } => {
+            super::change_faults(network, action).await?;
+            let all = network.own(&network.indices());
+            super::resume(network, &all).await?;
+            super::start_stopped(network, &all).await?;
+        }
+        Action::Pause { .. } => super::pause(network, &indices).await?,
+        Action::Resume { .. } => super::resume(network, &indices).await?,
+        Action::Start { .. } => super::start_stopped(network, &indices).await?,
+        Action::Switch(_) => {
+            let message = "a switch changes the whole network; use `synod switch`".to_owned();
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+        Action::Wipe { .. } => super::wipe(network, &indices).await?,
+        Action::Bandwidth { .. }
+        | Action::Clock { .. }
+        | Action::Cut { .. }
+        | Action::Delay { .. }
+        | Action::Link { .. }
+        | Action::Loss { .. }
+        | Action::Omit { .. }
+        | Action::Partition { .. }
+        | Action::Reconnect { .. }
+        | Action::Repair { .. }
+        | Action::Rest { .. }
+        | Action::Turn { .. } => super::change_faults(network, action).await?,
     }
+    Ok(())
 }
 
 /// An action in a network.

@@ -5,7 +5,8 @@ use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, T
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, IdBeginning, MineRequest, MinedBlock, TransactionInfo};
 
-use super::{Side, wait_followed};
+use super::side::Side;
+use super::wait_followed;
 use crate::error::LocalnetError;
 use crate::nodes::reach::ReachablePeer;
 use crate::pay::wallets::Wallets;

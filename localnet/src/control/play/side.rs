@@ -14,8 +14,9 @@ use crate::control::faults;
 use crate::error::LocalnetError;
 use crate::inspect::fork::Fork;
 use crate::nodes::network::{Network, POLL, PeerState};
-use crate::nodes::reach::{ReachablePeer, UnreachablePeer};
+use crate::nodes::reach::{self, ReachablePeer, UnreachablePeer};
 use crate::pay::resubmit::{self, branch_payments};
+use crate::setup::snapshots;
 
 /// Nodes that answer, and that no partition separates.
 #[derive(Debug)]
@@ -30,56 +31,54 @@ pub struct Side {
     left_out: Vec<UnreachablePeer>,
 }
 
-impl Network {
-    /// The side on which commands act, in step: the one with a quorum of validators, or else that
-    /// of the first node that answers.
-    pub async fn side(&self) -> Result<Side, LocalnetError> {
-        self.check_play()?;
-        let mut sides = self.sides().await?;
-        let with_quorum = sides.iter().position(|side| side.check_quorum(self).is_ok());
-        let side = sides.swap_remove(with_quorum.unwrap_or(0));
-        side.wait_in_step().await?;
-        Ok(side)
-    }
+/// The side on which commands act, in step: the one with a quorum of validators, or else that
+/// of the first node that answers.
+pub async fn side(network: &Network) -> Result<Side, LocalnetError> {
+    snapshots::check_play(network)?;
+    let mut sides = self::sides(network).await?;
+    let with_quorum = sides.iter().position(|side| side.check_quorum(network).is_ok());
+    let side = sides.swap_remove(with_quorum.unwrap_or(0));
+    side.wait_in_step().await?;
+    Ok(side)
+}
 
-    /// All sides, that of the first node first. It is an error if no node answers.
-    pub(crate) async fn sides(&self) -> Result<Vec<Side>, LocalnetError> {
-        let answers = self.indices().into_iter().zip(self.reach_all().await?).collect_map();
-        let reached: Vec<(usize, &ReachablePeer)> = answers
-            .iter()
-            .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
-            .collect();
-        let faults = try_join_all(reached.iter().map(async |(index, peer)| {
-            let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
-            Ok::<_, LocalnetError>((*index, faults))
-        }));
-        let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
-        let side = |members: Vec<usize>| {
-            let peers: Vec<ReachablePeer> =
-                members.iter().filter_map(|index| answers[index].clone().ok()).collect();
-            let slow = members.iter().filter(|index| is_slow(&faults[*index]));
-            let others = self.indices().into_iter().filter(|index| !members.contains(index));
-            let left_out = others.map(|index| {
-                let peer = self.nodes()[index].name.clone();
-                let error = match &answers[&index] {
-                    Ok(_) => format!("{peer} is cut off from {}", peers[0].name),
-                    Err(_) if self.state(index) == PeerState::Stopped => {
-                        format!("{peer} is not running")
-                    }
-                    Err(unreachable) => unreachable.error.clone(),
-                };
-                UnreachablePeer { peer, error }
-            });
-            let validators = members.iter().filter_map(|index| self.validators().id_of(*index));
-            Side {
-                slow: slow.map(|index| self.nodes()[*index].name.clone()).collect(),
-                validators: validators.collect(),
-                left_out: left_out.collect(),
-                peers,
-            }
-        };
-        Ok(faults::sides(self.nodes(), &faults).into_iter().map(side).collect())
-    }
+/// All sides, that of the first node first. It is an error if no node answers.
+pub(crate) async fn sides(network: &Network) -> Result<Vec<Side>, LocalnetError> {
+    let answers = network.indices().into_iter().zip(reach::reach_all(network).await?).collect_map();
+    let reached: Vec<(usize, &ReachablePeer)> = answers
+        .iter()
+        .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
+        .collect();
+    let faults = try_join_all(reached.iter().map(async |(index, peer)| {
+        let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
+        Ok::<_, LocalnetError>((*index, faults))
+    }));
+    let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
+    let side = |members: Vec<usize>| {
+        let peers: Vec<ReachablePeer> =
+            members.iter().filter_map(|index| answers[index].clone().ok()).collect();
+        let slow = members.iter().filter(|index| is_slow(&faults[*index]));
+        let others = network.indices().into_iter().filter(|index| !members.contains(index));
+        let left_out = others.map(|index| {
+            let peer = network.nodes()[index].name.clone();
+            let error = match &answers[&index] {
+                Ok(_) => format!("{peer} is cut off from {}", peers[0].name),
+                Err(_) if network.state(index) == PeerState::Stopped => {
+                    format!("{peer} is not running")
+                }
+                Err(unreachable) => unreachable.error.clone(),
+            };
+            UnreachablePeer { peer, error }
+        });
+        let validators = members.iter().filter_map(|index| network.validators().id_of(*index));
+        Side {
+            slow: slow.map(|index| network.nodes()[*index].name.clone()).collect(),
+            validators: validators.collect(),
+            left_out: left_out.collect(),
+            peers,
+        }
+    };
+    Ok(faults::sides(network.nodes(), &faults).into_iter().map(side).collect())
 }
 
 impl Side {

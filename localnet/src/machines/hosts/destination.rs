@@ -6,7 +6,7 @@ use super::is_word;
 
 /// The parts of a destination.
 #[derive(Debug)]
-pub(in crate::machines) struct Destination<'a> {
+pub(crate) struct Destination<'a> {
     text: &'a str,
     user: Option<&'a str>,
     /// A name or an address, without brackets.
@@ -15,7 +15,7 @@ pub(in crate::machines) struct Destination<'a> {
 }
 
 impl<'a> Destination<'a> {
-    pub(in crate::machines) fn parse(text: &'a str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &'a str) -> Result<Self, String> {
         let refuse = || {
             format!(
                 "{text:?} is not a destination; expected one HOST, USER@HOST or \
@@ -50,7 +50,7 @@ impl<'a> Destination<'a> {
     }
 
     /// The last arguments of `ssh` before its command.
-    pub(in crate::machines) fn arguments(&self) -> Vec<String> {
+    pub(crate) fn arguments(&self) -> Vec<String> {
         if !self.host.contains(':') && !self.text.contains('[') {
             return vec!["--".to_owned(), self.text.to_owned()];
         }

@@ -2,7 +2,7 @@
 
 /// Splits a folder into what `launch.sh` joins: texts and the names of variables in turn. The last
 /// part is a text.
-pub(in crate::machines) fn split(folder: &str) -> Result<Vec<&str>, String> {
+pub(crate) fn split(folder: &str) -> Result<Vec<&str>, String> {
     let refuse = |reason: &str| format!("folder={folder:?}: {reason}");
     if folder.contains(char::is_control) {
         return Err(refuse("it has a control character"));

@@ -9,7 +9,8 @@ use synod_node::api::types::Status;
 use super::Addition;
 use crate::error::LocalnetError;
 use crate::nodes::connectivity::POLL_PER_PEER;
-use crate::nodes::network::{Network, POLL};
+use crate::nodes::network::{Network, POLL, inspect};
+use crate::nodes::reach;
 
 /// How far new nodes have caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,53 +21,55 @@ pub struct CatchUp {
     pub goal: Height,
 }
 
-impl Network {
-    /// Waits until the new nodes have a peer and the height that their side had when they were
-    /// added. Returns their heights, or none if they were not started. A chain can have any length,
-    /// so `limit` applies to the time without progress.
-    pub async fn wait_caught_up(
-        &mut self,
-        addition: &Addition,
-        limit: Duration,
-        mut on_progress: impl FnMut(CatchUp),
-    ) -> Result<Vec<Height>, LocalnetError> {
-        let Some(mut goal) = addition.goal else { return Ok(Vec::new()) };
-        let indices = &addition.indices;
-        let mut progress = 0;
-        let mut progressed_at = Instant::now();
-        loop {
-            // A revert or a reset makes the chain shorter.
-            if let Some(status) = self.status_of(goal.node).await.filter(|it| it.settled) {
-                goal.height = goal.height.min(status.height);
-            }
-            let statuses = join_all(indices.iter().map(|index| self.status_of(*index))).await;
-            let height =
-                |status: &Option<Status>| status.as_ref().map_or(Height::GENESIS, |it| it.height);
-            let heights = Vec::from_iter(statuses.iter().map(height));
-            let lowest = heights.iter().copied().fold(goal.height, Height::min);
-            on_progress(CatchUp { height: lowest, goal: goal.height });
-            let is_done = |it: &Status| it.settled && it.peers > 0 && it.height >= goal.height;
-            let late = statuses.iter().position(|status| !status.as_ref().is_some_and(is_done));
-            let Some(late) = late.map(|position| indices[position]) else { return Ok(heights) };
-            // Another change may be restarting the node.
-            if self.has_ended(late) && !self.is_changing() {
-                return Err(self.stopped_error(late));
-            }
-            let fetched = statuses.iter().flatten().flat_map(|it| [it.syncing, it.height]);
-            let fetched: u64 = fetched.map(|height| height.min(goal.height).0).sum();
-            if fetched > progress {
-                progress = fetched;
-                progressed_at = Instant::now();
-            } else if progressed_at.elapsed() >= limit {
-                let name = &self.nodes()[late].name;
-                let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
-                return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(late) });
-            }
-            tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;
+/// Waits until the new nodes have a peer and the height that their side had when they were
+/// added. Returns their heights, or none if they were not started. A chain can have any length,
+/// so `limit` applies to the time without progress.
+pub async fn wait_caught_up(
+    network: &mut Network,
+    addition: &Addition,
+    limit: Duration,
+    mut on_progress: impl FnMut(CatchUp),
+) -> Result<Vec<Height>, LocalnetError> {
+    let Some(mut goal) = addition.goal else { return Ok(Vec::new()) };
+    let indices = &addition.indices;
+    let mut progress = 0;
+    let mut progressed_at = Instant::now();
+    loop {
+        // A revert or a reset makes the chain shorter.
+        if let Some(status) = status_of(network, goal.node).await.filter(|it| it.settled) {
+            goal.height = goal.height.min(status.height);
         }
+        let statuses = join_all(indices.iter().map(|index| self::status_of(network, *index))).await;
+        let height =
+            |status: &Option<Status>| status.as_ref().map_or(Height::GENESIS, |it| it.height);
+        let heights = Vec::from_iter(statuses.iter().map(height));
+        let lowest = heights.iter().copied().fold(goal.height, Height::min);
+        on_progress(CatchUp { height: lowest, goal: goal.height });
+        let is_done = |it: &Status| it.settled && it.peers > 0 && it.height >= goal.height;
+        let late = statuses.iter().position(|status| !status.as_ref().is_some_and(is_done));
+        let Some(late) = late.map(|position| indices[position]) else { return Ok(heights) };
+        // Another change may be restarting the node.
+        if network.has_ended(late) && !network.is_changing() {
+            return Err(inspect::stopped_error(network, late));
+        }
+        let fetched = statuses.iter().flatten().flat_map(|it| [it.syncing, it.height]);
+        let fetched: u64 = fetched.map(|height| height.min(goal.height).0).sum();
+        if fetched > progress {
+            progress = fetched;
+            progressed_at = Instant::now();
+        } else if progressed_at.elapsed() >= limit {
+            let name = &network.nodes()[late].name;
+            let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
+            return Err(LocalnetError::TimedOut {
+                what,
+                limit,
+                log: inspect::log_tail(network, late),
+            });
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;
     }
+}
 
-    async fn status_of(&self, index: usize) -> Option<Status> {
-        Some(self.reach(index).await.ok()?.status)
-    }
+async fn status_of(network: &Network, index: usize) -> Option<Status> {
+    Some(reach::reach(network, index).await.ok()?.status)
 }

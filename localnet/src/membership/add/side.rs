@@ -21,8 +21,9 @@ use super::{Goal, NewNodes};
 use crate::control::faults::{self, selection};
 use crate::error::LocalnetError;
 use crate::nodes::connectivity::CONNECTIONS_MIN;
-use crate::nodes::network::{Network, PeerState};
-use crate::nodes::reach::ReachablePeer;
+use crate::nodes::network::{Network, PeerState, reconfigure};
+use crate::nodes::reach::{self, ReachablePeer};
+use crate::nodes::witness;
 
 /// Where new nodes join.
 pub(super) struct JoinedSide {
@@ -44,126 +45,134 @@ impl JoinedSide {
     }
 }
 
-impl Network {
-    /// The side that new nodes join. It is an error if they could not catch up there.
-    pub(super) async fn choose_side(
-        &self,
-        request: &NewNodes,
-    ) -> Result<JoinedSide, LocalnetError> {
-        let is_running = self.running_count() > 0;
-        let beside = match &request.beside {
-            Some(name) => self.find(name)?,
-            None if is_running => self.find(&self.witness().await?.name)?,
-            None => self.nodes().first(),
-        };
-        let faults = self.cuts_of(beside).await;
-        let lists = [&faults.cut, &faults.lost_to, &faults.lost_from];
-        let mut members = self.indices();
-        members.retain(|index| !lists.iter().any(|it| it.contains(&self.nodes()[*index].peer_id)));
-        let mut side = JoinedSide { beside, members, contacts: vec![beside], goal: None, faults };
-        if is_running {
-            self.find_contacts(&mut side, request.light).await?;
-        } else if !request.light && self.configs()?.values().all(|it| it.prune || it.light) {
-            let message = "all nodes prune their blocks, and only a running node can tell whether \
+/// The side that new nodes join. It is an error if they could not catch up there.
+pub(super) async fn choose_side(
+    network: &Network,
+    request: &NewNodes,
+) -> Result<JoinedSide, LocalnetError> {
+    let is_running = network.running_count() > 0;
+    let beside = match &request.beside {
+        Some(name) => network.find(name)?,
+        None if is_running => network.find(&witness::witness(network).await?.name)?,
+        None => network.nodes().first(),
+    };
+    let faults = cuts_of(network, beside).await;
+    let lists = [&faults.cut, &faults.lost_to, &faults.lost_from];
+    let mut members = network.indices();
+    members.retain(|index| !lists.iter().any(|it| it.contains(&network.nodes()[*index].peer_id)));
+    let mut side = JoinedSide { beside, members, contacts: vec![beside], goal: None, faults };
+    if is_running {
+        find_contacts(network, &mut side, request.light).await?;
+    } else if !request.light
+        && reconfigure::configs(network)?.values().all(|it| it.prune || it.light)
+    {
+        let message = "all nodes prune their blocks, and only a running node can tell whether \
                            it still has them all; run `synod up` first";
-            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
-        }
-        Ok(side)
+        return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
     }
+    Ok(side)
+}
 
-    /// Writes the faults with which a new node starts to its data folder.
-    pub(super) fn stage_faults(&self, side: &JoinedSide, data: &Path) -> Result<(), LocalnetError> {
-        if !side.is_apart() {
+/// Writes the faults with which a new node starts to its data folder.
+pub(super) fn stage_faults(
+    network: &Network,
+    side: &JoinedSide,
+    data: &Path,
+) -> Result<(), LocalnetError> {
+    if !side.is_apart() {
+        return Ok(());
+    }
+    // The faults of a snapshot are in another file, which outlasts `synod up`.
+    let path = data.join(network.faults_path(side.beside).file_name().unwrap_or_default());
+    fault_files::write(&path, &side.faults).map_err(|error| LocalnetError::io(&path, error))
+}
+
+/// Has the other sides cut their links to a new node, as they have to all nodes of its side.
+pub(super) async fn cut_far_ends(
+    network: &mut Network,
+    side: &JoinedSide,
+    index: usize,
+) -> Result<(), LocalnetError> {
+    for id in &side.faults.cut {
+        let Some(other) = network.nodes().find_id(id) else { continue };
+        let peers = selection(&[other, index]);
+        let cut = Action::Link { at: Span::ZERO, peers, cut: true, delay: Span::ZERO, loss: 0.0 };
+        faults::apply_everywhere(network, &cut).await?;
+    }
+    Ok(())
+}
+
+/// The links of a node that either end has cut, as faults of that node alone.
+async fn cuts_of(network: &Network, index: usize) -> Faults {
+    let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
+    let all: BTreeMap<usize, Faults> = join_all(all).await.collect_map();
+    let id = &network.nodes()[index].peer_id;
+    let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
+        let mut ids: BTreeSet<String> = own.iter().cloned().collect_set();
+        let others = all.iter().filter(|(_, faults)| far_end(faults).contains(id));
+        ids.extend(others.map(|(other, _)| network.nodes()[*other].peer_id.clone()));
+        for (_, removed) in network.nodes().removed() {
+            ids.remove(&removed.peer_id);
+        }
+        Vec::from_iter(ids)
+    };
+    let own = &all[&index];
+    Faults {
+        cut: merged(&own.cut, |far| &far.cut),
+        lost_to: merged(&own.lost_to, |far| &far.lost_from),
+        lost_from: merged(&own.lost_from, |far| &far.lost_to),
+        ..Faults::default()
+    }
+}
+
+/// The faults that a node has, or with which it will go on.
+async fn last_faults(network: &Network, index: usize) -> Faults {
+    if matches!(network.state(index), PeerState::Ready(_))
+        && let Ok(faults) = network.client(index).faults().await
+    {
+        return faults;
+    }
+    // A node whose file is damaged starts without faults.
+    faults::read(&network.faults_path(index)).unwrap_or_default()
+}
+
+/// Sets the contacts and the goal. A light client needs only headers, which nobody prunes.
+async fn find_contacts(
+    network: &Network,
+    side: &mut JoinedSide,
+    light: bool,
+) -> Result<(), LocalnetError> {
+    let refuse = |message| Err(LocalnetError::InvalidRequest { message });
+    let name = &network.nodes()[side.beside].name;
+    // A node that is down may be the only link between two sides.
+    if reach::reach(network, side.beside).await.is_err() {
+        return refuse(format!("{name} does not answer; name a running node with `--beside`"));
+    }
+    let asked =
+        side.members.iter().map(async |&it| Some((it, reach::reach(network, it).await.ok()?)));
+    let mut full = Vec::from_iter(join_all(asked).await.into_iter().flatten());
+    full.retain(|(_, peer)| !peer.status.light);
+    full.shared_sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
+    let place = if side.is_apart() { format!(" on the side of {name}") } else { String::new() };
+    let Some((node, best)) = full.first() else {
+        return refuse(format!(
+            "no full node{place} is running, so a new node could not catch up; run `synod \
+                 fault heal` first"
+        ));
+    };
+    side.goal = Some(Goal { node: *node, height: best.status.height });
+    for (source, peer) in &full {
+        if light || has_all_blocks(peer, best).await? {
+            let others = full.iter().map(|(index, _)| *index).filter(|it| it != source);
+            side.contacts = [*source].into_iter().chain(others).take(CONNECTIONS_MIN).collect();
             return Ok(());
         }
-        // The faults of a snapshot are in another file, which outlasts `synod up`.
-        let path = data.join(self.faults_path(side.beside).file_name().unwrap_or_default());
-        fault_files::write(&path, &side.faults).map_err(|error| LocalnetError::io(&path, error))
     }
-
-    /// Has the other sides cut their links to a new node, as they have to all nodes of its side.
-    pub(super) async fn cut_far_ends(
-        &mut self,
-        side: &JoinedSide,
-        index: usize,
-    ) -> Result<(), LocalnetError> {
-        for id in &side.faults.cut {
-            let Some(other) = self.nodes().find_id(id) else { continue };
-            let peers = selection(&[other, index]);
-            let cut =
-                Action::Link { at: Span::ZERO, peers, cut: true, delay: Span::ZERO, loss: 0.0 };
-            self.apply_everywhere(&cut).await?;
-        }
-        Ok(())
-    }
-
-    /// The links of a node that either end has cut, as faults of that node alone.
-    async fn cuts_of(&self, index: usize) -> Faults {
-        let all = self.indices().into_iter().map(async |it| (it, self.last_faults(it).await));
-        let all: BTreeMap<usize, Faults> = join_all(all).await.collect_map();
-        let id = &self.nodes()[index].peer_id;
-        let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
-            let mut ids: BTreeSet<String> = own.iter().cloned().collect_set();
-            let others = all.iter().filter(|(_, faults)| far_end(faults).contains(id));
-            ids.extend(others.map(|(other, _)| self.nodes()[*other].peer_id.clone()));
-            for (_, removed) in self.nodes().removed() {
-                ids.remove(&removed.peer_id);
-            }
-            Vec::from_iter(ids)
-        };
-        let own = &all[&index];
-        Faults {
-            cut: merged(&own.cut, |far| &far.cut),
-            lost_to: merged(&own.lost_to, |far| &far.lost_from),
-            lost_from: merged(&own.lost_from, |far| &far.lost_to),
-            ..Faults::default()
-        }
-    }
-
-    /// The faults that a node has, or with which it will go on.
-    async fn last_faults(&self, index: usize) -> Faults {
-        if matches!(self.state(index), PeerState::Ready(_))
-            && let Ok(faults) = self.client(index).faults().await
-        {
-            return faults;
-        }
-        // A node whose file is damaged starts without faults.
-        faults::read(&self.faults_path(index)).unwrap_or_default()
-    }
-
-    /// Sets the contacts and the goal. A light client needs only headers, which nobody prunes.
-    async fn find_contacts(&self, side: &mut JoinedSide, light: bool) -> Result<(), LocalnetError> {
-        let refuse = |message| Err(LocalnetError::InvalidRequest { message });
-        let name = &self.nodes()[side.beside].name;
-        // A node that is down may be the only link between two sides.
-        if self.reach(side.beside).await.is_err() {
-            return refuse(format!("{name} does not answer; name a running node with `--beside`"));
-        }
-        let asked = side.members.iter().map(async |&it| Some((it, self.reach(it).await.ok()?)));
-        let mut full = Vec::from_iter(join_all(asked).await.into_iter().flatten());
-        full.retain(|(_, peer)| !peer.status.light);
-        full.shared_sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
-        let place = if side.is_apart() { format!(" on the side of {name}") } else { String::new() };
-        let Some((node, best)) = full.first() else {
-            return refuse(format!(
-                "no full node{place} is running, so a new node could not catch up; run `synod \
-                 fault heal` first"
-            ));
-        };
-        side.goal = Some(Goal { node: *node, height: best.status.height });
-        for (source, peer) in &full {
-            if light || has_all_blocks(peer, best).await? {
-                let others = full.iter().map(|(index, _)| *index).filter(|it| it != source);
-                side.contacts = [*source].into_iter().chain(others).take(CONNECTIONS_MIN).collect();
-                return Ok(());
-            }
-        }
-        refuse(format!(
-            "no running node{place} has all blocks, so a new node could not catch up; bring back \
+    refuse(format!(
+        "no running node{place} has all blocks, so a new node could not catch up; bring back \
              one that does not prune with `synod fault heal`, or begin a new chain with `synod \
              reset`"
-        ))
-    }
+    ))
 }
 
 /// Whether `peer` has the blocks up to its tip, and `best` the rest. Blocks are pruned in order.

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
 
+use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, POLL, PeerState, STOP_GRACE};
+use crate::nodes::network::{self, Network, POLL, PeerState, STOP_GRACE, reconfigure};
 use crate::setup::create;
 use crate::setup::lock::NetworkLock;
 
@@ -32,7 +33,7 @@ struct Started {
 
 impl<'a> Awake<'a> {
     pub(super) const fn new(network: &'a mut Network) -> Self {
-        let was_attached = network.is_attached;
+        let was_attached = network.is_attached();
         Self { network, resumed: Vec::new(), started: Vec::new(), was_attached, lock: None }
     }
 
@@ -50,15 +51,15 @@ impl<'a> Awake<'a> {
         if let Some(lock) = &mut self.lock {
             lock.note_start(false).map_err(|error| LocalnetError::io(self.network.dir(), error))?;
         }
-        self.network.follow_ports()?;
-        self.network.wait_for_ports(&self.network.indices()).await;
-        self.network.replace_used_ports()?;
+        reconfigure::follow_ports(&self.network)?;
+        reconfigure::wait_for_ports(&self.network, &self.network.indices()).await;
+        reconfigure::replace_used_ports(&mut self.network)?;
         for &index in indices {
             self.start(index).await?;
         }
         for &index in indices {
             // The handover refuses if it needs a node that has failed.
-            let _ = self.network.wait_ready(&[index], limit, |_| {}).await;
+            let _ = network::wait_ready(&mut self.network, &[index], limit, |_| {}).await;
         }
         Ok(())
     }
@@ -73,16 +74,16 @@ impl<'a> Awake<'a> {
         match self.network.state(index) {
             PeerState::Paused { .. } => {
                 self.resumed.push(index);
-                self.network.resume(&[index]).await?;
+                faults::resume(&self.network, &[index]).await?;
             }
             PeerState::Ready(_) | PeerState::Starting { .. } => {}
             PeerState::Stopped => {
-                self.network.check_files(&[index])?;
-                self.network.wait_for_ports(&[index]).await;
+                network::check_files(&self.network, &[index])?;
+                reconfigure::wait_for_ports(&self.network, &[index]).await;
                 self.start(index).await?;
             }
         }
-        self.network.wait_ready(&[index], limit, |_| {}).await
+        network::wait_ready(&mut self.network, &[index], limit, |_| {}).await
     }
 
     /// Pauses and stops the nodes again. Errors are ignored, because a started node also ends with
@@ -104,7 +105,7 @@ impl<'a> Awake<'a> {
                 let _ = fs::rename(data.join(FAULTS_FILE), data.join(RESTORED_FILE));
             }
         }
-        self.network.is_attached = self.was_attached;
+        self.network.processes.is_attached = self.was_attached;
         self.lock = None;
     }
 

@@ -5,12 +5,15 @@ use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_node::api::types::AddressQuery;
 
-use super::{Plan, Refusal};
+use super::Plan;
+use super::refusal::Refusal;
 use crate::control::faults::groups;
 use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::liveness::Stall;
+use crate::liveness::{self, Stall};
 use crate::nodes::network::Network;
+use crate::nodes::witness;
+use crate::switch;
 
 /// A stake that stays locked, and loses the node that mints with it.
 #[derive(Debug, Serialize)]
@@ -30,7 +33,7 @@ pub(super) fn check_validators(network: &Network, plan: &Plan) -> Result<(), Loc
     for &index in &plan.leaving {
         rest.nodes.remove(index);
     }
-    match network.check_switch(rest, &request) {
+    match switch::check_switch(network, rest, &request) {
         Err(LocalnetError::InvalidRequest { message }) => {
             let node = network.nodes()[plan.validators(network)[0]].name.clone();
             Err(Refusal::Validator { node, reason: message }.into())
@@ -65,12 +68,12 @@ pub(super) async fn check_makers(
     let description = network.description();
     let idle = idle_stakes(network, plan).await?;
     let loses_miner = needs_work(description)
-        && network.miners().iter().any(|index| plan.leaving.contains(index));
+        && liveness::mining_nodes(network).iter().any(|index| plan.leaving.contains(index));
     if idle.is_empty() && !loses_miner {
         return Ok(idle);
     }
     let nodes = leaving_names(description, plan);
-    let refusal = match network.stall_without(&plan.leaving).await? {
+    let refusal = match liveness::stall_without(network, &plan.leaving).await? {
         Some(Stall::NoHashRate) => {
             let mut staying = plan.staying.iter().map(|index| &description.nodes[*index]);
             let full = staying.find(|node| !node.light).expect("a full node stays");
@@ -98,7 +101,7 @@ async fn idle_stakes(network: &Network, plan: &Plan) -> Result<Vec<IdleStake>, L
     if description.chain.consensus.about().makers() != Makers::Stakers {
         return Ok(idle);
     }
-    let witness = network.witness().await?;
+    let witness = witness::witness(network).await?;
     for node in plan.leaving.iter().map(|index| &description.nodes[*index]) {
         let info = witness.client.address(node.miner, AddressQuery::default()).await;
         let stake = info.map_err(|error| witness.error(error))?.stake;

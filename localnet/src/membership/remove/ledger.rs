@@ -16,12 +16,13 @@ use synod_node::api::submit::decode;
 use synod_node::api::types::{BlockRef, DrainQuery};
 use synod_node::config::Config;
 
-use super::{Plan, Refusal, RemovedNode};
+use super::refusal::Refusal;
+use super::{Plan, RemovedNode};
 use crate::error::LocalnetError;
 use crate::nodes::connectivity::POLL_PER_PEER;
 use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::connected_groups;
+use crate::nodes::reach::{self, ReachablePeer};
+use crate::nodes::witness::{self, connected_groups};
 use crate::pay::resubmit::{branch_payments, submit};
 
 /// Tries until the time limit, or until it is clear that waiting does not help.
@@ -67,7 +68,8 @@ impl Heirs {
     async fn find(network: &Network, plan: &Plan, leaver: usize) -> Self {
         let mut active = network.indices();
         active.retain(|index| network.state(*index).is_active());
-        let candidates = Vec::from_iter(active.iter().map(|index| network.candidate(*index)));
+        let candidates =
+            Vec::from_iter(active.iter().map(|index| witness::candidate(network, *index)));
         let mut sides = connected_groups(&candidates).await;
         let has_leaver = |side: &[ReachablePeer]| {
             side.iter().any(|peer| peer.name == network.nodes()[leaver].name)
@@ -101,7 +103,7 @@ impl Attempt<'_> {
         index: usize,
         taken: &mut BTreeMap<String, usize>,
     ) -> Result<Vec<Refusal>, LocalnetError> {
-        let leaver = self.network.reach(index).await?;
+        let leaver = reach::reach(&self.network, index).await?;
         let node = || leaver.name.clone();
         let Some(first_heir) = self.heirs.first() else {
             return Ok(vec![Refusal::NoHeir { node: node() }]);

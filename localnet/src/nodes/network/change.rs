@@ -16,11 +16,10 @@ mod lock;
 #[cfg(test)]
 mod tests;
 
-use std::fs;
-use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::Instant;
+use std::{fs, io};
 
 use nix::sys::signal::Signal;
 use synod_collections::{Collect as _, SharedSort as _};
@@ -29,210 +28,209 @@ use synod_files::Durability;
 use synod_node::config::load_genesis;
 
 pub(crate) use self::lock::ATTACK_LOCK;
-pub use self::lock::ChangeLock;
-use super::{KILL_TIMEOUT, Network, POLL, StaleNode};
+pub use self::lock::{ChangeLock, hold_off_changes};
+use super::reload::{self, StaleNode};
+use super::{KILL_TIMEOUT, Network, POLL, reconfigure};
+use crate::control::episode;
 use crate::description::Description;
 use crate::error::LocalnetError;
+use crate::machines;
 use crate::setup::create::{CONFIG, GENESIS, save_config};
 use crate::setup::files::{create_dir, remove};
 use crate::setup::manifest::MANIFEST;
+use crate::setup::{reset, snapshots};
 
 /// The manifest of a change that is committed, but not complete yet.
 pub(crate) const PENDING: &str = "net.toml.new";
 /// The folder with the new files of a change. It exists until all nodes have been told.
 const STAGING: &str = ".change";
 
-impl Network {
-    /// Waits until no other command changes or starts the network, and keeps them out until the
-    /// lock is dropped. Then reads the description again, and completes what an interrupted command
-    /// has left. It is an error if an attack is running.
-    ///
-    /// The lock includes [`lock_play`](Self::lock_play).
-    pub async fn lock_changes(&mut self) -> Result<ChangeLock, LocalnetError> {
-        self.check_original()?;
-        let mut lock = ChangeLock::for_change(&self.dir).await?;
-        if self.description.is_play() {
-            lock.include(self.lock_play().await?);
-        }
-        self.recover().await?;
-        self.complete_return()?;
-        Ok(lock)
+/// Waits until no other command changes or starts the network, and keeps them out until the
+/// lock is dropped. Then reads the description again, and completes what an interrupted command
+/// has left. It is an error if an attack is running.
+///
+/// The lock includes [`lock_play`](crate::setup::snapshots::lock_play).
+pub async fn lock_changes(network: &mut Network) -> Result<ChangeLock, LocalnetError> {
+    machines::check_original(network)?;
+    let mut lock = ChangeLock::for_change(network.dir()).await?;
+    if network.description().is_play() {
+        lock.include(snapshots::lock_play(network).await?);
     }
+    recover(network).await?;
+    snapshots::complete_return(network)?;
+    Ok(lock)
+}
 
-    /// Whether a change is committed, but not complete yet.
-    pub fn has_pending_change(&self) -> bool {
-        self.dir.join(PENDING).exists()
-    }
-
-    /// Gives the network the description `new`, and the files in [`ChangeLock::staging`]. The
-    /// folders of removed nodes are deleted. Returns the running nodes that have missed the change.
-    pub(crate) async fn commit(
-        &mut self,
-        lock: &ChangeLock,
-        new: Description,
-    ) -> Result<Vec<StaleNode>, LocalnetError> {
-        // With a file that cannot be read, the change could not be completed.
-        let configs = self.updated_configs(&new)?;
-        self.note_nodes()?;
-        let mut leaving = self.indices();
-        leaving.retain(|index| !new.nodes.contains(*index));
-        self.note_leaving(&leaving)?;
-        let staging = lock.staging()?;
-        // Once the genesis is replaced, the old manifest no longer tells what the nodes had.
-        if staging.join(GENESIS).exists() {
-            for (index, config) in &configs {
-                let folder = staging.join(&new.nodes[*index].name);
-                create_dir(&folder)?;
-                save_config(&folder.join(CONFIG), config)?;
-            }
-        }
-        read_back(&staging, &new)?;
-        sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
-        synod_crash::point("change/staged");
-        new.save(&self.dir.join(PENDING))?;
-        self.apply_change(new)?;
-        self.announce_change().await
-    }
-
-    /// Like [`commit`](Self::commit), but without new files, and for nodes that will be started.
-    pub(crate) fn change(&mut self, new: Description) -> Result<(), LocalnetError> {
-        if new == self.description {
-            return Ok(());
-        }
-        remove(&self.dir.join(STAGING))?;
-        new.save(&self.dir.join(PENDING))?;
-        self.apply_change(new)
-    }
-
-    /// Completes the files of an interrupted change. No node may be running.
-    pub(crate) fn complete_change(&mut self) -> Result<(), LocalnetError> {
-        self.apply_pending()?;
-        remove(&self.dir.join(STAGING))
-    }
-
-    /// Completes or discards a change whose command has ended. It waits for no lock.
-    pub(crate) async fn complete_abandoned_change(&mut self) -> Result<(), LocalnetError> {
-        if self.has_unfinished_change()
-            && !self.is_changed_for_now
-            && let Some(_lock) = ChangeLock::if_free(&self.dir)?
-        {
-            self.recover().await?;
-        }
-        Ok(())
-    }
-
-    /// Completes the files of a change whose command was killed behind its commit point, so that a
-    /// command which only reads describes the network that `synod up` would start.
-    /// Returns whether there was one.
-    pub fn complete_abandoned_files(&mut self) -> Result<bool, LocalnetError> {
-        if !self.has_pending_change() {
-            return Ok(false);
-        }
-        let Some(lock) = ChangeLock::if_free(&self.dir)? else { return Ok(false) };
-        // Its command may have ended just now.
-        let is_abandoned = self.has_pending_change();
-        self.reload()?;
-        if is_abandoned {
-            // By this folder, the next command that changes nodes knows that step 5 is left.
-            lock.staging()?;
-            self.apply_pending()?;
-        }
-        Ok(is_abandoned)
-    }
-
-    fn has_unfinished_change(&self) -> bool {
-        self.has_pending_change() || self.dir.join(STAGING).exists() || self.has_machine_to_tell()
-    }
-
-    /// Reads the description, and finishes an interrupted change. The caller holds the lock.
-    async fn recover(&mut self) -> Result<(), LocalnetError> {
-        self.reload()?;
-        if self.has_unfinished_change() {
-            self.apply_pending()?;
-            self.announce_change().await?;
-        }
-        self.follow_nodes();
-        Ok(())
-    }
-
-    fn apply_pending(&mut self) -> Result<(), LocalnetError> {
-        if self.has_pending_change() {
-            // The new manifest is read with the new genesis.
-            self.move_staged()?;
-        }
-        match Description::load_file(&self.dir.join(PENDING))? {
-            Some(pending) => self.apply_change(pending),
-            None => Ok(()),
+/// Gives the network the description `new`, and the files in [`ChangeLock::staging`]. The
+/// folders of removed nodes are deleted. Returns the running nodes that have missed the change.
+pub(crate) async fn commit(
+    network: &mut Network,
+    lock: &ChangeLock,
+    new: Description,
+) -> Result<Vec<StaleNode>, LocalnetError> {
+    // With a file that cannot be read, the change could not be completed.
+    let configs = reconfigure::updated_configs(network, &new)?;
+    episode::note_nodes(network)?;
+    let mut leaving = network.indices();
+    leaving.retain(|index| !new.nodes.contains(*index));
+    episode::note_leaving(network, &leaving)?;
+    let staging = lock.staging()?;
+    // Once the genesis is replaced, the old manifest no longer tells what the nodes had.
+    if staging.join(GENESIS).exists() {
+        for (index, config) in &configs {
+            let folder = staging.join(&new.nodes[*index].name);
+            create_dir(&folder)?;
+            save_config(&folder.join(CONFIG), config)?;
         }
     }
+    read_back(&staging, &new)?;
+    sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
+    synod_crash::point("change/staged");
+    new.save(&network.dir().join(PENDING))?;
+    apply_change(network, new)?;
+    announce_change(network).await
+}
 
-    /// Steps 3 and 4, for the description in [`PENDING`].
-    fn apply_change(&mut self, new: Description) -> Result<(), LocalnetError> {
-        synod_crash::point("change/committed");
-        self.move_staged()?;
-        if new.chain.resets != self.description.chain.resets {
-            self.discard_chain(&new.chain.id)?;
+/// Like [`commit`], but without new files, and for nodes that will be started.
+pub(crate) fn change(network: &mut Network, new: Description) -> Result<(), LocalnetError> {
+    if new == *network.description() {
+        return Ok(());
+    }
+    remove(&network.dir().join(STAGING))?;
+    new.save(&network.dir().join(PENDING))?;
+    apply_change(network, new)
+}
+
+/// Completes the files of an interrupted change. No node may be running.
+pub(crate) fn complete_change(network: &mut Network) -> Result<(), LocalnetError> {
+    apply_pending(network)?;
+    remove(&network.dir().join(STAGING))
+}
+
+/// Completes or discards a change whose command has ended. It waits for no lock.
+pub(crate) async fn complete_abandoned_change(network: &mut Network) -> Result<(), LocalnetError> {
+    if has_unfinished_change(network)
+        && !network.is_changed_for_now
+        && let Some(_lock) = ChangeLock::if_free(network.dir())?
+    {
+        recover(network).await?;
+    }
+    Ok(())
+}
+
+/// Completes the files of a change whose command was killed behind its commit point, so that a
+/// command which only reads describes the network that `synod up` would start.
+/// Returns whether there was one.
+pub fn complete_abandoned_files(network: &mut Network) -> Result<bool, LocalnetError> {
+    if !network.has_pending_change() {
+        return Ok(false);
+    }
+    let Some(lock) = ChangeLock::if_free(network.dir())? else { return Ok(false) };
+    // Its command may have ended just now.
+    let is_abandoned = network.has_pending_change();
+    network.reload()?;
+    if is_abandoned {
+        // By this folder, the next command that changes nodes knows that step 5 is left.
+        lock.staging()?;
+        apply_pending(network)?;
+    }
+    Ok(is_abandoned)
+}
+
+fn has_unfinished_change(network: &Network) -> bool {
+    network.has_pending_change()
+        || network.dir().join(STAGING).exists()
+        || machines::has_machine_to_tell(network)
+}
+
+/// Reads the description, and finishes an interrupted change. The caller holds the lock.
+async fn recover(network: &mut Network) -> Result<(), LocalnetError> {
+    network.reload()?;
+    if has_unfinished_change(network) {
+        apply_pending(network)?;
+        announce_change(network).await?;
+    }
+    reconfigure::follow_nodes(network);
+    Ok(())
+}
+
+fn apply_pending(network: &mut Network) -> Result<(), LocalnetError> {
+    if network.has_pending_change() {
+        // The new manifest is read with the new genesis.
+        move_staged(network)?;
+    }
+    match Description::load_file(&network.dir().join(PENDING))? {
+        Some(pending) => apply_change(network, pending),
+        None => Ok(()),
+    }
+}
+
+/// Steps 3 and 4, for the description in [`PENDING`].
+fn apply_change(network: &mut Network, new: Description) -> Result<(), LocalnetError> {
+    synod_crash::point("change/committed");
+    move_staged(network)?;
+    if new.chain.resets != network.description().chain.resets {
+        reset::discard_chain(network, &new.chain.id)?;
+    }
+    reconfigure::update_configs(network, &new)?;
+    synod_crash::point("change/configs-updated");
+    for index in network.indices() {
+        if !new.nodes.contains(index) {
+            delete_node(network, index)?;
+            synod_crash::point("change/node-deleted");
         }
-        self.update_configs(&new)?;
-        synod_crash::point("change/configs-updated");
-        for index in self.indices() {
-            if !new.nodes.contains(index) {
-                self.delete_node(index)?;
-                synod_crash::point("change/node-deleted");
-            }
+    }
+    let path = network.dir().join(MANIFEST);
+    fs::rename(network.dir().join(PENDING), &path)
+        .map_err(|error| LocalnetError::io(&path, error))?;
+    synod_crash::point("change/manifest-replaced");
+    network.description = new;
+    network.is_changed_for_now = false;
+    sync_dir(network)
+}
+
+fn move_staged(network: &Network) -> Result<(), LocalnetError> {
+    sync_dir(network)?;
+    let staging = network.dir().join(STAGING);
+    if staging.exists() {
+        move_into(&staging, network.dir()).map_err(|error| LocalnetError::io(&staging, error))?;
+    }
+    Ok(())
+}
+
+/// Step 5.
+async fn announce_change(network: &Network) -> Result<Vec<StaleNode>, LocalnetError> {
+    episode::note_nodes(network)?;
+    let untold = machines::update_machines(network)?;
+    let mut stale = reload::reload_nodes(network).await;
+    stale.retain(|node| untold.iter().all(|other| other.index != node.index));
+    stale.extend(untold);
+    synod_crash::point("change/nodes-told");
+    remove(&network.dir().join(STAGING))?;
+    Ok(stale)
+}
+
+/// Deletes the folder of a removed node. It was stopped, but another command may have started
+/// it again.
+fn delete_node(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
+    kill_own(network, index)?;
+    remove(&network.peer_dir(index))
+}
+
+/// Kills a node if it runs on this machine, and blocks until it has ended.
+pub(crate) fn kill_own(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
+    for own in network.own(&[index]) {
+        network.signal(&[own], Signal::SIGKILL)?;
+        let deadline = Instant::now() + KILL_TIMEOUT;
+        while !network.has_ended(own) && Instant::now() < deadline {
+            std::thread::sleep(POLL);
         }
-        let path = self.dir.join(MANIFEST);
-        fs::rename(self.dir.join(PENDING), &path)
-            .map_err(|error| LocalnetError::io(&path, error))?;
-        synod_crash::point("change/manifest-replaced");
-        self.description = new;
-        self.is_changed_for_now = false;
-        self.sync_dir()
     }
+    Ok(())
+}
 
-    fn move_staged(&self) -> Result<(), LocalnetError> {
-        self.sync_dir()?;
-        let staging = self.dir.join(STAGING);
-        if staging.exists() {
-            move_into(&staging, &self.dir).map_err(|error| LocalnetError::io(&staging, error))?;
-        }
-        Ok(())
-    }
-
-    /// Step 5.
-    async fn announce_change(&self) -> Result<Vec<StaleNode>, LocalnetError> {
-        self.note_nodes()?;
-        let untold = self.update_machines()?;
-        let mut stale = self.reload_nodes().await;
-        stale.retain(|node| untold.iter().all(|other| other.index != node.index));
-        stale.extend(untold);
-        synod_crash::point("change/nodes-told");
-        remove(&self.dir.join(STAGING))?;
-        Ok(stale)
-    }
-
-    /// Deletes the folder of a removed node. It was stopped, but another command may have started
-    /// it again.
-    fn delete_node(&mut self, index: usize) -> Result<(), LocalnetError> {
-        self.kill_own(index)?;
-        remove(&self.peer_dir(index))
-    }
-
-    /// Kills a node if it runs on this machine, and blocks until it has ended.
-    pub(crate) fn kill_own(&mut self, index: usize) -> Result<(), LocalnetError> {
-        for own in self.own(&[index]) {
-            self.signal(&[own], Signal::SIGKILL)?;
-            let deadline = Instant::now() + KILL_TIMEOUT;
-            while !self.has_ended(own) && Instant::now() < deadline {
-                std::thread::sleep(POLL);
-            }
-        }
-        Ok(())
-    }
-
-    fn sync_dir(&self) -> Result<(), LocalnetError> {
-        synod_files::sync(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))
-    }
+fn sync_dir(network: &Network) -> Result<(), LocalnetError> {
+    synod_files::sync(network.dir()).map_err(|error| LocalnetError::io(network.dir(), error))
 }
 
 /// Parses the staged genesis and the new manifest, so that a change which the next command could

@@ -9,91 +9,97 @@ use synod_node::damage_report;
 
 use super::{LOG_TAIL_LINES, Network};
 use crate::error::{DamagedPeer, LocalnetError};
-use crate::machines::{Request, Session};
+use crate::machines::{self, Request, Session};
 use crate::nodes::logs::{self, LogFollower};
 use crate::nodes::process::ResourceUsage;
 use crate::setup::create::STORE;
 
-impl Network {
-    /// The last lines of a node's log, with one that is not complete yet.
-    pub fn log_lines(&self, peer: usize, lines_max: usize) -> Result<Vec<String>, LocalnetError> {
-        self.unpack_returned(peer)?;
-        if let Some(machine) = self.holder_of(peer) {
-            return self.machines.ask(machine, &Request::Log { peer, lines_max });
-        }
-        let path = self.log_path(peer);
-        fs::File::open(&path).map_err(|error| LocalnetError::io(&path, error))?;
-        Ok(logs::tail(&path, 0, lines_max))
+/// The last lines of a node's log, with one that is not complete yet.
+pub fn log_lines(
+    network: &Network,
+    peer: usize,
+    lines_max: usize,
+) -> Result<Vec<String>, LocalnetError> {
+    machines::unpack_returned(network, peer)?;
+    if let Some(machine) = machines::holder_of(network, peer) {
+        return network.machines().ask(machine, &Request::Log { peer, lines_max });
     }
+    let path = network.log_path(peer);
+    fs::File::open(&path).map_err(|error| LocalnetError::io(&path, error))?;
+    Ok(logs::tail(&path, 0, lines_max))
+}
 
-    /// Follows a node's log from its last lines on.
-    pub fn follow_log(&self, peer: usize, lines_max: usize) -> Result<FollowedLog, LocalnetError> {
-        self.unpack_returned(peer)?;
-        if let Some(machine) = self.holder_of(peer) {
-            let mut session = self.machines.session(machine)?;
-            let unread = session.ask(&Request::FollowLog { peer, lines_max })?;
-            return Ok(FollowedLog { unread, source: Source::Machine(Box::new(session)) });
-        }
-        let path = self.log_path(peer);
-        let opened = LogFollower::after_tail(&path, lines_max);
-        let (follower, unread) = opened.map_err(|error| LocalnetError::io(&path, error))?;
-        Ok(FollowedLog { unread, source: Source::File(path, follower) })
+/// Follows a node's log from its last lines on.
+pub fn follow_log(
+    network: &Network,
+    peer: usize,
+    lines_max: usize,
+) -> Result<FollowedLog, LocalnetError> {
+    machines::unpack_returned(network, peer)?;
+    if let Some(machine) = machines::holder_of(network, peer) {
+        let mut session = network.machines().session(machine)?;
+        let unread = session.ask(&Request::FollowLog { peer, lines_max })?;
+        return Ok(FollowedLog { unread, source: Source::Machine(Box::new(session)) });
     }
+    let path = network.log_path(peer);
+    let opened = LogFollower::after_tail(&path, lines_max);
+    let (follower, unread) = opened.map_err(|error| LocalnetError::io(&path, error))?;
+    Ok(FollowedLog { unread, source: Source::File(path, follower) })
+}
 
-    /// The lines of a node's log that an error shows. If this process or a supervisor has started
-    /// the node, earlier lines are left out.
-    pub fn log_tail(&self, index: usize) -> Vec<String> {
-        if let Some(machine) = self.holder_of(index) {
-            return self.machines.ask(machine, &Request::LogTail(index)).unwrap_or_default();
-        }
-        let start = self.log_starts.get(&index).copied().unwrap_or(0);
-        logs::tail(&self.log_path(index), start, LOG_TAIL_LINES)
+/// The lines of a node's log that an error shows. If this process or a supervisor has started
+/// the node, earlier lines are left out.
+pub fn log_tail(network: &Network, index: usize) -> Vec<String> {
+    if let Some(machine) = machines::holder_of(network, index) {
+        return network.machines().ask(machine, &Request::LogTail(index)).unwrap_or_default();
     }
+    let start = network.processes.log_start(index);
+    logs::tail(&network.log_path(index), start, LOG_TAIL_LINES)
+}
 
-    /// The error for a node that has stopped by itself, or with its machine.
-    pub(crate) fn stopped_error(&self, index: usize) -> LocalnetError {
-        if let Err(error) = self.check_machine(index) {
-            return error;
-        }
-        let name = self.nodes()[index].name.clone();
-        match self.damage_report(index) {
-            Some(report) => LocalnetError::StoresDamaged {
-                peers: vec![DamagedPeer { name, report }],
-                running: self.running_count(),
-                timeout: None,
-            },
-            None => LocalnetError::PeerStopped { peer: name, log: self.log_tail(index) },
-        }
+/// The error for a node that has stopped by itself, or with its machine.
+pub(crate) fn stopped_error(network: &Network, index: usize) -> LocalnetError {
+    if let Err(error) = network.check_machine(index) {
+        return error;
     }
+    let name = network.nodes()[index].name.clone();
+    match damage_report(network, index) {
+        Some(report) => LocalnetError::StoresDamaged {
+            peers: vec![DamagedPeer { name, report }],
+            running: network.running_count(),
+            timeout: None,
+        },
+        None => LocalnetError::PeerStopped { peer: name, log: log_tail(network, index) },
+    }
+}
 
-    /// What a node has said about its damaged store.
-    pub(crate) fn damage_report(&self, index: usize) -> Option<String> {
-        match self.holder_of(index) {
-            Some(machine) => self.machines.ask(machine, &Request::Damage(index)).ok()?,
-            None => damage_report::read(&self.data_path(index)),
-        }
+/// What a node has said about its damaged store.
+pub(crate) fn damage_report(network: &Network, index: usize) -> Option<String> {
+    match machines::holder_of(network, index) {
+        Some(machine) => network.machines().ask(machine, &Request::Damage(index)).ok()?,
+        None => damage_report::read(&network.data_path(index)),
     }
+}
 
-    /// The size of a node's store.
-    pub fn store_bytes(&self, index: usize) -> Option<u64> {
-        match self.holder_of(index) {
-            Some(machine) => self.machines.ask(machine, &Request::StoreBytes(index)).ok()?,
-            None => fs::metadata(self.data_path(index).join(STORE)).ok().map(|file| file.len()),
-        }
+/// The size of a node's store.
+pub fn store_bytes(network: &Network, index: usize) -> Option<u64> {
+    match machines::holder_of(network, index) {
+        Some(machine) => network.machines().ask(machine, &Request::StoreBytes(index)).ok()?,
+        None => fs::metadata(network.data_path(index).join(STORE)).ok().map(|file| file.len()),
     }
+}
 
-    /// The resource usage of the running nodes.
-    pub fn resource_usage(&self) -> Vec<ResourceUsage> {
-        self.usage_of(&self.indices()).into_values().collect()
-    }
+/// The resource usage of the running nodes.
+pub fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
+    usage_of(network, &network.indices()).into_values().collect()
+}
 
-    /// The resource usage of those of these nodes that run, by their indices.
-    pub(crate) fn usage_of(&self, indices: &[usize]) -> BTreeMap<usize, ResourceUsage> {
-        let usage = |index| Some((index, ResourceUsage::of(self.state(index).pid()?)?));
-        let others = self.ask_each::<BTreeMap<_, _>>(&self.within_reach(indices), Request::Usage);
-        let others = others.unwrap_or_default().into_iter().flatten();
-        self.own(indices).into_iter().filter_map(usage).chain(others).collect_map()
-    }
+/// The resource usage of those of these nodes that run, by their indices.
+pub(crate) fn usage_of(network: &Network, indices: &[usize]) -> BTreeMap<usize, ResourceUsage> {
+    let usage = |index| Some((index, ResourceUsage::of(network.state(index).pid()?)?));
+    let others = network.ask_each::<BTreeMap<_, _>>(&network.within_reach(indices), Request::Usage);
+    let others = others.unwrap_or_default().into_iter().flatten();
+    network.own(indices).into_iter().filter_map(usage).chain(others).collect_map()
 }
 
 /// A node's log that is read while it grows.

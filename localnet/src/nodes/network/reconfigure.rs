@@ -9,10 +9,11 @@ use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
-use super::change::PENDING;
+use super::change::{self, PENDING};
 use super::{Network, POLL};
 use crate::description::Description;
 use crate::error::LocalnetError;
+use crate::nodes::folder::Folder;
 use crate::setup::create::{LOOPBACK, check_route, read_config, save_config};
 use crate::setup::manifest::MANIFEST;
 use crate::setup::ports;
@@ -21,178 +22,179 @@ use crate::setup::settings::Transport;
 /// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
 
-impl Network {
-    /// Replaces the description and updates the nodes' configurations. Running nodes use them after
-    /// a restart. What determines the genesis must stay the same.
-    pub fn reconfigure(&mut self, new: Description) -> Result<(), LocalnetError> {
-        if new.chain.payments != self.description.chain.payments {
-            check_route(&load_genesis(&self.genesis_path())?, new.chain.payments)?;
-        }
-        self.change(new)
+/// Replaces the description and updates the nodes' configurations. Running nodes use them after
+/// a restart. What determines the genesis must stay the same.
+pub fn reconfigure(network: &mut Network, new: Description) -> Result<(), LocalnetError> {
+    if new.chain.payments != network.description().chain.payments {
+        check_route(&load_genesis(&network.genesis_path())?, new.chain.payments)?;
     }
+    change::change(network, new)
+}
 
-    /// The description. In a network from a scenario, only the genesis has the parameters of a
-    /// built-in engine, so they are read from there.
-    pub(crate) fn description_with_params(&self) -> Result<Description, LocalnetError> {
-        let mut description = self.description.clone();
-        if description.has_scenario && description.chain.params.is_empty() {
-            description.chain.params = params_of(&load_genesis(&self.genesis_path())?);
-        }
-        Ok(description)
+/// The description. In a network from a scenario, only the genesis has the parameters of a
+/// built-in engine, so they are read from there.
+pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, LocalnetError> {
+    let mut description = folder.description().clone();
+    if description.has_scenario && description.chain.params.is_empty() {
+        description.chain.params = params_of(&load_genesis(&folder.genesis_path())?);
     }
+    Ok(description)
+}
 
-    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts nodes restores the
-    /// present settings. This process must hold the lock of attacks, and may restart nodes.
-    pub(crate) fn reconfigure_for_now(&mut self, new: Description) -> Result<(), LocalnetError> {
-        let present = self.description.clone();
-        self.reconfigure(new)?;
-        self.is_changed_for_now = true;
-        present.save(&self.dir.join(PENDING))
+/// Like [`reconfigure`], but the next command that starts nodes restores the
+/// present settings. This process must hold the lock of attacks, and may restart nodes.
+pub(crate) fn reconfigure_for_now(
+    network: &mut Network,
+    new: Description,
+) -> Result<(), LocalnetError> {
+    let present = network.description().clone();
+    reconfigure(network, new)?;
+    network.is_changed_for_now = true;
+    present.save(&network.dir().join(PENDING))
+}
+
+/// Waits until the ports of these nodes are free, at most for a short time. A process that was
+/// killed keeps its ports until the system has released its memory, and on a busy machine it is
+/// gone from the list of processes long before.
+pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[usize]) {
+    let transport = folder.description().deployment.transport;
+    let is_free = |&index: &usize| {
+        let entry = &folder.nodes()[index];
+        ports::check_free(entry.ip(), entry.port, transport)
+            .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
+            .is_ok()
+    };
+    let deadline = Instant::now() + PORTS_GRACE;
+    while !folder.own(indices).iter().all(is_free) && Instant::now() < deadline {
+        tokio::time::sleep(POLL).await;
     }
+}
 
-    /// Waits until the ports of these nodes are free, at most for a short time. A process that was
-    /// killed keeps its ports until the system has released its memory, and on a busy machine it is
-    /// gone from the list of processes long before.
-    pub(crate) async fn wait_for_ports(&self, indices: &[usize]) {
-        let transport = self.description.deployment.transport;
-        let is_free = |&index: &usize| {
-            let entry = &self.nodes()[index];
-            ports::check_free(entry.ip(), entry.port, transport)
-                .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
-                .is_ok()
-        };
-        let deadline = Instant::now() + PORTS_GRACE;
-        while !self.own(indices).iter().all(is_free) && Instant::now() < deadline {
-            tokio::time::sleep(POLL).await;
-        }
-    }
-
-    /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
-    /// the nodes with new ports. No node may be running.
-    pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
-        let mut description = self.description.clone();
-        let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
-        let transport = description.deployment.transport;
-        let mut changed = Vec::new();
-        for entry in description.nodes.values_mut().filter(|entry| entry.place.is_none()) {
-            let before = (entry.port, entry.api_port);
-            for (port, transport) in
-                [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
-            {
-                if ports::check_free(LOOPBACK, *port, transport).is_err() {
-                    *port = ports::free(1, &reserved)?[0];
-                    reserved.insert(*port);
-                }
-            }
-            if before != (entry.port, entry.api_port) {
-                changed.push(entry.name.clone());
-            }
-        }
-        self.change(description)?;
-        Ok(changed)
-    }
-
-    /// The configurations of all nodes, which people may have edited.
-    pub fn configs(&self) -> Result<BTreeMap<usize, Config>, LocalnetError> {
-        let read = |index| Ok((index, read_config(&self.config_path(index))?));
-        self.indices().into_iter().map(read).collect()
-    }
-
-    /// Takes the settings that can change from the nodes' configurations, and writes nothing. It
-    /// does nothing while a change is under way, or if a configuration cannot be read.
-    pub fn follow_nodes(&mut self) {
-        if !self.has_pending_change()
-            && let Ok(configs) = self.configs()
+/// Replaces ports that other programs use, so that all nodes can start. Returns the names of
+/// the nodes with new ports. No node may be running.
+pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, LocalnetError> {
+    let mut description = network.description().clone();
+    let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
+    let transport = description.deployment.transport;
+    let mut changed = Vec::new();
+    for entry in description.nodes.values_mut().filter(|entry| entry.place.is_none()) {
+        let before = (entry.port, entry.api_port);
+        for (port, transport) in
+            [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
         {
-            self.ignored_settings.extend(self.description.follow_nodes(&configs));
-        }
-    }
-
-    /// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
-    pub(crate) fn correct_settings(&mut self) -> Result<(), LocalnetError> {
-        self.follow_nodes();
-        if self.ignored_settings.is_empty() {
-            return Ok(());
-        }
-        self.description.save(&self.dir.join(MANIFEST))
-    }
-
-    /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
-    /// have added to `node.toml` stays, such as further addresses.
-    pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {
-        let transport = self.description.deployment.transport;
-        let addresses: BTreeMap<String, Vec<Multiaddr>> = self
-            .nodes()
-            .values()
-            .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
-            .collect_map();
-        for (index, entry) in self.nodes().iter() {
-            let path = self.config_path(index);
-            let mut config = read_config(&path)?;
-            let before = config.clone();
-            config.api.set_port(entry.api_port);
-            replace_port(&mut config.listen, entry.port);
-            replace_old(&mut config.bootstrap, &addresses);
-            replace_old(&mut config.overlays.index, &addresses);
-            // In networks of earlier releases, no node takes over the first one's blocks.
-            let usual = self.description.node_config(index);
-            if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
-                config.mine = usual.mine;
-                config.mine_after = usual.mine_after;
-            }
-            if config != before {
-                save_config(&path, &config)?;
+            if ports::check_free(LOOPBACK, *port, transport).is_err() {
+                *port = ports::free(1, &reserved)?[0];
+                reserved.insert(*port);
             }
         }
-        Ok(())
-    }
-
-    /// Updates the configurations of the nodes that stay to `new`. Can be repeated.
-    pub(super) fn update_configs(&self, new: &Description) -> Result<(), LocalnetError> {
-        for (index, config) in self.updated_configs(new)? {
-            save_config(&self.config_path(index), &config)?;
+        if before != (entry.port, entry.api_port) {
+            changed.push(entry.name.clone());
         }
-        Ok(())
     }
+    change::change(network, description)?;
+    Ok(changed)
+}
 
-    /// The configurations that the nodes which stay have after a change to `new`.
-    pub(crate) fn configs_after(
-        &self,
-        new: &Description,
-    ) -> Result<BTreeMap<usize, Config>, LocalnetError> {
-        let mut configs = BTreeMap::new();
-        for index in new.nodes.indices() {
-            configs.insert(index, read_config(&self.config_path(index))?);
+/// The configurations of all nodes, which people may have edited.
+pub fn configs(folder: &Folder) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+    let read = |index| Ok((index, read_config(&folder.config_path(index))?));
+    folder.indices().into_iter().map(read).collect()
+}
+
+/// Takes the settings that can change from the nodes' configurations, and writes nothing. It
+/// does nothing while a change is under way, or if a configuration cannot be read.
+pub fn follow_nodes(folder: &mut Folder) {
+    if !folder.has_pending_change()
+        && let Ok(configs) = self::configs(folder)
+    {
+        folder.ignored_settings.extend(folder.description.follow_nodes(&configs));
+    }
+}
+
+/// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
+pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError> {
+    follow_nodes(folder);
+    if folder.ignored_settings.is_empty() {
+        return Ok(());
+    }
+    folder.description().save(&folder.dir().join(MANIFEST))
+}
+
+/// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
+/// have added to `node.toml` stays, such as further addresses.
+pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
+    let transport = folder.description().deployment.transport;
+    let addresses: BTreeMap<String, Vec<Multiaddr>> = folder
+        .nodes()
+        .values()
+        .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
+        .collect_map();
+    for (index, entry) in folder.nodes().iter() {
+        let path = folder.config_path(index);
+        let mut config = read_config(&path)?;
+        let before = config.clone();
+        config.api.set_port(entry.api_port);
+        replace_port(&mut config.listen, entry.port);
+        replace_old(&mut config.bootstrap, &addresses);
+        replace_old(&mut config.overlays.index, &addresses);
+        // In networks of earlier releases, no node takes over the first one's blocks.
+        let usual = folder.description().node_config(index);
+        if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
+            config.mine = usual.mine;
+            config.mine_after = usual.mine_after;
         }
-        configs.extend(self.updated_configs(new)?);
-        Ok(configs)
+        if config != before {
+            save_config(&path, &config)?;
+        }
     }
+    Ok(())
+}
 
-    /// The configurations that `new` changes, with the indices of their nodes.
-    pub(super) fn updated_configs(
-        &self,
-        new: &Description,
-    ) -> Result<Vec<(usize, Config)>, LocalnetError> {
-        let is_foreign = |address: &&Multiaddr| {
-            let text = address.to_string();
-            !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
-        };
-        let mut updated = Vec::new();
-        for index in self.indices().into_iter().filter(|index| new.nodes.contains(*index)) {
-            let before = read_config(&self.config_path(index))?;
-            let mut config = before.clone();
-            update(&mut config, &self.description.node_config(index), new.node_config(index));
-            for address in before.bootstrap.iter().filter(is_foreign) {
-                if !config.bootstrap.contains(address) {
-                    config.bootstrap.push(address.clone());
-                }
+/// Updates the configurations of the nodes that stay to `new`. Can be repeated.
+pub(super) fn update_configs(folder: &Folder, new: &Description) -> Result<(), LocalnetError> {
+    for (index, config) in updated_configs(folder, new)? {
+        save_config(&folder.config_path(index), &config)?;
+    }
+    Ok(())
+}
+
+/// The configurations that the nodes which stay have after a change to `new`.
+pub(crate) fn configs_after(
+    folder: &Folder,
+    new: &Description,
+) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+    let mut configs = BTreeMap::new();
+    for index in new.nodes.indices() {
+        configs.insert(index, read_config(&folder.config_path(index))?);
+    }
+    configs.extend(updated_configs(folder, new)?);
+    Ok(configs)
+}
+
+/// The configurations that `new` changes, with the indices of their nodes.
+pub(super) fn updated_configs(
+    folder: &Folder,
+    new: &Description,
+) -> Result<Vec<(usize, Config)>, LocalnetError> {
+    let is_foreign = |address: &&Multiaddr| {
+        let text = address.to_string();
+        !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
+    };
+    let mut updated = Vec::new();
+    for index in folder.indices().into_iter().filter(|index| new.nodes.contains(*index)) {
+        let before = read_config(&folder.config_path(index))?;
+        let mut config = before.clone();
+        update(&mut config, &folder.description().node_config(index), new.node_config(index));
+        for address in before.bootstrap.iter().filter(is_foreign) {
+            if !config.bootstrap.contains(address) {
+                config.bootstrap.push(address.clone());
             }
-            if config != before {
-                updated.push((index, config));
-            }
         }
-        Ok(updated)
+        if config != before {
+            updated.push((index, config));
+        }
     }
+    Ok(updated)
 }
 
 /// Unless the node listens at `port`, replaces the port of its first address in all addresses.
@@ -310,13 +312,13 @@ mod tests {
         let (_base, mut network) = network();
         let usual = network.description.clone();
         let new = with_mesh(&network);
-        network.reconfigure_for_now(new.clone()).expect("a writable directory");
+        reconfigure_for_now(&mut network, new.clone()).expect("a writable directory");
         let mut reopened =
-            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+            Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.description, new);
-        reopened.complete_change().expect("the change can be completed");
+        change::complete_change(&mut reopened).expect("the change can be completed");
         assert_eq!(reopened.description, usual);
-        network.reconfigure(usual.clone()).expect("a writable directory");
+        reconfigure(&mut network, usual.clone()).expect("a writable directory");
         assert_eq!(network.description, usual);
     }
 
@@ -325,16 +327,16 @@ mod tests {
         let (_base, mut network) = network();
         let new = with_mesh(&network);
         // The change is interrupted after the first of three nodes.
-        new.save(&network.dir.join(PENDING)).expect("a writable directory");
+        new.save(&network.dir().join(PENDING)).expect("a writable directory");
         save_config(&network.config_path(0), &new.node_config(0)).expect("a writable directory");
         let mut reopened =
-            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+            Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.description, network.description, "the change is not complete");
-        reopened.complete_change().expect("the change can be completed");
+        change::complete_change(&mut reopened).expect("the change can be completed");
         assert_eq!(reopened.description, new);
         assert!((0..3).all(|index| config(&reopened, index).network.gossip == GossipKind::Mesh));
-        assert!(!network.dir.join(PENDING).exists());
-        network.complete_change().expect("nothing is left to do");
+        assert!(!network.dir().join(PENDING).exists());
+        change::complete_change(&mut network).expect("nothing is left to do");
     }
 
     #[tokio::test]
@@ -346,8 +348,8 @@ mod tests {
             tokio::task::yield_now().await;
             drop(ending);
         };
-        tokio::join!(network.wait_for_ports(&[0, 1]), release);
-        assert_eq!(network.replace_used_ports().expect("all ports are free"), [""; 0]);
+        tokio::join!(wait_for_ports(&network, &[0, 1]), release);
+        assert_eq!(replace_used_ports(&mut network).expect("all ports are free"), [""; 0]);
     }
 
     #[test]
@@ -357,8 +359,7 @@ mod tests {
         let taken = old.nodes[1].port;
         let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, taken)).expect("the port is free");
         assert!(
-            network
-                .replace_used_ports()
+            replace_used_ports(&mut network)
                 .expect("other ports are free")
                 .contains(&"peer2".to_owned())
         );
@@ -385,12 +386,12 @@ mod tests {
     fn peers_use_the_ports_that_were_changed_in_the_manifest() {
         let (_base, network) = network();
         let before = config(&network, 0);
-        network.follow_ports().expect("nothing has changed");
+        follow_ports(&network).expect("nothing has changed");
         assert_eq!(config(&network, 0), before);
         let mut description = network.description.clone();
         description.nodes[1].port = 1_111;
         description.nodes[1].api_port = 2_222;
-        description.save(&network.dir.join(MANIFEST)).expect("a writable directory");
+        description.save(&network.dir().join(MANIFEST)).expect("a writable directory");
         let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
         let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", description.nodes[1].peer_id);
         let mut edited = config(&network, 0);
@@ -404,8 +405,9 @@ mod tests {
         ];
         save_config(&network.config_path(1), &edited).expect("a writable directory");
 
-        let network = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
-        network.follow_ports().expect("a writable directory");
+        let network =
+            Network::open(network.dir(), Path::new("unused")).expect("the network exists");
+        self::follow_ports(&network).expect("a writable directory");
         let first = config(&network, 0);
         let second = config(&network, 1);
         let listen: Vec<String> = second.listen.iter().map(ToString::to_string).collect();
@@ -431,14 +433,15 @@ mod tests {
         let mut edited = config(&network, 1);
         edited.mining.as_mut().expect("the peer mines").hash_rate = 9;
         save_config(&network.config_path(1), &edited).expect("a writable directory");
-        network.reconfigure(with_mesh(&network)).expect("the gossip protocol can change");
+        let new = with_mesh(&network);
+        reconfigure(&mut network, new).expect("the gossip protocol can change");
         assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(9));
         let mut faster = network.description.clone();
         faster.deployment.hash_rate = 7_000;
-        network.reconfigure(faster).expect("the hash rate can change");
+        self::reconfigure(&mut network, faster).expect("the hash rate can change");
         assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(7_000));
         let reopened =
-            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+            Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.description, network.description);
     }
 }

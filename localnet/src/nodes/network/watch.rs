@@ -6,7 +6,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use super::{ChangeLock, Network, PeerState};
+use super::change::ChangeLock;
+use super::{Network, PeerState};
 use crate::error::LocalnetError;
 use crate::setup::manifest::MANIFEST;
 
@@ -20,55 +21,36 @@ pub struct ChangeWatch {
     version: Option<Version>,
 }
 
-impl Network {
-    /// Watches for changes since this value has read its description.
-    pub fn watch(&self) -> ChangeWatch {
-        ChangeWatch {
-            dir: self.dir.clone(),
-            program: self.program.clone(),
-            share_of: self.share_of.clone(),
-            chain_id: self.description.chain.id.clone(),
-            version: self.version,
-        }
-    }
-
-    /// Reads the description again if it was replaced, and returns whether it did. While the file
-    /// is missing or damaged, the last description stays.
-    pub fn refresh(&mut self) -> bool {
-        self.is_outdated() && self.reload().is_ok()
-    }
-
-    /// Like [`refresh`](Self::refresh), for a network that is shared.
-    pub fn refreshed(&self) -> Option<Self> {
-        self.is_outdated().then(|| self.watch().open()).flatten()
-    }
-
-    /// Whether a node is down, and no change can be the reason. An added node is listed before it
-    /// runs, and a removed one stops while it is still listed.
-    pub fn is_down(&self, index: usize) -> bool {
-        let is_stopped =
-            || matches!(self.state(index), PeerState::Starting { .. } | PeerState::Stopped);
-        // A change may begin or end between any two of these looks.
-        is_stopped() && !self.is_changing() && self.refreshed().is_none() && is_stopped()
-    }
-
-    /// Whether its manifest has changed since it was opened.
-    pub fn is_outdated(&self) -> bool {
-        Version::of(&self.dir) != self.version
-    }
+/// Whether a node is down, and no change can be the reason. An added node is listed before it
+/// runs, and a removed one stops while it is still listed.
+pub fn is_down(network: &Network, index: usize) -> bool {
+    let is_stopped =
+        || matches!(network.state(index), PeerState::Starting { .. } | PeerState::Stopped);
+    // A change may begin or end between any two of these looks.
+    is_stopped() && !network.is_changing() && network.refreshed().is_none() && is_stopped()
 }
 
 impl ChangeWatch {
+    pub(super) fn of(network: &Network) -> Self {
+        Self {
+            dir: network.dir().to_owned(),
+            program: network.program().to_owned(),
+            share_of: network.share_of().map(str::to_owned),
+            chain_id: network.description().chain.id.clone(),
+            version: network.version(),
+        }
+    }
+
     /// The network, if it has changed since the last call. Fails if it has another chain.
     pub(crate) fn poll(&mut self) -> Result<Option<Network>, LocalnetError> {
         if Version::of(&self.dir) == self.version {
             return Ok(None);
         }
         let Some(network) = self.open() else { return Ok(None) };
-        if network.description.chain.id != self.chain_id {
+        if network.description().chain.id != self.chain_id {
             return Err(LocalnetError::WasReset);
         }
-        self.version = network.version;
+        self.version = network.version();
         Ok(Some(network))
     }
 
@@ -92,10 +74,8 @@ impl ChangeWatch {
         ChangeLock::is_held(&self.dir)
     }
 
-    fn open(&self) -> Option<Network> {
-        let mut network = Network::open(&self.dir, &self.program).ok()?;
-        network.share_of.clone_from(&self.share_of);
-        Some(network)
+    pub(super) fn open(&self) -> Option<Network> {
+        Network::open_for(&self.dir, &self.program, self.share_of.clone()).ok()
     }
 
     /// The time between two looks.
@@ -104,7 +84,7 @@ impl ChangeWatch {
 
 /// Tells one `net.toml` from the next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Version {
+pub(crate) struct Version {
     inode: u64,
     modified: SystemTime,
     bytes: u64,
@@ -112,7 +92,7 @@ pub(super) struct Version {
 
 impl Version {
     /// Call it before the file is read, so that no change is missed.
-    pub(super) fn of(dir: &Path) -> Option<Self> {
+    pub(crate) fn of(dir: &Path) -> Option<Self> {
         let file = dir.join(MANIFEST).metadata().ok()?;
         Some(Self { inode: file.ino(), modified: file.modified().ok()?, bytes: file.len() })
     }

@@ -36,9 +36,9 @@ impl ReachablePeer {
             }
             own.changes = Some(changes.clone());
             if let Some(choice) = &mut own.choice {
-                let candidates = network.candidates().await;
+                let candidates = super::candidates(&network).await;
                 // No node may answer in the middle of a change.
-                let all = || network.indices().into_iter().map(|it| network.candidate(it));
+                let all = || network.indices().into_iter().map(|it| super::candidate(&network, it));
                 Arc::make_mut(choice).candidates = candidates.unwrap_or_else(|_| all().collect());
             }
         }
@@ -97,7 +97,7 @@ impl ReachablePeer {
 /// Waits until a node answers, and returns the witness.
 async fn next_witness(mut network: Network) -> Result<ReachablePeer, LocalnetError> {
     loop {
-        if let Ok(witness) = network.witness().await {
+        if let Ok(witness) = super::witness(&network).await {
             return Ok(witness);
         }
         sleep(REVIEW_INTERVAL).await;

@@ -16,44 +16,41 @@ use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 use crate::search::content::search_modes;
 
-impl Network {
-    /// Waits until the nodes that run have formed their overlays and published their records, on
-    /// each side of a partition. Gives up after `limit`, or when no node is new any more, because
-    /// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
-    pub async fn wait_formed(&self, limit: Duration) -> BTreeSet<&'static str> {
-        self.wait_rejoined(&self.indices(), limit).await
-    }
+/// Waits until the nodes that run have formed their overlays and published their records, on
+/// each side of a partition. Gives up after `limit`, or when no node is new any more, because
+/// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
+pub async fn wait_formed(network: &Network, limit: Duration) -> BTreeSet<&'static str> {
+    wait_rejoined(network, &network.indices(), limit).await
+}
 
-    /// Like [`wait_formed`](Self::wait_formed), if only these nodes have started. The ledger's
-    /// records are not waited for where the earlier ones are still at other nodes.
-    pub async fn wait_rejoined(
-        &self,
-        indices: &[usize],
-        limit: Duration,
-    ) -> BTreeSet<&'static str> {
-        if !self.has_overlays() {
-            return BTreeSet::new();
-        }
-        let sides = self.overlay_sides(&self.indices()).await;
-        let round = self.description().overlays_config().round();
-        let replicas = self.description().overlays_config().replica_count();
-        let is_started = |peer: &&ReachablePeer| {
-            indices
-                .iter()
-                .any(|it| self.nodes().contains(*it) && self.nodes()[*it].name == peer.name)
-        };
-        let waits = sides.iter().map(|side| async move {
-            let awaited =
-                Awaited::after(side.iter().filter(is_started).count(), side.len(), replicas);
-            let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
-            let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
-            let limit = forming_time(round, side.len()).saturating_sub(age).min(limit);
-            let deadline = Instant::now() + limit;
-            let lacking = wait_tables(side, awaited, age, limit).await;
-            wait_found(side, Scope::Start, lacking, deadline).await
-        });
-        join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
+/// Like [`wait_formed`], if only these nodes have started. The ledger's
+/// records are not waited for where the earlier ones are still at other nodes.
+pub async fn wait_rejoined(
+    network: &Network,
+    indices: &[usize],
+    limit: Duration,
+) -> BTreeSet<&'static str> {
+    if !network.has_overlays() {
+        return BTreeSet::new();
     }
+    let sides = super::overlay_sides(network, &network.indices()).await;
+    let round = network.description().overlays_config().round();
+    let replicas = network.description().overlays_config().replica_count();
+    let is_started = |peer: &&ReachablePeer| {
+        indices
+            .iter()
+            .any(|it| network.nodes().contains(*it) && network.nodes()[*it].name == peer.name)
+    };
+    let waits = sides.iter().map(|side| async move {
+        let awaited = Awaited::after(side.iter().filter(is_started).count(), side.len(), replicas);
+        let youngest_ms = side.iter().map(|peer| peer.status.uptime_ms).min();
+        let age = youngest_ms.map_or(Duration::MAX, Duration::from_millis);
+        let limit = forming_time(round, side.len()).saturating_sub(age).min(limit);
+        let deadline = Instant::now() + limit;
+        let lacking = wait_tables(side, awaited, age, limit).await;
+        wait_found(side, Scope::Start, lacking, deadline).await
+    });
+    join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
 }
 
 /// The records whose publication is waited for.

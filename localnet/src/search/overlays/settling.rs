@@ -13,18 +13,16 @@ use super::{members, pause};
 use crate::nodes::network::Network;
 use crate::nodes::reach::ReachablePeer;
 
-impl Network {
-    /// Waits until the overlays have formed again after nodes were added or removed, and searches
-    /// find the shared items, on each side of a partition. Gives up after `limit`.
-    /// Returns the names of the overlays that had not formed by then, or that missed an item.
-    pub async fn settle_overlays(&self, limit: Duration) -> BTreeSet<&'static str> {
-        if !self.has_overlays() {
-            return BTreeSet::new();
-        }
-        let sides = self.overlay_sides(&self.indices()).await;
-        let waits = sides.iter().map(|side| settle_side(side, limit.min(LIMIT_MAX)));
-        join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
+/// Waits until the overlays have formed again after nodes were added or removed, and searches
+/// find the shared items, on each side of a partition. Gives up after `limit`.
+/// Returns the names of the overlays that had not formed by then, or that missed an item.
+pub async fn settle_overlays(network: &Network, limit: Duration) -> BTreeSet<&'static str> {
+    if !network.has_overlays() {
+        return BTreeSet::new();
     }
+    let sides = super::overlay_sides(network, &network.indices()).await;
+    let waits = sides.iter().map(|side| settle_side(side, limit.min(LIMIT_MAX)));
+    join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
 }
 
 /// A longer limit could overflow the clock.

@@ -6,6 +6,7 @@ use synod_dht::Id;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
 use synod_peer::observation::{ShortId, short_id};
 
+use crate::machines;
 use crate::nodes::network::Network;
 use crate::search::overlays::table_entries;
 
@@ -29,7 +30,9 @@ impl Directory {
                 directory.names.insert(node.peer_id.clone(), node.name.clone());
             }
             for (index, node) in network.nodes().iter() {
-                directory.clocks_ahead_ms.insert(node.name.clone(), network.clock_ahead_ms(index));
+                directory
+                    .clocks_ahead_ms
+                    .insert(node.name.clone(), machines::clock_ahead_ms(&network, index));
             }
         }
         for tables in tables {

@@ -7,6 +7,7 @@ use synod_node::api::types::FindMode;
 use synod_peer::detail::Detail;
 use synod_peer::observation::Observed;
 
+use super::hops::Outcome;
 use super::*;
 
 /// A sender, a receiver, the times of sending and of the arrival, and a message.

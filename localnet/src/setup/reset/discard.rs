@@ -17,65 +17,65 @@ use synod_node::store::log_paths;
 use crate::attack::journal_path;
 use crate::control::episode::EPISODE;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
+use crate::nodes::network::{self, Network, change};
 use crate::pay::reservations::Reservations;
 use crate::setup::create::{IDENTITY_FILE, STORE, mark_key_unused};
 use crate::setup::files::{self, remove, sync};
+use crate::setup::snapshots;
 
 /// The file in a data folder with the id of its chain.
 const STAMP: &str = "chain.id";
 
-impl Network {
-    /// Deletes the old chain, for a reset that is committed. This can be repeated.
-    pub(crate) fn discard_chain(&mut self, new_id: &str) -> Result<(), LocalnetError> {
-        for index in self.indices() {
-            // Another command may have started it since it was killed.
-            self.kill_own(index)?;
-            let data = self.data_path(index);
-            if data.exists() {
-                clear(&data)?;
-                synod_crash::point("reset/store-deleted");
-                stamp(&data, new_id)?;
-            }
-        }
-        self.discard_snapshots()?;
-        remove(Reservations::of(self.dir()).path())?;
-        remove(&journal_path(self.dir()))?;
-        remove(&self.dir().join(EPISODE))
-    }
-
-    /// Deletes what a stopped node has from before the last reset.
-    pub(crate) fn discard_old_store(&self, index: usize) -> Result<(), LocalnetError> {
-        let chain = &self.description().chain;
-        let data = self.data_path(index);
-        let key = data.join(IDENTITY_FILE);
-        if chain.resets == 0 || !key.exists() {
-            return Ok(());
-        }
-        let stamped = fs::read_to_string(data.join(STAMP)).ok();
-        if stamped.as_ref().is_some_and(|id| id.trim() == chain.id) {
-            return Ok(());
-        }
-        // Without the genesis, the present store would look like another chain's.
-        self.check_files(&[])?;
-        // Added nodes and copies have no stamp either.
-        let is_old = if data.join(STORE).exists() {
-            match self.has_store_of_other_chain(index) {
-                Some(is_old) => is_old,
-                None if stamped.is_some() => true,
-                // The node says what is wrong with its store, which may be of the present chain.
-                None => return Ok(()),
-            }
-        } else {
-            // A wiped node that the reset has reached may have voted since.
-            let was_away = stamped.is_some() || self.nodes()[index].place.is_some();
-            was_away && !Identity::is_unused(&key)
-        };
-        if is_old {
+/// Deletes the old chain, for a reset that is committed. This can be repeated.
+pub(crate) fn discard_chain(network: &mut Network, new_id: &str) -> Result<(), LocalnetError> {
+    for index in network.indices() {
+        // Another command may have started it since it was killed.
+        change::kill_own(network, index)?;
+        let data = network.data_path(index);
+        if data.exists() {
             clear(&data)?;
+            synod_crash::point("reset/store-deleted");
+            stamp(&data, new_id)?;
         }
-        stamp(&data, &chain.id)
     }
+    snapshots::discard_snapshots(network)?;
+    remove(Reservations::of(network.dir()).path())?;
+    remove(&journal_path(network.dir()))?;
+    remove(&network.dir().join(EPISODE))
+}
+
+/// Deletes what a stopped node has from before the last reset.
+pub(crate) fn discard_old_store(folder: &Folder, index: usize) -> Result<(), LocalnetError> {
+    let chain = &folder.description().chain;
+    let data = folder.data_path(index);
+    let key = data.join(IDENTITY_FILE);
+    if chain.resets == 0 || !key.exists() {
+        return Ok(());
+    }
+    let stamped = fs::read_to_string(data.join(STAMP)).ok();
+    if stamped.as_ref().is_some_and(|id| id.trim() == chain.id) {
+        return Ok(());
+    }
+    // Without the genesis, the present store would look like another chain's.
+    network::check_files(folder, &[])?;
+    // Added nodes and copies have no stamp either.
+    let is_old = if data.join(STORE).exists() {
+        match snapshots::has_store_of_other_chain(folder, index) {
+            Some(is_old) => is_old,
+            None if stamped.is_some() => true,
+            // The node says what is wrong with its store, which may be of the present chain.
+            None => return Ok(()),
+        }
+    } else {
+        // A wiped node that the reset has reached may have voted since.
+        let was_away = stamped.is_some() || folder.nodes()[index].place.is_some();
+        was_away && !Identity::is_unused(&key)
+    };
+    if is_old {
+        clear(&data)?;
+    }
+    stamp(&data, &chain.id)
 }
 
 /// Makes a data folder that of a node which has never run.
@@ -117,10 +117,10 @@ mod tests {
         let network = Network::open(&dir, Path::new("unused")).expect("it exists");
         let data = network.data_path(0);
         fs::write(data.join(STORE), "damaged").expect("a writable folder");
-        network.discard_old_store(0).expect("nothing is done");
+        discard_old_store(&network, 0).expect("nothing is done");
         assert!(data.join(STORE).exists() && !data.join(STAMP).exists());
         stamp(&data, "another").expect("a writable folder");
-        network.discard_old_store(0).expect("a writable folder");
+        self::discard_old_store(&network, 0).expect("a writable folder");
         assert!(!data.join(STORE).exists());
     }
 }

@@ -19,47 +19,44 @@ use crate::pay::wallets::Wallets;
 use crate::scenario;
 use crate::setup::create::{PLAY_START_UNIX_MS, check_route, make_genesis};
 
-impl Network {
-    /// The stored genesis, unless it is missing, damaged or another chain's.
-    pub(super) fn intact_genesis(&self) -> Option<VersionedGenesis> {
-        let genesis = load_genesis(&self.genesis_path()).ok()?;
-        (genesis.chain_id().to_string() == self.description().chain.id).then_some(genesis)
-    }
+/// The stored genesis, unless it is missing, damaged or another chain's.
+pub(super) fn intact_genesis(network: &Network) -> Option<VersionedGenesis> {
+    let genesis = load_genesis(&network.genesis_path()).ok()?;
+    (genesis.chain_id().to_string() == network.description().chain.id).then_some(genesis)
+}
 
-    /// The genesis that a new network with the same settings and keys would get.
-    pub(super) fn genesis_from_settings(&self) -> Result<VersionedGenesis, LocalnetError> {
-        let mut founded = self.description().clone();
-        let founders = self.nodes().ever().filter(|(_, node)| !node.is_added);
-        founded.nodes = founders.map(|(_, node)| node.clone()).collect();
-        let stored = founded.has_scenario.then(|| scenario::stored(self.dir())).transpose()?;
-        let engine = founded.chain.consensus.about().name;
-        let validators = founded.validators.nodes().into_iter();
-        // An earlier reset may have kept what a switch had changed.
-        let is_switched = founded.chain.era > 1
-            || validators.filter(|it| founded.nodes.contains(*it)).count()
-                < founded.validators.count()
-            || stored.as_ref().is_some_and(|it| it.chain.engine.about().name != engine);
-        if is_switched {
-            // Only the lost file knew which nodes were the validators.
-            let full = self.nodes().values().filter(|node| !node.light);
-            founded.nodes = full.map(|node| Node { is_added: false, ..node.clone() }).collect();
-        }
-        let chain = match stored {
-            Some(stored) if !is_switched => stored.chain,
-            Some(_) | None => founded.chain_config()?,
-        };
-        let mut balances = Vec::new();
-        for wallet in &founded.chain.wallets {
-            balances.push(Balance {
-                name: wallet.name.clone(),
-                address: Wallets::of(self.dir()).resolve(&wallet.name)?.address,
-                amount: wallet.amount,
-                coins: wallet.coins,
-                stake: Amount::ZERO,
-            });
-        }
-        make_genesis(&founded, &chain, balances)
+/// The genesis that a new network with the same settings and keys would get.
+pub(super) fn genesis_from_settings(network: &Network) -> Result<VersionedGenesis, LocalnetError> {
+    let mut founded = network.description().clone();
+    let founders = network.nodes().ever().filter(|(_, node)| !node.is_added);
+    founded.nodes = founders.map(|(_, node)| node.clone()).collect();
+    let stored = founded.has_scenario.then(|| scenario::stored(network.dir())).transpose()?;
+    let engine = founded.chain.consensus.about().name;
+    let validators = founded.validators.nodes().into_iter();
+    // An earlier reset may have kept what a switch had changed.
+    let is_switched = founded.chain.era > 1
+        || validators.filter(|it| founded.nodes.contains(*it)).count() < founded.validators.count()
+        || stored.as_ref().is_some_and(|it| it.chain.engine.about().name != engine);
+    if is_switched {
+        // Only the lost file knew which nodes were the validators.
+        let full = network.nodes().values().filter(|node| !node.light);
+        founded.nodes = full.map(|node| Node { is_added: false, ..node.clone() }).collect();
     }
+    let chain = match stored {
+        Some(stored) if !is_switched => stored.chain,
+        Some(_) | None => founded.chain_config()?,
+    };
+    let mut balances = Vec::new();
+    for wallet in &founded.chain.wallets {
+        balances.push(Balance {
+            name: wallet.name.clone(),
+            address: Wallets::of(network.dir()).resolve(&wallet.name)?.address,
+            amount: wallet.amount,
+            coins: wallet.coins,
+            stake: Amount::ZERO,
+        });
+    }
+    make_genesis(&founded, &chain, balances)
 }
 
 /// The genesis that replaces `old`. The description already counts this reset.
@@ -156,11 +153,11 @@ mod tests {
     fn with_the_same_nodes_only_the_time_and_the_id_change() {
         for about in engine::all() {
             let (_base, network) = create(Consensus::named(about.name).expect("an engine"), 4);
-            let old = network.intact_genesis().expect("a new network");
+            let old = intact_genesis(&network).expect("a new network");
             let new = successor(&old, network.description()).expect("a valid genesis");
             assert_ne!(new.chain_id(), old.chain_id(), "{}", about.name);
             assert_eq!(undated(&new), undated(&old));
-            let rebuilt = network.genesis_from_settings().expect("all wallets exist");
+            let rebuilt = genesis_from_settings(&network).expect("all wallets exist");
             assert_eq!(undated(&rebuilt), undated(&old));
         }
     }
@@ -173,10 +170,10 @@ mod tests {
             changed.nodes.remove(0);
             changed.nodes.remove(1);
             changed.nodes.add();
-            let old = network.intact_genesis().expect("a new network");
+            let old = intact_genesis(&network).expect("a new network");
             let new = successor(&old, &changed).expect("a valid genesis");
             let (_base, pair) = create(consensus, 2);
-            assert_eq!(new.engine, pair.intact_genesis().expect("a new network").engine);
+            assert_eq!(new.engine, self::intact_genesis(&pair).expect("a new network").engine);
         }
     }
 }

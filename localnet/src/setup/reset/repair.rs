@@ -9,6 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::description::{Node, miner_wallet};
 use crate::error::LocalnetError;
+use crate::machines;
 use crate::nodes::network::Network;
 use crate::pay::wallets::Wallets;
 use crate::setup::create::{CONFIG, DATA, IDENTITY_FILE, load_identity};
@@ -29,45 +30,45 @@ impl Repair {
     }
 }
 
-impl Network {
-    /// The files without which a node would not start. A configuration with a mistake is an error,
-    /// because it may have the user's edits.
-    pub(super) fn find_repairs(&self) -> Result<Vec<Repair>, LocalnetError> {
-        let mut repairs = Vec::new();
-        for (index, node) in self.nodes().iter() {
-            let path = self.config_path(index);
-            if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
-                Config::load(&path)?;
-            } else {
-                let text = synod_formats::to_toml(&self.description().node_config(index));
-                let text = text.expect("a configuration can be written as TOML");
-                let name = format!("{}/{CONFIG}", node.name);
-                repairs.push(Repair { name, content: text.into_bytes().into() });
-            }
-            if self.holder_of(index).is_none() && !has_key(node, &self.data_path(index)) {
-                repairs.push(self.key_from_wallet(node)?);
-            }
+/// The files without which a node would not start. A configuration with a mistake is an error,
+/// because it may have the user's edits.
+pub(super) fn find_repairs(network: &Network) -> Result<Vec<Repair>, LocalnetError> {
+    let mut repairs = Vec::new();
+    for (index, node) in network.nodes().iter() {
+        let path = network.config_path(index);
+        if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
+            Config::load(&path)?;
+        } else {
+            let text = synod_formats::to_toml(&network.description().node_config(index));
+            let text = text.expect("a configuration can be written as TOML");
+            let name = format!("{}/{CONFIG}", node.name);
+            repairs.push(Repair { name, content: text.into_bytes().into() });
         }
-        Ok(repairs)
-    }
-
-    /// The wallet for a node's block rewards has the node's key.
-    fn key_from_wallet(&self, node: &Node) -> Result<Repair, LocalnetError> {
-        let name = format!("{}/{DATA}/{IDENTITY_FILE}", node.name);
-        let wallet = miner_wallet(&node.name);
-        if let Ok(Some(unlocked)) = Wallets::of(self.dir()).unlock_test(&wallet)
-            && let Some(id) = peer_of(&unlocked.secret.public().0.0)
-            && id.to_string() == node.peer_id
+        if machines::holder_of(network, index).is_none()
+            && !has_key(node, &network.data_path(index))
         {
-            return Ok(Repair { name, content: unlocked.secret.to_bytes().to_vec().into() });
+            repairs.push(key_from_wallet(network, node)?);
         }
-        let what = format!(
-            "nothing was changed, because neither {name} nor the wallet {wallet} has the key of \
-             {}; put one of them back",
-            node.name
-        );
-        Err(LocalnetError::Check { what })
     }
+    Ok(repairs)
+}
+
+/// The wallet for a node's block rewards has the node's key.
+fn key_from_wallet(network: &Network, node: &Node) -> Result<Repair, LocalnetError> {
+    let name = format!("{}/{DATA}/{IDENTITY_FILE}", node.name);
+    let wallet = miner_wallet(&node.name);
+    if let Ok(Some(unlocked)) = Wallets::of(network.dir()).unlock_test(&wallet)
+        && let Some(id) = peer_of(&unlocked.secret.public().0.0)
+        && id.to_string() == node.peer_id
+    {
+        return Ok(Repair { name, content: unlocked.secret.to_bytes().to_vec().into() });
+    }
+    let what = format!(
+        "nothing was changed, because neither {name} nor the wallet {wallet} has the key of \
+             {}; put one of them back",
+        node.name
+    );
+    Err(LocalnetError::Check { what })
 }
 
 fn has_key(node: &Node, data: &Path) -> bool {

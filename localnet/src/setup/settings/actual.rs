@@ -17,16 +17,17 @@ use synod_node::config::{Config, load_genesis};
 use synod_scenario::config::staked_coins;
 
 use super::change::first_difference;
-use super::{Consensus, LedgerSettings, Settings, Transport, WalletSettings};
+use super::consensus::Consensus;
+use super::{LedgerSettings, Settings, Transport, WalletSettings};
 use crate::description::{ChainDescription, Description, Validators, miner_wallet};
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
 use crate::setup::manifest::{MANIFEST, Manifest};
 use crate::switch::STAKES;
 
 impl Manifest {
     /// Takes the settings that cannot change from the genesis. Returns a warning for each that
     /// differed.
-    pub(in crate::setup) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
+    pub(crate) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
         let mut actual = self.settings.clone();
         actual.name.clone_from(&genesis.name);
         actual.nodes = self.founders().count();
@@ -55,33 +56,31 @@ impl Manifest {
     }
 }
 
-impl Network {
-    /// Leaves `stakes` out of chosen settings if it only repeats the staked coins of the genesis.
-    /// Under proof of stake, the stored settings lack that parameter after a switch, and after a
-    /// reset with other nodes.
-    pub(crate) fn without_first_stakes(&self, mut chosen: Settings) -> Settings {
-        if chosen.params.contains_key(STAKES)
-            && !self.description().chain.params.contains_key(STAKES)
-            && self.has_first_stakes_of(&chosen.chain())
-        {
-            chosen.params.remove(STAKES);
-        }
-        chosen
+/// Leaves `stakes` out of chosen settings if it only repeats the staked coins of the genesis.
+/// Under proof of stake, the stored settings lack that parameter after a switch, and after a
+/// reset with other nodes.
+pub(crate) fn without_first_stakes(folder: &Folder, mut chosen: Settings) -> Settings {
+    if chosen.params.contains_key(STAKES)
+        && !folder.description().chain.params.contains_key(STAKES)
+        && has_first_stakes_of(folder, &chosen.chain())
+    {
+        chosen.params.remove(STAKES);
     }
+    chosen
+}
 
-    fn has_first_stakes_of(&self, chain: &ChainDescription) -> bool {
-        let Ok(genesis) = load_genesis(&self.genesis_path()) else { return false };
-        let founders = Vec::from_iter(self.nodes().ever().filter(|(_, node)| !node.is_added));
-        let Ok(coins) = staked_coins(&chain.params, founders.len(), chain.stake) else {
-            return false;
-        };
-        genesis.engine.stake_rules().is_some()
-            && founders.into_iter().zip(coins).all(|((index, node), stake)| {
-                let name = miner_wallet(&node.name);
-                !self.nodes().contains(index)
-                    || genesis.balances.iter().any(|it| it.name == name && it.stake == stake)
-            })
-    }
+fn has_first_stakes_of(folder: &Folder, chain: &ChainDescription) -> bool {
+    let Ok(genesis) = load_genesis(&folder.genesis_path()) else { return false };
+    let founders = Vec::from_iter(folder.nodes().ever().filter(|(_, node)| !node.is_added));
+    let Ok(coins) = staked_coins(&chain.params, founders.len(), chain.stake) else {
+        return false;
+    };
+    genesis.engine.stake_rules().is_some()
+        && founders.into_iter().zip(coins).all(|((index, node), stake)| {
+            let name = miner_wallet(&node.name);
+            !folder.nodes().contains(index)
+                || genesis.balances.iter().any(|it| it.name == name && it.stake == stake)
+        })
 }
 
 impl Description {
@@ -254,6 +253,8 @@ mod tests {
 
     use super::*;
     use crate::machines::Placement;
+    use crate::nodes::lifecycle;
+    use crate::nodes::network::Network;
     use crate::setup::settings::{Gossip, PlaySettings};
 
     type Edit = fn(&mut Settings);
@@ -334,7 +335,7 @@ mod tests {
         for (name, edit) in edits {
             save_edited(&network, edit);
             let keep = |current: Option<&Settings>| current.expect("a network").clone();
-            let prepared = Network::prepare(network.dir(), "-".as_ref(), &Placement::Here, keep);
+            let prepared = lifecycle::prepare(network.dir(), "-".as_ref(), &Placement::Here, keep);
             assert_ignored(&prepared.await.expect(name).network, name, &settings);
         }
     }

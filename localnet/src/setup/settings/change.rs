@@ -154,7 +154,8 @@ mod tests {
     use synod_ledger::Amount;
 
     use super::*;
-    use crate::setup::settings::{Consensus, Gossip, Transport};
+    use crate::setup::settings::consensus::Consensus;
+    use crate::setup::settings::{Gossip, Transport};
 
     #[test]
     fn settings_that_determine_the_chain_cannot_change() {

@@ -66,7 +66,7 @@ impl Settings {
     }
 
     /// The network of these nodes, unchecked.
-    pub(in crate::setup) fn describe_with(&self, nodes: Nodes) -> Description {
+    pub(crate) fn describe_with(&self, nodes: Nodes) -> Description {
         // One too many is enough for the check to refuse them.
         let validator_count = self.validator_count().min(OTHER_VALIDATORS_MAX + 1);
         Description {
@@ -80,7 +80,7 @@ impl Settings {
     }
 
     /// Whether the settings make the node with this index a light client.
-    pub(in crate::setup) fn is_light(&self, index: usize) -> bool {
+    pub(crate) fn is_light(&self, index: usize) -> bool {
         (self.nodes.saturating_sub(self.light)..self.nodes).contains(&index)
     }
 

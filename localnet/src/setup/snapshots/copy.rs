@@ -9,189 +9,194 @@ use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
 use super::era::SavedEra;
-use super::folder::{ABOUT, Draft};
+use super::folder::{self, ABOUT, Draft};
 use super::revert::install;
-use super::{FOLDER, STORE};
+use super::{FOLDER, stores};
 use crate::control::faults;
 use crate::error::LocalnetError;
-use crate::machines::Placement;
+use crate::machines::{self, Placement};
 use crate::nodes::connectivity::CONNECTIONS_MIN;
-use crate::nodes::network::Network;
+use crate::nodes::network::{self, Network, change};
 use crate::pay::reservations::Reservations;
-use crate::pay::wallets;
 use crate::scenario::{INPUTS, SCENARIO};
-use crate::setup::create::{self, GENESIS, IDENTITY_FILE, save_config, save_genesis};
-use crate::setup::files::{remove, sync};
+use crate::setup::create::{
+    self, CONFIG, DATA, GENESIS, IDENTITY_FILE, STORE, save_config, save_genesis,
+};
+use crate::setup::files::{self, remove, sync};
 use crate::setup::lock::NetworkLock;
 use crate::setup::manifest::MANIFEST;
-use crate::setup::{files, ports};
+use crate::setup::ports;
 
-impl Network {
-    /// Creates a network in `dir` from the state of another one, with the same keys and link faults
-    /// and other ports. `from` is the directory of a network, or that of one of its snapshots.
-    pub async fn copy(
-        from: &Path,
-        dir: &Path,
-        program: &Path,
-    ) -> Result<NetworkLock, LocalnetError> {
-        let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
-        let is_among_snapshots = from.parent().is_some_and(|parent| parent.ends_with(FOLDER));
-        let is_snapshot =
-            !from.join(MANIFEST).exists() && (is_among_snapshots || from.join(ABOUT).exists());
-        let origin = from.ancestors().nth(if is_snapshot { 2 } else { 0 }).unwrap_or(from);
-        let mut origin = match Self::open(origin, program) {
-            Err(LocalnetError::NoNetwork { .. }) if is_snapshot => {
-                let what = format!(
-                    "a snapshot needs the keys of its network; move {} back into that network's \
+/// Creates a network in `dir` from the state of another one, with the same keys and link faults
+/// and other ports. `from` is the directory of a network, or that of one of its snapshots.
+pub async fn copy(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLock, LocalnetError> {
+    let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
+    let is_among_snapshots = from.parent().is_some_and(|parent| parent.ends_with(FOLDER));
+    let is_snapshot =
+        !from.join(MANIFEST).exists() && (is_among_snapshots || from.join(ABOUT).exists());
+    let origin = from.ancestors().nth(if is_snapshot { 2 } else { 0 }).unwrap_or(from);
+    let mut origin = match Network::open(origin, program) {
+        Err(LocalnetError::NoNetwork { .. }) if is_snapshot => {
+            let what = format!(
+                "a snapshot needs the keys of its network; move {} back into that network's \
                      folder `{FOLDER}`",
-                    from.display()
-                );
-                return Err(LocalnetError::Check { what });
-            }
-            opened => opened?,
-        };
-        origin.check_play()?;
-        let _lock = origin.lock_changes().await?;
-        origin.check_files(&[])?;
-        let state = origin.draft()?;
-        let era = if is_snapshot {
-            origin.copy_checked(from, state.path())?.1
+                from.display()
+            );
+            return Err(LocalnetError::Check { what });
+        }
+        opened => opened?,
+    };
+    super::check_play(&origin)?;
+    let _lock = change::lock_changes(&mut origin).await?;
+    network::check_files(&origin, &[])?;
+    let state = super::draft(&origin)?;
+    let era = if is_snapshot {
+        folder::copy_checked(&origin, from, state.path())?.1
+    } else {
+        super::copy_state(&origin, state.path()).await?;
+        stores::verify_stores(&origin, state.path())?;
+        None
+    };
+    let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
+    absolute.parent().map_or(Ok(()), files::create_dir)?;
+    create::create_with(&absolute, |draft| fill_copy(&origin, state.path(), era, draft))
+}
+
+/// Creates a network in `dir` from the present state of this one, which need not be a devnet.
+/// `scratch` is a folder that may be overwritten.
+pub(crate) async fn copy_running(
+    network: &Network,
+    scratch: &Path,
+    dir: &Path,
+) -> Result<(), LocalnetError> {
+    let state = Draft::create(scratch.to_owned())?;
+    let gathered = Draft::create(scratch.with_extension("gathered"))?;
+    let origin =
+        if network.spans_machines() { &gather(network, gathered.path()).await? } else { network };
+    super::copy_state(&origin, state.path()).await?;
+    create::create_with(dir, |draft| fill_copy(&origin, state.path(), None, draft)).map(drop)
+}
+
+/// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
+async fn gather(network: &Network, dir: &Path) -> Result<Network, LocalnetError> {
+    Placement::Here.check(network.description())?;
+    super::while_suspended(network, &network.indices(), || machines::download_peers(network, dir))
+        .await?;
+    copy_common_files(network, dir)?;
+    let mut description = network.description().clone();
+    description.nodes.values_mut().for_each(|entry| entry.place = None);
+    description.save(&dir.join(MANIFEST))?;
+    Network::open(dir, network.program())
+}
+
+/// Copies a node's keys and store into a new data folder.
+pub(crate) async fn copy_peer(
+    network: &Network,
+    index: usize,
+    data: &Path,
+) -> Result<(), LocalnetError> {
+    files::create_dir(data)?;
+    copy_stake_key(network, index, data)?;
+    let [from, to] = [&network.data_path(index), data].map(|data| {
+        let store = data.join(STORE);
+        log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
+    });
+    let mut files = from.zip(to).filter(|(from, _)| from.exists());
+    super::while_suspended(network, &[index], || {
+        files.try_for_each(|(from, to)| copy_tree(&from, &to))
+    })
+    .await
+}
+
+/// Copies the key with which a node mints for a wallet, if it has one.
+fn copy_stake_key(network: &Network, index: usize, data: &Path) -> Result<(), LocalnetError> {
+    let name = stake_key::file_name(&network.nodes()[index].miner);
+    [name.as_str(), stake_key::HEIGHT_FILE].into_iter().try_for_each(|name| {
+        let file = network.data_path(index).join(name);
+        if file.exists() { copy_tree(&file, &data.join(name)) } else { Ok(()) }
+    })
+}
+
+/// Copies the files that belong to no single node, but for the manifest.
+fn copy_common_files(network: &Network, draft: &Path) -> Result<(), LocalnetError> {
+    copy_tree(&network.genesis_path(), &draft.join(GENESIS))?;
+    copy_tree(
+        &network.dir().join(crate::pay::wallets::FOLDER),
+        &draft.join(crate::pay::wallets::FOLDER),
+    )?;
+    remove(Reservations::of(draft).path())?;
+    for name in [SCENARIO, INPUTS].into_iter().filter(|name| network.dir().join(name).exists()) {
+        copy_tree(&network.dir().join(name), &draft.join(name))?;
+    }
+    Ok(())
+}
+
+/// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
+/// `era` is theirs, if that is not the network's.
+fn fill_copy(
+    network: &Network,
+    state: &Path,
+    era: Option<SavedEra>,
+    draft: &Path,
+) -> Result<(), LocalnetError> {
+    copy_common_files(network, draft)?;
+    // The copy may be on another file system.
+    let own_state = draft.join(FOLDER);
+    copy_tree(state, &own_state)?;
+    let mut description = network.description().clone();
+    if let Some(era) = era {
+        save_genesis(draft, &era.genesis)?;
+        description = era.description;
+    }
+    let ports = ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
+    for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {
+        entry.port = pair[0];
+        entry.api_port = pair[1];
+    }
+    let mut cuts = BTreeMap::new();
+    for (index, entry) in description.nodes.iter() {
+        let data = draft.join(&entry.name).join(DATA);
+        files::create_dir(&data)?;
+        let key = network.data_path(index).join(IDENTITY_FILE);
+        copy_tree(&key, &data.join(IDENTITY_FILE))?;
+        if create::load_identity(&data)?.peer().to_string() != entry.peer_id {
+            let reason = format!("not the key of {}", entry.name);
+            return Err(LocalnetError::KeyFormat { path: key, reason });
+        }
+        copy_stake_key(network, index, &data)?;
+        install(&own_state, entry, &data)?;
+        if data.join(STORE).exists() {
+            stores::forget_contacts(network, index, data.join(STORE))?;
         } else {
-            origin.copy_state(state.path()).await?;
-            origin.verify_stores(state.path())?;
-            None
-        };
-        let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
-        absolute.parent().map_or(Ok(()), files::create_dir)?;
-        create::create_with(&absolute, |draft| origin.fill_copy(state.path(), era, draft))
-    }
-
-    /// Creates a network in `dir` from the present state of this one, which need not be a devnet.
-    /// `scratch` is a folder that may be overwritten.
-    pub(crate) async fn copy_running(
-        &self,
-        scratch: &Path,
-        dir: &Path,
-    ) -> Result<(), LocalnetError> {
-        let state = Draft::create(scratch.to_owned())?;
-        let gathered = Draft::create(scratch.with_extension("gathered"))?;
-        let origin =
-            if self.spans_machines() { &self.gather(gathered.path()).await? } else { self };
-        origin.copy_state(state.path()).await?;
-        create::create_with(dir, |draft| origin.fill_copy(state.path(), None, draft)).map(drop)
-    }
-
-    /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
-    async fn gather(&self, dir: &Path) -> Result<Self, LocalnetError> {
-        Placement::Here.check(self.description())?;
-        self.while_suspended(&self.indices(), || self.download_peers(dir)).await?;
-        self.copy_common_files(dir)?;
-        let mut description = self.description().clone();
-        description.nodes.values_mut().for_each(|entry| entry.place = None);
-        description.save(&dir.join(MANIFEST))?;
-        Self::open(dir, self.program())
-    }
-
-    /// Copies a node's keys and store into a new data folder.
-    pub(crate) async fn copy_peer(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
-        files::create_dir(data)?;
-        self.copy_stake_key(index, data)?;
-        let [from, to] = [&self.data_path(index), data].map(|data| {
-            let store = data.join(STORE);
-            log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
-        });
-        let mut files = from.zip(to).filter(|(from, _)| from.exists());
-        self.while_suspended(&[index], || files.try_for_each(|(from, to)| copy(&from, &to))).await
-    }
-
-    /// Copies the key with which a node mints for a wallet, if it has one.
-    fn copy_stake_key(&self, index: usize, data: &Path) -> Result<(), LocalnetError> {
-        let name = stake_key::file_name(&self.nodes()[index].miner);
-        [name.as_str(), stake_key::HEIGHT_FILE].into_iter().try_for_each(|name| {
-            let file = self.data_path(index).join(name);
-            if file.exists() { copy(&file, &data.join(name)) } else { Ok(()) }
-        })
-    }
-
-    /// Copies the files that belong to no single node, but for the manifest.
-    fn copy_common_files(&self, draft: &Path) -> Result<(), LocalnetError> {
-        copy(&self.genesis_path(), &draft.join(GENESIS))?;
-        copy(&self.dir().join(wallets::FOLDER), &draft.join(wallets::FOLDER))?;
-        remove(Reservations::of(draft).path())?;
-        for name in [SCENARIO, INPUTS].into_iter().filter(|name| self.dir().join(name).exists()) {
-            copy(&self.dir().join(name), &draft.join(name))?;
+            create::mark_key_unused(&data)?;
         }
-        Ok(())
+        cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
     }
-
-    /// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
-    /// `era` is theirs, if that is not the network's.
-    fn fill_copy(
-        &self,
-        state: &Path,
-        era: Option<SavedEra>,
-        draft: &Path,
-    ) -> Result<(), LocalnetError> {
-        self.copy_common_files(draft)?;
-        // The copy may be on another file system.
-        let own_state = draft.join(FOLDER);
-        copy(state, &own_state)?;
-        let mut description = self.description().clone();
-        if let Some(era) = era {
-            save_genesis(draft, &era.genesis)?;
-            description = era.description;
+    let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
+    for (index, entry) in description.nodes.iter() {
+        let mut config = description.node_config(index);
+        // The usual first nodes may all be on other sides of a partition.
+        let linked = faults::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
+        for other in linked.take(CONNECTIONS_MIN) {
+            let mut addresses =
+                description.nodes[other].addresses(description.deployment.transport);
+            addresses.retain(|address| !config.bootstrap.contains(address));
+            config.bootstrap.extend(addresses);
         }
-        let ports =
-            ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
-        for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {
-            entry.port = pair[0];
-            entry.api_port = pair[1];
-        }
-        let mut cuts = BTreeMap::new();
-        for (index, entry) in description.nodes.iter() {
-            let data = draft.join(&entry.name).join(create::DATA);
-            files::create_dir(&data)?;
-            let key = self.data_path(index).join(IDENTITY_FILE);
-            copy(&key, &data.join(IDENTITY_FILE))?;
-            if create::load_identity(&data)?.peer().to_string() != entry.peer_id {
-                let reason = format!("not the key of {}", entry.name);
-                return Err(LocalnetError::KeyFormat { path: key, reason });
-            }
-            self.copy_stake_key(index, &data)?;
-            install(&own_state, entry, &data)?;
-            if data.join(STORE).exists() {
-                self.forget_contacts(index, data.join(STORE))?;
-            } else {
-                create::mark_key_unused(&data)?;
-            }
-            cuts.insert(index, faults::read(&data.join(RESTORED_FILE))?);
-        }
-        let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
-        for (index, entry) in description.nodes.iter() {
-            let mut config = description.node_config(index);
-            // The usual first nodes may all be on other sides of a partition.
-            let linked = faults::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
-            for other in linked.take(CONNECTIONS_MIN) {
-                let mut addresses =
-                    description.nodes[other].addresses(description.deployment.transport);
-                addresses.retain(|address| !config.bootstrap.contains(address));
-                config.bootstrap.extend(addresses);
-            }
-            save_config(&draft.join(&entry.name).join(create::CONFIG), &config)?;
-        }
-        remove(&own_state)?;
-        description.save(&draft.join(MANIFEST))
+        save_config(&draft.join(&entry.name).join(CONFIG), &config)?;
     }
+    remove(&own_state)?;
+    description.save(&draft.join(MANIFEST))
 }
 
 /// Copies and syncs a file, or a folder of files, with their permissions.
-fn copy(from: &Path, to: &Path) -> Result<(), LocalnetError> {
+fn copy_tree(from: &Path, to: &Path) -> Result<(), LocalnetError> {
     let failed = |error| LocalnetError::io(from, error);
     if from.is_dir() {
         files::create_dir(to)?;
         for entry in fs::read_dir(from).map_err(failed)? {
             let name = entry.map_err(failed)?.file_name();
-            copy(&from.join(&name), &to.join(&name))?;
+            copy_tree(&from.join(&name), &to.join(&name))?;
         }
     } else {
         fs::copy(from, to).map_err(failed)?;

@@ -11,7 +11,7 @@ use synod_node::config::load_genesis;
 use super::folder::About;
 use crate::description::Description;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
 use crate::setup::create::{GENESIS, check_route};
 
 /// The present nodes in the era of a snapshot.
@@ -20,32 +20,30 @@ pub(super) struct SavedEra {
     pub(super) description: Description,
 }
 
-impl Network {
-    /// The era of the checked copy of a snapshot, unless the network is in that era.
-    pub(super) fn other_era(
-        &self,
-        copy: &Path,
-        about: &About,
-    ) -> Result<Option<SavedEra>, LocalnetError> {
-        let present = load_genesis(&self.genesis_path())?;
-        let path = copy.join(GENESIS);
-        let genesis = if path.exists() { load_genesis(&path)? } else { present.until_era(1) };
-        if genesis.digest() != present.digest() {
-            return Err(LocalnetError::Check { what: "it belongs to another chain".to_owned() });
-        }
-        if genesis.era_digest() == present.era_digest() {
-            return Ok(None);
-        }
-        if let Some(protocol) = &about.protocol {
-            protocol.check_unchanged("the snapshot")?;
-        }
-        let mut description = self.description().with_genesis(&genesis);
-        // Not every engine has a leader to which transactions could go.
-        if check_route(&genesis, description.chain.payments).is_err() {
-            description.chain.payments = Some(PaymentRoute::Batches);
-            check_route(&genesis, description.chain.payments)?;
-        }
-        description.check()?;
-        Ok(Some(SavedEra { genesis, description }))
+/// The era of the checked copy of a snapshot, unless the network is in that era.
+pub(super) fn other_era(
+    folder: &Folder,
+    copy: &Path,
+    about: &About,
+) -> Result<Option<SavedEra>, LocalnetError> {
+    let present = load_genesis(&folder.genesis_path())?;
+    let path = copy.join(GENESIS);
+    let genesis = if path.exists() { load_genesis(&path)? } else { present.until_era(1) };
+    if genesis.digest() != present.digest() {
+        return Err(LocalnetError::Check { what: "it belongs to another chain".to_owned() });
     }
+    if genesis.era_digest() == present.era_digest() {
+        return Ok(None);
+    }
+    if let Some(protocol) = &about.protocol {
+        protocol.check_unchanged("the snapshot")?;
+    }
+    let mut description = folder.description().with_genesis(&genesis);
+    // Not every engine has a leader to which transactions could go.
+    if check_route(&genesis, description.chain.payments).is_err() {
+        description.chain.payments = Some(PaymentRoute::Batches);
+        check_route(&genesis, description.chain.payments)?;
+    }
+    description.check()?;
+    Ok(Some(SavedEra { genesis, description }))
 }

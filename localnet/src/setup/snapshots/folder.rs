@@ -17,11 +17,11 @@ use sha2::{Digest as _, Sha256};
 use synod_experiment::protocols::Fingerprint;
 use synod_machine::Bytes;
 
-use super::Snapshot;
-use super::era::SavedEra;
+use super::era::{self, SavedEra};
+use super::{Snapshot, membership, stores};
 use crate::description::Node;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
 use crate::setup::create::GENESIS;
 use crate::setup::files::{self, remove, sync};
 
@@ -88,92 +88,89 @@ impl About {
     }
 }
 
-impl Network {
-    /// Copies the snapshot in `folder` to the empty folder `to`, and checks that the copy is whole
-    /// and belongs to this network. The copy then has a store for each present node. Also returns
-    /// the snapshot's era, if that is not the network's.
-    pub(super) fn copy_checked(
-        &self,
-        folder: &Path,
-        to: &Path,
-    ) -> Result<(About, Option<SavedEra>), LocalnetError> {
-        self.copy_and_check(folder, to).map_err(|error| {
-            let name = folder.file_name().unwrap_or_default().to_string_lossy();
-            // People know the files by their names in the snapshot.
-            let reason = error.to_string().replace(&format!("{}/", to.display()), "");
-            let what =
-                format!("the snapshot {name} cannot be used, so nothing was changed: {reason}");
-            LocalnetError::Check { what }
-        })
-    }
+/// Copies the snapshot in `dir` to the empty folder `to`, and checks that the copy is whole
+/// and belongs to this network. The copy then has a store for each present node. Also returns
+/// the snapshot's era, if that is not the network's.
+pub(super) fn copy_checked(
+    folder: &Folder,
+    dir: &Path,
+    to: &Path,
+) -> Result<(About, Option<SavedEra>), LocalnetError> {
+    copy_and_check(folder, dir, to).map_err(|error| {
+        let name = dir.file_name().unwrap_or_default().to_string_lossy();
+        // People know the files by their names in the snapshot.
+        let reason = error.to_string().replace(&format!("{}/", to.display()), "");
+        let what = format!("the snapshot {name} cannot be used, so nothing was changed: {reason}");
+        LocalnetError::Check { what }
+    })
+}
 
-    fn copy_and_check(
-        &self,
-        folder: &Path,
-        to: &Path,
-    ) -> Result<(About, Option<SavedEra>), LocalnetError> {
-        let about = About::read(folder)?;
-        let saved = self.saved_nodes(&about);
-        let nodes = || saved.iter().map(|index| &self.nodes()[*index]);
-        let stores: Vec<String> = nodes().map(store_name).collect();
-        if let Some(Contents { files, .. }) = &about.contents {
-            let others = Vec::from_iter(nodes().map(faults_name).chain([GENESIS.to_owned()]));
-            if !stores.iter().all(|name| files.contains_key(name))
-                || !files.keys().all(|name| stores.contains(name) || others.contains(name))
-            {
-                let what = "it belongs to a network with other nodes".to_owned();
-                return Err(LocalnetError::Check { what });
-            }
-            for (name, digest) in files {
-                if copy_file(&folder.join(name), &to.join(name))? != *digest {
-                    return Err(changed(&folder.join(name)));
-                }
-                synod_crash::point("revert/file-copied");
-            }
-        } else {
-            for name in &stores {
-                copy_file(&folder.join(name), &to.join(name))?;
-            }
-        }
-        if !self.verify_stores(to)?.contains(&(about.snapshot.tip, about.snapshot.height)) {
-            let what = format!("none of its stores has the block that {ABOUT} names");
+fn copy_and_check(
+    folder: &Folder,
+    dir: &Path,
+    to: &Path,
+) -> Result<(About, Option<SavedEra>), LocalnetError> {
+    let about = About::read(dir)?;
+    let saved = saved_nodes(folder, &about);
+    let nodes = || saved.iter().map(|index| &folder.nodes()[*index]);
+    let stores: Vec<String> = nodes().map(store_name).collect();
+    if let Some(Contents { files, .. }) = &about.contents {
+        let others = Vec::from_iter(nodes().map(faults_name).chain([GENESIS.to_owned()]));
+        if !stores.iter().all(|name| files.contains_key(name))
+            || !files.keys().all(|name| stores.contains(name) || others.contains(name))
+        {
+            let what = "it belongs to a network with other nodes".to_owned();
             return Err(LocalnetError::Check { what });
         }
-        let era = self.other_era(to, &about)?;
-        let validators = era.as_ref().map_or(self.validators(), |it| &it.description.validators);
-        self.fit_to_nodes(to, &about, validators)?;
-        Ok((about, era))
-    }
-
-    /// The nodes of which a snapshot must have a store, including those that were removed since.
-    pub(super) fn saved_nodes(&self, about: &About) -> Vec<usize> {
-        let is_saved = |&(index, node): &(usize, &Node)| match &about.contents {
-            Some(contents) => {
-                let was_always_there = !node.is_added && self.nodes().contains(index);
-                was_always_there || contents.files.contains_key(&store_name(node))
+        for (name, digest) in files {
+            if copy_file(&dir.join(name), &to.join(name))? != *digest {
+                return Err(changed(&dir.join(name)));
             }
-            None => !node.is_added,
-        };
-        self.nodes().ever().filter(is_saved).map(|(index, _)| index).collect()
+            synod_crash::point("revert/file-copied");
+        }
+    } else {
+        for name in &stores {
+            copy_file(&dir.join(name), &to.join(name))?;
+        }
     }
+    if !stores::verify_stores(folder, to)?.contains(&(about.snapshot.tip, about.snapshot.height)) {
+        let what = format!("none of its stores has the block that {ABOUT} names");
+        return Err(LocalnetError::Check { what });
+    }
+    let era = era::other_era(folder, to, &about)?;
+    let validators = era.as_ref().map_or(folder.validators(), |it| &it.description.validators);
+    membership::fit_to_nodes(folder, to, &about, validators)?;
+    Ok((about, era))
+}
 
-    /// Deletes the files of a snapshot, and its folder unless the user has others there.
-    pub(super) fn discard_snapshot(&self, folder: &Path) -> Result<(), LocalnetError> {
-        if folder.is_symlink() {
-            return remove(folder);
+/// The nodes of which a snapshot must have a store, including those that were removed since.
+pub(super) fn saved_nodes(folder: &Folder, about: &About) -> Vec<usize> {
+    let is_saved = |&(index, node): &(usize, &Node)| match &about.contents {
+        Some(contents) => {
+            let was_always_there = !node.is_added && folder.nodes().contains(index);
+            was_always_there || contents.files.contains_key(&store_name(node))
         }
-        if About::read(folder).is_ok_and(|about| about.snapshot.era.is_some()) {
-            remove(&folder.join(GENESIS))?;
-        }
-        remove(&folder.join(ABOUT))?;
-        for (_, node) in self.nodes().ever() {
-            remove(&folder.join(store_name(node)))?;
-            remove(&folder.join(faults_name(node)))?;
-        }
-        match fs::remove_dir(folder) {
-            Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
-            removed => removed.map_err(|error| LocalnetError::io(folder, error)),
-        }
+        None => !node.is_added,
+    };
+    folder.nodes().ever().filter(is_saved).map(|(index, _)| index).collect()
+}
+
+/// Deletes the files of a snapshot, and its folder unless the user has others there.
+pub(super) fn discard_snapshot(folder: &Folder, dir: &Path) -> Result<(), LocalnetError> {
+    if dir.is_symlink() {
+        return remove(dir);
+    }
+    if About::read(dir).is_ok_and(|about| about.snapshot.era.is_some()) {
+        remove(&dir.join(GENESIS))?;
+    }
+    remove(&dir.join(ABOUT))?;
+    for (_, node) in folder.nodes().ever() {
+        remove(&dir.join(store_name(node)))?;
+        remove(&dir.join(faults_name(node)))?;
+    }
+    match fs::remove_dir(dir) {
+        Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => Ok(()),
+        removed => removed.map_err(|error| LocalnetError::io(dir, error)),
     }
 }
 

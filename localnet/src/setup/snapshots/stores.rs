@@ -16,139 +16,140 @@ use synod_node::net::public_key_of;
 use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths, wait_unlocked};
 use synod_peer::{Record, codec};
 
-use super::STORE;
 use super::folder::store_name;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::nodes::folder::Folder;
+use crate::setup::create::STORE;
 use crate::setup::files;
 use crate::setup::manifest::MANIFEST;
 
-impl Network {
-    /// Checks that the stores in `folder` are their nodes', with every page as it was written.
-    /// Returns the blocks that they have.
-    pub(super) fn verify_stores(
-        &self,
-        folder: &Path,
-    ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
-        let chain = self.chain()?;
-        let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
-        for (index, path) in self.stores_in(folder) {
-            blocks.extend(self.open_store(index, path, Store::verify)?.blocks);
-        }
-        Ok(blocks)
+/// Checks that the stores in `dir` are their nodes', with every page as it was written.
+/// Returns the blocks that they have.
+pub(super) fn verify_stores(
+    folder: &Folder,
+    dir: &Path,
+) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
+    let chain = folder.chain()?;
+    let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
+    for (index, path) in stores_in(folder, dir) {
+        blocks.extend(open_store(folder, index, path, Store::verify)?.blocks);
     }
+    Ok(blocks)
+}
 
-    /// Opens and closes the copied stores in `folder`, so that each is one file without a log.
-    pub(super) fn close_stores(&self, folder: &Path) -> Result<(), LocalnetError> {
-        self.stores_in(folder).into_iter().try_for_each(|(index, path)| {
-            drop(self.open_store(index, path.clone(), Store::open)?);
-            if log_paths(&path).iter().any(|log| log.exists()) {
-                let what = format!("{} cannot be written; is the disk full?", path.display());
-                return Err(LocalnetError::Check { what });
-            }
-            Ok(())
-        })
+/// Opens and closes the copied stores in `dir`, so that each is one file without a log.
+pub(super) fn close_stores(folder: &Folder, dir: &Path) -> Result<(), LocalnetError> {
+    stores_in(folder, dir).into_iter().try_for_each(|(index, path)| {
+        drop(open_store(folder, index, path.clone(), Store::open)?);
+        if log_paths(&path).iter().any(|log| log.exists()) {
+            let what = format!("{} cannot be written; is the disk full?", path.display());
+            return Err(LocalnetError::Check { what });
+        }
+        Ok(())
+    })
+}
+
+/// Returns what nodes have and the snapshot in `dir` lacks. Writes the blocks that a node
+/// will lack to the folder [`DROPPED`] of all nodes, for readers of events. No node may run.
+pub(super) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, LocalnetError> {
+    let mut saved = Vec::new();
+    for (index, entry) in folder.nodes().iter() {
+        saved.push(open_store(folder, index, dir.join(store_name(entry)), Store::preview)?);
     }
-
-    /// Returns what nodes have and the snapshot in `folder` lacks. Writes the blocks that a node
-    /// will lack to the folder [`DROPPED`] of all nodes, for readers of events. No node may run.
-    pub(super) fn record_dropped(&self, folder: &Path) -> Result<Dropped, LocalnetError> {
-        let mut saved = Vec::new();
-        for (index, entry) in self.nodes().iter() {
-            saved.push(self.open_store(index, folder.join(store_name(entry)), Store::preview)?);
-        }
-        let mut blocks = BTreeMap::new();
-        let mut payments = BTreeSet::new();
-        let mut files = BTreeSet::new();
-        for index in self.indices() {
-            // A damaged store must not prevent the return that replaces it.
-            let Ok(store) =
-                self.open_store(index, self.data_path(index).join(STORE), Store::preview)
-            else {
-                continue;
-            };
-            for id in store.blocks.keys() {
-                if !blocks.contains_key(id)
-                    && !saved.iter().all(|saved| saved.blocks.contains_key(id))
-                {
-                    blocks.extend(store.block(*id).map(|block| (*id, block)));
-                }
-            }
-            payments.extend(store.acknowledged);
-            files.extend(store.files);
-        }
-        for index in self.indices() {
-            let folder = self.data_path(index).join(DROPPED);
-            files::create_dir(&folder)?;
-            for (id, block) in &blocks {
-                let written = fs::write(folder.join(id.to_string()), codec::encode_block(block));
-                written.map_err(|error| LocalnetError::io(&folder, error))?;
+    let mut blocks = BTreeMap::new();
+    let mut payments = BTreeSet::new();
+    let mut files = BTreeSet::new();
+    for index in folder.indices() {
+        // A damaged store must not prevent the return that replaces it.
+        let Ok(store) =
+            self::open_store(folder, index, folder.data_path(index).join(STORE), Store::preview)
+        else {
+            continue;
+        };
+        for id in store.blocks.keys() {
+            if !blocks.contains_key(id) && !saved.iter().all(|saved| saved.blocks.contains_key(id))
+            {
+                blocks.extend(store.block(*id).map(|block| (*id, block)));
             }
         }
-        payments.extend(blocks.values().flat_map(Block::payments).map(Tx::id));
-        let mut transactions = Vec::from_iter(payments);
-        for saved in &saved {
-            transactions = saved.unknown(transactions)?;
-            files.retain(|file| !saved.files.contains(file));
-        }
-        Ok(Dropped { transactions, files: files.into_iter().map(|(name, _)| name).collect() })
+        payments.extend(store.acknowledged);
+        files.extend(store.files);
     }
-
-    /// Removes the addresses of other nodes from a copy of a node's store. They lead to the
-    /// original network, whose nodes have the same keys as those that the copy looks for.
-    pub(crate) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
-        let copy = self.open_store(index, copy, Store::open)?;
-        let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
-        copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
-    }
-
-    /// Whether a stopped node has a store of another chain; `None` if the store cannot be read.
-    pub(crate) fn has_store_of_other_chain(&self, index: usize) -> Option<bool> {
-        let path = self.data_path(index).join(STORE);
-        match PeerStore::open(&path, &self.store_owner(index).ok()?, Store::preview) {
-            Ok(_) => Some(false),
-            Err(StoreError::OtherNetwork { .. }) => Some(true),
-            Err(_) => None,
+    for index in folder.indices() {
+        let dir = folder.data_path(index).join(DROPPED);
+        files::create_dir(&dir)?;
+        for (id, block) in &blocks {
+            let written = fs::write(dir.join(id.to_string()), codec::encode_block(block));
+            written.map_err(|error| LocalnetError::io(&dir, error))?;
         }
     }
-
-    /// The height of a stopped node's highest header, if its store can be read.
-    pub(crate) fn stored_height(&self, index: usize) -> Option<Height> {
-        let store = self.open_store(index, self.data_path(index).join(STORE), Store::preview);
-        store.ok()?.blocks.into_values().max()
+    payments.extend(blocks.values().flat_map(Block::payments).map(Tx::id));
+    let mut transactions = Vec::from_iter(payments);
+    for saved in &saved {
+        transactions = saved.unknown(transactions)?;
+        files.retain(|file| !saved.files.contains(file));
     }
+    Ok(Dropped { transactions, files: files.into_iter().map(|(name, _)| name).collect() })
+}
 
-    /// The stores in a snapshot's folder, each with the index of its node.
-    fn stores_in(&self, folder: &Path) -> Vec<(usize, PathBuf)> {
-        let paths = self.nodes().ever().map(|(index, node)| (index, folder.join(store_name(node))));
-        paths.filter(|(_, path)| path.exists()).collect()
-    }
+/// Removes the addresses of other nodes from a copy of a node's store. They lead to the
+/// original network, whose nodes have the same keys as those that the copy looks for.
+pub(crate) fn forget_contacts(
+    folder: &Folder,
+    index: usize,
+    copy: PathBuf,
+) -> Result<(), LocalnetError> {
+    let copy = open_store(folder, index, copy, Store::open)?;
+    let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
+    copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
+}
 
-    /// The key by which a store names its node.
-    pub(crate) fn public_key(&self, index: usize) -> Result<Bytes<32>, LocalnetError> {
-        let node = &self.nodes()[index];
-        let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
-        key.ok_or_else(|| LocalnetError::Check {
-            what: format!("the `peer_id` of {} in {MANIFEST} is invalid", node.name),
-        })
+/// Whether a stopped node has a store of another chain; `None` if the store cannot be read.
+pub(crate) fn has_store_of_other_chain(folder: &Folder, index: usize) -> Option<bool> {
+    let path = folder.data_path(index).join(STORE);
+    match PeerStore::open(&path, &store_owner(folder, index).ok()?, Store::preview) {
+        Ok(_) => Some(false),
+        Err(StoreError::OtherNetwork { .. }) => Some(true),
+        Err(_) => None,
     }
+}
 
-    /// Opens a store of a node.
-    pub(super) fn open_store(
-        &self,
-        index: usize,
-        path: PathBuf,
-        open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
-    ) -> Result<PeerStore, LocalnetError> {
-        PeerStore::open(&path, &self.store_owner(index)?, open)
-            .map_err(|error| failure(&path, &error))
-    }
+/// The height of a stopped node's highest header, if its store can be read.
+pub(crate) fn stored_height(folder: &Folder, index: usize) -> Option<Height> {
+    let store = open_store(folder, index, folder.data_path(index).join(STORE), Store::preview);
+    store.ok()?.blocks.into_values().max()
+}
 
-    fn store_owner(&self, index: usize) -> Result<StoreIdentity, LocalnetError> {
-        let genesis = load_genesis(&self.genesis_path())?;
-        let peer = self.public_key(index)?;
-        Ok(StoreIdentity::new(&genesis, peer))
-    }
+/// The stores in a snapshot's folder, each with the index of its node.
+fn stores_in(folder: &Folder, dir: &Path) -> Vec<(usize, PathBuf)> {
+    let paths = folder.nodes().ever().map(|(index, node)| (index, dir.join(store_name(node))));
+    paths.filter(|(_, path)| path.exists()).collect()
+}
+
+/// The key by which a store names its node.
+pub(crate) fn public_key(folder: &Folder, index: usize) -> Result<Bytes<32>, LocalnetError> {
+    let node = &folder.nodes()[index];
+    let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
+    key.ok_or_else(|| LocalnetError::Check {
+        what: format!("the `peer_id` of {} in {MANIFEST} is invalid", node.name),
+    })
+}
+
+/// Opens a store of a node.
+pub(super) fn open_store(
+    folder: &Folder,
+    index: usize,
+    path: PathBuf,
+    open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
+) -> Result<PeerStore, LocalnetError> {
+    PeerStore::open(&path, &store_owner(folder, index)?, open)
+        .map_err(|error| failure(&path, &error))
+}
+
+fn store_owner(folder: &Folder, index: usize) -> Result<StoreIdentity, LocalnetError> {
+    let genesis = load_genesis(&folder.genesis_path())?;
+    let peer = public_key(folder, index)?;
+    Ok(StoreIdentity::new(&genesis, peer))
 }
 
 /// What a revert deletes.

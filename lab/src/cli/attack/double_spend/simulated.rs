@@ -2,6 +2,7 @@
 //! simulated network for an engine with validators.
 
 use synod_consensus::engine::{self, About, Makers};
+use synod_localnet::LocalnetError;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::description::peer_name;
 use synod_localnet::setup::settings::{Consensus, Settings};
@@ -147,7 +148,7 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
         }
         Ok::<_, String>(DoubleSpendReport::new(&attack, options, &[], runs))
     })?;
-    let mut report = report.map_err(|what| synod_localnet::LocalnetError::Check { what })?;
+    let mut report = report.map_err(|what| LocalnetError::Check { what })?;
     report.is_on_copy = false;
     args.finish(shell, &report)
 }

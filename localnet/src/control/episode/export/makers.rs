@@ -17,6 +17,7 @@ use crate::control::faults::selection;
 use crate::description::{Description, peer_name};
 use crate::error::LocalnetError;
 use crate::nodes::network::Network;
+use crate::nodes::witness;
 use crate::scenario;
 use crate::switch::STAKES;
 
@@ -204,7 +205,7 @@ pub(super) async fn locked_stakes(
     rosters: &[&Roster],
 ) -> BTreeMap<Address, Amount> {
     let mut stakes = BTreeMap::new();
-    let Ok(witness) = network.witness().await else { return stakes };
+    let Ok(witness) = witness::witness(network).await else { return stakes };
     let miners = rosters.iter().flat_map(|it| &it.members).map(|it| it.miner).collect_set();
     for miner in miners {
         let Ok(balance) = witness.balance(miner).await else { break };

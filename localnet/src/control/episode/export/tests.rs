@@ -7,6 +7,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::description::Description;
+use crate::nodes::lifecycle;
 use crate::scenario::RealScenario;
 use crate::setup::create::make_key;
 use crate::setup::manifest::MANIFEST;
@@ -34,16 +35,16 @@ impl Script {
 
     fn up(&mut self) {
         self.time_unix_ms = 0;
-        self.network.begin_episode().expect("written");
+        crate::control::episode::begin_episode(&self.network).expect("written");
         let connected = Entry::Connected { time_unix_ms: 1_000, absent: Vec::new() };
-        self.network.append(&connected).expect("written");
+        crate::control::episode::append(&self.network, &connected).expect("written");
     }
 
     fn act(&mut self, mut action: Value) {
         action["at"] = "0 s".into();
         self.time_unix_ms += 10_000;
         let action = synod_formats::from_json_value(&action).expect("a valid action");
-        self.network.note(self.time_unix_ms, &action).expect("written");
+        crate::control::episode::note(&self.network, self.time_unix_ms, &action).expect("written");
     }
 
     fn change(&mut self, change: impl FnOnce(&mut Description)) {
@@ -53,9 +54,11 @@ impl Script {
         self.network = Network::open(self.network.dir(), "-".as_ref()).expect("a network");
         self.time_unix_ms += 10_000;
         let roster = Roster::of(&description);
-        self.network
-            .append(&Entry::Roster { time_unix_ms: self.time_unix_ms, roster })
-            .expect("written");
+        crate::control::episode::append(
+            &self.network,
+            &Entry::Roster { time_unix_ms: self.time_unix_ms, roster },
+        )
+        .expect("written");
     }
 
     fn add(&mut self) {
@@ -76,7 +79,7 @@ impl Script {
 
     /// The export, and the network that real nodes make of its file.
     async fn export(&self) -> (Export, Description) {
-        let export = self.network.export().await.expect("a scenario");
+        let export = super::export(&self.network).await.expect("a scenario");
         let scenario = Scenario::parse(&export.to_toml()).expect("a valid file");
         let real = RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
         (export, real.expect("real nodes can run it").description())
@@ -125,7 +128,7 @@ async fn an_added_node_has_the_cuts_of_its_side_until_all_are_repaired() {
     script.act(json!({ "do": "repair", "peers": [0, 1, 2] }));
     script.act(json!({ "do": "partition", "sides": [[0, 2], [1]] }));
     script.act(json!({ "do": "link", "peers": [0, 1] }));
-    script.network.note_side(3, 1).expect("written");
+    crate::control::episode::note_side(&script.network, 3, 1).expect("written");
     script.add();
     let expected = [
         "10 partition [0]",
@@ -228,7 +231,7 @@ async fn a_node_that_is_added_to_a_scenario_follows_and_moves_no_other() {
     let first = real(&scenario.expect("a valid scenario"));
     let folder = tempfile::tempdir().expect("a directory");
     let dir = folder.path().join("net");
-    let prepared = Network::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &first);
+    let prepared = lifecycle::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &first);
     let mut script = Script::begin(prepared.expect("the directory is new").network, folder);
     script.add();
     let (export, again) = script.export().await;

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::STAGING;
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, POLL};
+use crate::nodes::network::POLL;
 use crate::setup::files;
 use crate::setup::manifest::MANIFEST;
 
@@ -31,26 +31,19 @@ pub struct ChangeLock {
     included: Vec<File>,
 }
 
-impl Network {
-    /// Whether a command holds the [`ChangeLock`].
-    pub fn is_changing(&self) -> bool {
-        ChangeLock::is_held(self.dir())
-    }
-
-    /// Lets a change of the network in `dir` finish before its nodes are stopped, and keeps further
-    /// ones out. A network can always be stopped, so this gives up if the files are damaged, if the
-    /// change takes long, or if the network is still starting.
-    pub async fn hold_off_changes(dir: &Path) -> Option<ChangeLock> {
-        let deadline = Instant::now() + HOLD_OFF_TIME_MAX;
-        while dir.join(MANIFEST).exists() && Instant::now() < deadline {
-            let lock = ChangeLock::try_acquire(dir).ok()?;
-            if lock.is_some() || fs::read(dir.join(LOCK)).ok()? == STARTING {
-                return lock;
-            }
-            tokio::time::sleep(POLL).await;
+/// Lets a change of the network in `dir` finish before its nodes are stopped, and keeps further
+/// ones out. A network can always be stopped, so this gives up if the files are damaged, if the
+/// change takes long, or if the network is still starting.
+pub async fn hold_off_changes(dir: &Path) -> Option<ChangeLock> {
+    let deadline = Instant::now() + HOLD_OFF_TIME_MAX;
+    while dir.join(MANIFEST).exists() && Instant::now() < deadline {
+        let lock = ChangeLock::try_acquire(dir).ok()?;
+        if lock.is_some() || fs::read(dir.join(LOCK)).ok()? == STARTING {
+            return lock;
         }
-        None
+        tokio::time::sleep(POLL).await;
     }
+    None
 }
 
 /// How long a command that stops a network waits for a change.
@@ -75,7 +68,7 @@ impl ChangeLock {
     }
 
     /// Creates the folder for new files, which has the layout of the network's directory. They are
-    /// discarded unless [`Network::commit`] follows.
+    /// discarded unless [`commit`](crate::nodes::network::change::commit) follows.
     pub(crate) fn staging(&self) -> Result<PathBuf, LocalnetError> {
         let folder = self.dir.join(STAGING);
         files::create_dir(&folder).map(|()| folder)

@@ -2,8 +2,9 @@
 
 use futures::FutureExt as _;
 
+use super::lock::ATTACK_LOCK;
 use super::*;
-use crate::membership::add::NewNodes;
+use crate::membership::add::{self, NewNodes};
 use crate::pay::wallets::Wallets;
 use crate::setup::settings::Settings;
 
@@ -24,15 +25,16 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         let (_base, mut network) = network();
         let dir = network.dir().to_owned();
         let staging = dir.join(STAGING);
-        let lock = network.lock_changes().await.expect("the lock is free");
-        let (mut new, added) = network.describe_added(&NewNodes::default()).expect("there is room");
+        let lock = super::lock_changes(&mut network).await.expect("the lock is free");
+        let (mut new, added) =
+            add::describe_added(&network, &NewNodes::default()).expect("there is room");
         new.nodes.remove(0);
-        network.stage_nodes(&lock, &mut new, &added, &[]).expect("a writable directory");
+        add::stage_nodes(&network, &lock, &mut new, &added, &[]).expect("a writable directory");
         let steps: [&dyn Fn() -> bool; 6] = [
             &|| new.save(&dir.join(PENDING)).is_ok(),
             &|| fs::rename(staging.join("peer3"), dir.join("peer3")).is_ok(),
             &|| move_into(&staging, &dir).is_ok(),
-            &|| network.update_configs(&new).is_ok(),
+            &|| reconfigure::update_configs(&network, &new).is_ok(),
             &|| remove(&dir.join("peer1")).is_ok(),
             &|| fs::rename(dir.join(PENDING), dir.join(MANIFEST)).is_ok(),
         ];
@@ -40,16 +42,16 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         drop(lock);
 
         let mut next = reopen(&network);
-        next.complete_abandoned_change().await.expect("nothing is damaged");
+        super::complete_abandoned_change(&mut next).await.expect("nothing is damaged");
         let is_committed = done > 0;
         let expected = if is_committed { ["peer2", "peer3"] } else { ["peer1", "peer2"] };
         assert_eq!(reopen(&network).names(), expected, "after {done} steps");
-        assert!(!next.has_unfinished_change());
+        assert!(!super::has_unfinished_change(&next));
         assert_eq!(dir.join("peer3").exists(), is_committed);
         assert_eq!(dir.join("peer1").exists(), !is_committed);
         let unlocks = |name| matches!(Wallets::of(&dir).unlock_test(name), Ok(Some(_)));
         assert_eq!(["alice", "miner-peer3"].map(unlocks), [true, is_committed]);
-        for (index, config) in next.configs().expect("each node has a configuration") {
+        for (index, config) in reconfigure::configs(&next).expect("each node has a configuration") {
             assert_eq!(config, next.description().node_config(index), "after {done} steps");
         }
     }
@@ -60,16 +62,16 @@ async fn a_change_that_is_under_way_is_awaited_and_not_discarded() {
     let (_base, mut network) = network();
     let mut other = reopen(&network);
     let _foreground = network.lock().expect("the directory is not locked");
-    let lock = network.lock_changes().await.expect("the lock is free");
+    let lock = super::lock_changes(&mut network).await.expect("the lock is free");
     let staging = lock.staging().expect("a writable directory");
     assert!(other.is_changing());
-    assert!(other.lock_changes().now_or_never().is_none());
-    assert!(Network::hold_off_changes(other.dir()).now_or_never().is_none());
-    other.complete_abandoned_change().await.expect("there is nothing to do");
+    assert!(super::lock_changes(&mut other).now_or_never().is_none());
+    assert!(lock::hold_off_changes(other.dir()).now_or_never().is_none());
+    super::complete_abandoned_change(&mut other).await.expect("there is nothing to do");
     assert!(staging.exists());
     drop(lock);
     assert!(!other.is_changing());
-    other.lock_changes().await.expect("the lock is free again");
+    super::lock_changes(&mut other).await.expect("the lock is free again");
     assert!(!staging.exists());
 }
 
@@ -77,19 +79,19 @@ async fn a_change_that_is_under_way_is_awaited_and_not_discarded() {
 async fn a_network_that_is_starting_can_be_stopped_but_not_changed() {
     let (_base, mut network) = network();
     let _lock = ChangeLock::for_start(network.dir()).expect("the lock is free");
-    assert!(network.lock_changes().now_or_never().is_none());
-    assert!(Network::hold_off_changes(network.dir()).now_or_never().is_some());
+    assert!(super::lock_changes(&mut network).now_or_never().is_none());
+    assert!(lock::hold_off_changes(network.dir()).now_or_never().is_some());
 }
 
 #[tokio::test]
 async fn changes_and_attacks_exclude_each_other() {
     let (_base, mut network) = network();
     let attack = fs::File::create(network.dir().join(ATTACK_LOCK)).expect("a writable directory");
-    let lock = network.lock_changes().await.expect("the lock is free");
+    let lock = super::lock_changes(&mut network).await.expect("the lock is free");
     assert!(attack.try_lock().is_err());
     drop(lock);
     attack.try_lock().expect("the change has ended");
-    let error = network.lock_changes().await.expect_err("an attack runs").to_string();
+    let error = super::lock_changes(&mut network).await.expect_err("an attack runs").to_string();
     assert!(error.starts_with("an attack is running"), "{error}");
 }
 
@@ -97,11 +99,11 @@ async fn changes_and_attacks_exclude_each_other() {
 async fn a_change_that_cannot_be_read_back_is_not_committed() {
     let (_base, mut network) = network();
     let genesis = fs::read(network.genesis_path()).expect("a genesis");
-    let lock = network.lock_changes().await.expect("the lock is free");
+    let lock = super::lock_changes(&mut network).await.expect("the lock is free");
     let staged = lock.staging().expect("a writable directory").join(GENESIS);
     fs::write(staged, "no genesis").expect("a writable directory");
     let new = network.description().clone();
-    network.commit(&lock, new).await.expect_err("the genesis is not valid");
+    super::commit(&mut network, &lock, new).await.expect_err("the genesis is not valid");
     assert!(!network.has_pending_change());
     assert_eq!(fs::read(network.genesis_path()).expect("a genesis"), genesis);
 }
