@@ -3,7 +3,7 @@
 use synod_experiment::protocols::ProtocolError;
 use synod_ledger::PaymentError;
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::network::FOREIGN_GENESIS;
+use synod_localnet::folder::configs::FOREIGN_GENESIS;
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
 

@@ -7,7 +7,7 @@ use std::{env, thread};
 
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
 use synod_localnet::LocalnetError;
-use synod_localnet::pay::wallets::PASSPHRASE_VARIABLE;
+use synod_localnet::folder::wallets::PASSPHRASE_VARIABLE;
 use synod_machine::text;
 use synod_scenario::input;
 use tokio::runtime::Handle;

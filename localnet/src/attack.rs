@@ -26,7 +26,7 @@ pub use self::double_spend::{DoubleSpendOptions, double_spend};
 pub use self::equivocation::{EquivocationReport, equivocate};
 pub use self::flood::{FloodAnswers, FloodKind, FloodParams, FloodReport, flood};
 pub use self::host::AttackProgress;
-pub use self::journal::{AttackStep, journal_path};
+pub use self::journal::AttackStep;
 pub use self::report::{
     AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun, PairStatus,
 };

@@ -32,11 +32,11 @@ pub use self::load::load;
 pub use self::simulator::SIMULATOR;
 pub use self::sync::{SyncSize, sync};
 pub use self::validators::agree;
+use crate::control::{down, up};
+use crate::description::settings::Settings;
 use crate::error::LocalnetError;
-use crate::nodes::lifecycle;
-use crate::nodes::network::Network;
-use crate::setup::files::ScratchDir;
-use crate::setup::settings::Settings;
+use crate::folder::files::ScratchDir;
+use crate::network::Network;
 
 /// A measurement, its reference, and the bound for their ratio.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -104,8 +104,8 @@ async fn with_network<T>(
 ) -> Result<T, LocalnetError> {
     let scratch = ScratchDir::new("bench")?;
     let network = Network::create(&scratch.path().join("net"), settings, program)?;
-    let measured = lifecycle::stop_after(network, async |network| {
-        lifecycle::start_all(network, true, START_MAX, |_| {}).await?;
+    let measured = down::stop_after(network, async |network| {
+        up::start_all(network, true, START_MAX, |_| {}).await?;
         measure(network).await
     });
     measured.await

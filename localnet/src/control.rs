@@ -1,5 +1,16 @@
-//! What the owner does to a running network: faults, blocks on demand, and the journal of both.
+//! The steps that operations share: faults, the journal, committing a change, starting and stopping
+//! nodes, and handing transactions over.
 
-pub mod episode;
+pub mod change;
+pub mod collect;
+pub mod deploy;
+pub mod down;
 pub mod faults;
-pub mod play;
+pub mod handover;
+pub mod journal;
+pub mod machines;
+pub mod miner;
+pub mod reconfigure;
+pub mod reload;
+pub mod restart;
+pub mod up;

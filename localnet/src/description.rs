@@ -1,14 +1,17 @@
 //! The one description of a network of real nodes, which all commands read.
 //!
-//! It is made from [settings](crate::setup::settings) or from a scenario file, and stored in the
-//! [manifest](crate::setup::manifest). Each node's configuration follows from it alone.
+//! It is made from [settings] or from a scenario file, and stored in the
+//! [manifest](crate::folder::manifest). Each node's configuration follows from it alone.
 
+pub mod behaviours;
 mod chain;
 mod check;
 mod from_scenario;
 mod node_config;
 mod nodes;
 mod overlay_params;
+pub mod selection;
+pub mod settings;
 #[cfg(test)]
 mod tests;
 mod to_scenario;
@@ -19,13 +22,17 @@ use synod_node::net::Multiaddr;
 use synod_sim::model::Links;
 
 pub use self::chain::ChainDescription;
-pub(crate) use self::check::{check_block_time, check_counts};
-pub(crate) use self::nodes::MINER_PREFIX;
-pub use self::nodes::{Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub(crate) use self::chain::STAKES;
+pub(crate) use self::check::{check_block_time, check_name};
+pub(crate) use self::from_scenario::wallet_name;
+pub(crate) use self::node_config::{DATA, GENESIS};
+pub use self::nodes::{LOOPBACK, Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub(crate) use self::nodes::{MINER_PREFIX, listen_addresses};
 pub use self::overlay_params::{OverlayFields, check_overlay_param};
+use self::settings::{PlaySettings, Transport};
 pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
-use crate::setup::settings::{Gossip, PlaySettings, Transport};
+use crate::description::settings::Gossip;
 
 /// A network of real nodes.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,7 +71,7 @@ pub struct Overlays {
 }
 
 /// How the nodes of a network run and connect. The machines that they run on are a
-/// [`Placement`](crate::machines::Placement), which may be another at each start.
+/// [`Placement`](crate::process::machines::Placement), which may be another at each start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deployment {
     /// The transport of connections.

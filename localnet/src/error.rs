@@ -1,5 +1,9 @@
 //! The error type of this crate. Each error has a code that does not change.
 
+pub(crate) mod node_list;
+mod refusal;
+mod switch;
+
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -10,9 +14,9 @@ use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
 use synod_text::duration::format_duration;
 
-use crate::control::faults::PeerListError;
-use crate::membership::remove::Refusal;
-use crate::switch::SwitchError;
+use self::node_list::PeerListError;
+pub(crate) use self::refusal::Refusal;
+pub(crate) use self::switch::SwitchError;
 
 /// Why an operation on a local network failed.
 #[derive(Debug, thiserror::Error)]

@@ -20,8 +20,8 @@ use self::poll::Poll;
 use self::rows::Names;
 use self::transaction::Skip;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::pay::wallets::Wallets;
+use crate::folder::wallets::Wallets;
+use crate::network::Network;
 
 /// A question to the nodes of a network.
 #[derive(Clone, Debug)]

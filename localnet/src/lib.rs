@@ -1,7 +1,7 @@
 //! Networks of real `synod` nodes: create them, supervise their processes, submit transactions,
 //! attack them, inject faults and measure them.
 //!
-//! The files of a network are in one directory ([`setup`]). [`Network`](crate::nodes::network::Network)
+//! The files of a network are in one directory (`setup`). [`Network`](crate::network::Network)
 //! opens this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The
 //! other modules build on it. This crate neither prints nor asks questions: it reports progress to
 //! callbacks, and returns results and errors as values.
@@ -16,18 +16,23 @@ pub mod control;
 pub mod description;
 mod error;
 pub mod explorer;
-pub mod inspect;
-pub mod liveness;
+pub mod export;
+pub mod folder;
+pub mod join;
 pub mod load;
-pub mod machines;
 pub mod measure;
 pub mod membership;
-pub mod nodes;
+pub mod mine;
+pub mod network;
 pub mod pay;
-mod quorum;
+pub mod poll;
+pub mod process;
+pub mod query;
+pub mod reset;
 pub mod scenario;
 pub mod search;
-pub mod setup;
+pub mod snapshot;
+pub mod supervisor;
 pub mod switch;
 #[cfg(test)]
 mod testing;

@@ -28,13 +28,13 @@ use tokio::task::JoinSet;
 pub use self::cores::CoreWatch;
 use self::loan::Loan;
 use self::machines::Worker;
-pub(crate) use self::machines::{LoadPart, serve};
+pub(crate) use self::machines::serve;
 pub use self::report::{EraLoad, Latencies, LoadReport, MachineLoad};
 pub use self::targets::Targets;
 use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
-use crate::pay::reservations::Reservations;
-use crate::pay::wallets::UnlockedWallet;
+use crate::folder::reservations::Reservations;
+use crate::folder::wallets::UnlockedWallet;
+use crate::query::reach::ReachablePeer;
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
 /// immediately, as a line of JSON. Other transactions do not choose the UTXOs of the load

@@ -7,10 +7,7 @@ mod comparison;
 mod costs;
 mod experiment;
 mod figures;
-mod meter;
 mod metrics;
-mod metrics_page;
-mod searches;
 mod virtual_time;
 mod whole_run;
 mod window;
@@ -21,18 +18,17 @@ use std::time::Duration;
 
 pub use self::costs::{MeasuredSpan, MessageCosts, SentMessages};
 pub use self::experiment::RealPeers;
-pub(crate) use self::meter::Meter;
-pub(crate) use self::metrics_page::sent;
-pub use self::searches::MeasuredSearches;
-pub(crate) use self::searches::SearchMeter;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
+use crate::control::up::{self, StartProgress};
+use crate::control::{deploy, down};
 use crate::error::LocalnetError;
-use crate::machines::{self, Deadline, Placement};
-use crate::nodes::lifecycle::{self, StartProgress};
-use crate::nodes::network::Network;
-use crate::scenario::{RealScenario, first_peers};
-use crate::setup::files;
+use crate::folder::files;
+use crate::folder::scenario::RealScenario;
+use crate::network::Network;
+use crate::process::machines::{Deadline, Placement};
+use crate::query::machines;
+use crate::scenario::first_peers;
 
 /// Where real nodes run.
 #[derive(Clone, Debug)]
@@ -55,7 +51,7 @@ impl Options<'_> {
         work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
     ) -> Result<T, LocalnetError> {
         let placed = async |network: &mut Network| {
-            machines::place(
+            deploy::place(
                 network,
                 &self.placement,
                 &[],
@@ -68,7 +64,7 @@ impl Options<'_> {
             }
             work(network).await
         };
-        lifecycle::stop_after(network, placed).await
+        down::stop_after(network, placed).await
     }
 }
 
@@ -87,16 +83,12 @@ async fn on_network<T>(
     on_start: impl FnMut(StartProgress),
     work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
 ) -> Result<T, LocalnetError> {
-    let network = lifecycle::prepare_scenario(
-        &options.dir,
-        &options.program,
-        &options.placement,
-        real_scenario,
-    )?
-    .network;
+    let network =
+        up::prepare_scenario(&options.dir, &options.program, &options.placement, real_scenario)?
+            .network;
     options
         .run(network, async |network| {
-            lifecycle::start_peers(
+            up::start_peers(
                 network,
                 &first_peers(real_scenario.plan()),
                 true,

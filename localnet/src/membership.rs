@@ -1,6 +1,6 @@
 //! Adds nodes to a network, changes them and removes them, whether the network runs or not.
 //!
-//! Each operation holds [`Network::lock_changes`](crate::nodes::network::change::lock_changes),
+//! Each operation holds [`Network::lock_changes`](crate::control::change::lock_changes),
 //! checks all that it can, and then commits a new description.
 
 pub mod add;

@@ -3,10 +3,7 @@
 pub mod merchant;
 pub mod minters;
 pub mod payments;
-pub mod reservations;
-pub(crate) mod resubmit;
 pub(crate) mod spending;
 pub mod stake;
 pub mod sweep;
 pub mod transaction_file;
-pub mod wallets;

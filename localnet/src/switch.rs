@@ -5,14 +5,12 @@
 //! committed like any other change, and each node enters the era when it starts.
 
 mod blocks;
-mod error;
 mod future;
 mod liveness;
 mod pause;
 mod pending;
 mod plan;
 mod request;
-pub(crate) mod stores;
 mod terminal;
 mod unconfirmed;
 
@@ -22,17 +20,16 @@ use serde::Serialize;
 use synod_ledger::{Amount, BlockId, Height, TxId};
 use synod_text::counted;
 
-pub use self::error::SwitchError;
 use self::pause::Pause;
 use self::pending::Pending;
 use self::plan::Plan;
-pub(crate) use self::request::{STAKES, commands_to_go_on_with};
 pub use self::request::{SwitchRequest, ValidatorChange};
 use self::terminal::Stores;
-use crate::control::{episode, faults};
+use crate::control::{change, faults, journal};
 use crate::description::Description;
-use crate::error::LocalnetError;
-use crate::nodes::network::{ChangeLock, Network, change};
+use crate::error::{LocalnetError, SwitchError};
+use crate::folder::change_lock::ChangeLock;
+use crate::network::Network;
 
 /// The result of a switch.
 #[derive(Clone, Debug, Serialize)]
@@ -107,28 +104,28 @@ pub struct EraValidator {
 ///
 /// Nodes keep their states and faults, except that wiped ones start. After a refusal, or if the
 /// future is dropped, the nodes that ran are started again, in the era that the files have.
-pub async fn switch(
+pub async fn run(
     network: &mut Network,
     request: &SwitchRequest,
     on_step: &(dyn Fn(String) + Sync),
 ) -> Result<Switched, LocalnetError> {
     let lock = change::lock_changes(network).await?;
-    switch_locked(network, &lock, request, on_step).await
+    run_locked(network, &lock, request, on_step).await
 }
 
-/// Like [`switch`], after [`lock_changes`](crate::nodes::network::change::lock_changes).
-pub async fn switch_locked(
+/// Like [`run`], after [`lock_changes`](crate::control::change::lock_changes).
+pub async fn run_locked(
     network: &mut Network,
     lock: &ChangeLock,
     request: &SwitchRequest,
     on_step: &(dyn Fn(String) + Sync),
 ) -> Result<Switched, LocalnetError> {
     let _faults = faults::lock_faults(network).await?;
-    switch_from(network, lock, network.description().clone(), request, on_step).await
+    run_from(network, lock, network.description().clone(), request, on_step).await
 }
 
-/// Makes the checks of [`switch_from`] for which no node must stop.
-pub(crate) fn check_switch(
+/// Makes the checks of [`run_from`] for which no node must stop.
+pub(crate) fn check(
     network: &Network,
     base: Description,
     request: &SwitchRequest,
@@ -138,7 +135,7 @@ pub(crate) fn check_switch(
 
 /// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
 /// [`lock_faults`](crate::control::faults::lock_faults).
-pub(crate) async fn switch_from(
+pub(crate) async fn run_from(
     network: &mut Network,
     lock: &ChangeLock,
     base: Description,
@@ -206,7 +203,7 @@ async fn begin_era(
     synod_crash::point("switch/blocks-copied");
     tokio::task::yield_now().await;
     if request.at.is_some() {
-        episode::note_chosen_terminal(&network, genesis.era_id())?;
+        journal::note_chosen_terminal(&network, genesis.era_id())?;
     }
     let stale = pause.commit(lock, plan, &genesis).await?;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 use serde_json::Value;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 use synod_node::api::client::Client;
 
 use crate::support::{Net, metric, metric_on, synod_in, wait};

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use serde_json::Value;
-use synod_localnet::setup::ports;
+use synod_localnet::folder::ports;
 
 use crate::outside::{NetDir, events, get, list, text};
 use crate::support::{synod_in, wait};

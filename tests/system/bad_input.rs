@@ -7,8 +7,8 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint,
     Output, Payment, PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
 };
-use synod_localnet::pay::wallets::Wallets;
-use synod_localnet::setup::create::save_config;
+use synod_localnet::folder::configs::save_config;
+use synod_localnet::folder::wallets::Wallets;
 use synod_machine::{Bytes, Rng, Time, wire};
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Topic;

@@ -5,7 +5,7 @@ use synod_consensus::PosRule;
 use synod_ledger::{
     Amount, Block, BlockTree, Coinbase, Engine, Header, Output, Seal, SecretKey, State, U256,
 };
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 use synod_machine::{Time, wire};
 use synod_node::net::{Identity, Topic};
 

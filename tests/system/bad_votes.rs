@@ -10,7 +10,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, Certificate, Coinbase, Engine, Header, Height, PaymentBuilder,
     Seal, SecretKey, Signature, Tx, commit_digest,
 };
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 use synod_machine::{Bytes, Time, wire};
 use synod_node::net::Topic;
 

@@ -2,8 +2,8 @@
 //! in both.
 
 use synod_dht::Id;
+use synod_localnet::folder::scenario::RealScenario;
 use synod_localnet::measure::{self, MessageCosts, Options};
-use synod_localnet::scenario::RealScenario;
 use synod_machine::Rng;
 use synod_node::api::types::{FindMode, LookupRequest};
 use synod_node::config::DhtKind;

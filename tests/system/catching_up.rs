@@ -1,7 +1,6 @@
 //! A new peer downloads a chain with payments from another process.
 
-use synod_localnet::bench::SyncSize;
-use synod_localnet::bench::sync;
+use synod_localnet::bench::{SyncSize, sync};
 
 use crate::support::program;
 

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use synod_localnet::setup::settings::Settings;
+use synod_localnet::description::settings::Settings;
 use synod_node::config::{Config, Defence, DhtKind, SearchKind};
 
 use crate::support::{Net, Running, program, synod_in, wait};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_ledger::TxId;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 use synod_machine::Rng;
 
 use crate::support::{Net, PATIENCE, program, wait};

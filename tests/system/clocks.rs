@@ -5,8 +5,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::{Chain, Command, Event, Limits, Params, Replica, Solution};
 use synod_ledger::{Address, Height};
-use synod_localnet::nodes::network::inspect;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
+use synod_localnet::query::processes;
 use synod_machine::{Bytes, Effect, Host, Input, Protocol, Time, wire};
 use synod_node::config::load_genesis;
 use synod_node::miner::{Job, Miner};
@@ -34,7 +34,7 @@ async fn a_peer_whose_newest_block_is_a_day_ahead_says_until_when_it_waits() {
         text.contains("ahead of this machine's clock; the next one is possible in 23 h"),
         "{text}"
     );
-    let log = inspect::log_tail(&net.network, 0).join("\n");
+    let log = processes::log_tail(&net.network, 0).join("\n");
     assert!(log.contains("ahead of this machine's clock. No block can follow it until "), "{log}");
 }
 

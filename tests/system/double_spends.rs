@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use synod_localnet::inspect::status;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
+use synod_localnet::query::status;
 
 use crate::outside::{NetDir, text};
 use crate::states::printed;

@@ -2,7 +2,7 @@
 
 use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};
-use synod_localnet::setup::settings::Gossip;
+use synod_localnet::description::settings::Gossip;
 
 /// Checks that payments are confirmed with this gossip protocol and that its messages are counted
 /// by kind.

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::json;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::settings::{PlaySettings, Settings};
+use synod_localnet::description::settings::{PlaySettings, Settings};
+use synod_localnet::network::Network;
 use synod_node::config::{MineWhen, SearchKind};
 use tempfile::TempDir;
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_ledger::TxId;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 
 use crate::support::{Net, wait};
 

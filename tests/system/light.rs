@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use synod_ledger::{Amount, BlockId, Height, PaymentBuilder, State, Tx};
-use synod_localnet::nodes::network::{STOP_GRACE, reconfigure};
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::control::reconfigure;
+use synod_localnet::description::settings::{Consensus, Settings};
+use synod_localnet::process::STOP_GRACE;
 use synod_node::api::client::Client;
 use synod_node::api::types::{
     AddressQuery, BlockRef, FetchRequest, FindMode, FindQuestion, FindRequest, MempoolQuery,

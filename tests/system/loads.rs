@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use synod_ledger::Amount;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 
 use crate::support::{Net, wait};
 

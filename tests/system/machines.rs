@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use synod_localnet::setup::create;
+use synod_localnet::folder::create;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 use tempfile::TempDir;
 
@@ -423,7 +423,7 @@ const NOT_GIVEN: &str = "names machines that you have not given yourself";
 async fn every_field_of_a_host_changes_the_network() {
     use std::collections::BTreeSet;
 
-    use synod_localnet::machines::Host;
+    use synod_localnet::process::machines::Host;
 
     // What follows `localhost` or `rack1` in the line. `DISK` and `BUILD` stand for paths.
     let values = [

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use synod_localnet::setup::settings::Settings;
+use synod_localnet::description::settings::Settings;
 use synod_node::api::types::{
     FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, LookupRequest,
     NewItem, OverlaysInfo,

@@ -1,6 +1,6 @@
 //! Network partitions: both sides' chains during the partition and after it heals.
 
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 
 use crate::support::{Net, wait};
 

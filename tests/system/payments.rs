@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use synod_consensus::PaymentRoute;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 
 use crate::support::{Net, json, metric, wait};
 

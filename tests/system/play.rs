@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use synod_ledger::{
     Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId,
 };
-use synod_localnet::pay::wallets::Wallets;
-use synod_localnet::setup::settings::{Consensus, PlaySettings, Settings};
+use synod_localnet::description::settings::{Consensus, PlaySettings, Settings};
+use synod_localnet::folder::wallets::Wallets;
 use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
 use synod_node::config::MineWhen;

@@ -10,7 +10,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use synod_consensus::Chain;
 use synod_consensus::engine::ValidatorId;
-use synod_localnet::setup::ports;
+use synod_localnet::folder::ports;
 use synod_node::config::load_genesis;
 
 use crate::crash::stop_at;

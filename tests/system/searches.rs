@@ -4,8 +4,9 @@ use std::fs;
 
 use serde_json::Value;
 use synod_experiment::{Experiment, presets};
-use synod_localnet::measure::{self, MeasuredSearches};
-use synod_localnet::scenario::RealScenario;
+use synod_localnet::folder::scenario::RealScenario;
+use synod_localnet::measure;
+use synod_localnet::scenario::search_meter::MeasuredSearches;
 use synod_scenario::{Scenario, Watch, bundled};
 
 use crate::support::{json, synod_in};

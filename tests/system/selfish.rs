@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 
 use crate::support::{Net, Running, program, wait};
 

@@ -7,7 +7,7 @@ mod walk;
 use std::process::Command;
 use std::time::Duration;
 
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 use synod_node::config::DhtKind;
 
 use self::walk::State::{Blocks, Busy, Computed, Exists, Listening, Nodes, Printed, Restarted};

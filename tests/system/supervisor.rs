@@ -7,8 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
-use synod_localnet::nodes::network::{self, Network};
-use synod_localnet::nodes::process::{PeerProcess, find_peers};
+use synod_localnet::network::Network;
+use synod_localnet::process::system::{PeerProcess, find_peers};
+use synod_localnet::query::processes;
 use tempfile::TempDir;
 
 use crate::crash::crash_at;
@@ -111,7 +112,7 @@ async fn a_network_to_play_with_outlasts_its_killed_peers_until_it_is_stopped() 
     scratch.synod_json(&["snapshot", "save", "start"]);
     for repair in [["fault", "restart", "peer1"], ["snapshot", "revert", "start"]] {
         scratch.synod_json(&["fault", "kill", "peer1"]);
-        assert!(network::awaits_restart(&network));
+        assert!(processes::awaits_restart(&network));
         scratch.synod_json(&repair);
         assert_eq!(network.running_count(), 1, "{repair:?}");
     }

@@ -12,8 +12,10 @@ use futures::future::join_all;
 use nix::sys::signal::Signal;
 use serde_json::Value;
 use synod_ledger::{BlockId, TxId};
-use synod_localnet::nodes::network::{self, Network, inspect};
-use synod_localnet::setup::settings::Settings;
+use synod_localnet::control::restart;
+use synod_localnet::description::settings::Settings;
+use synod_localnet::network::Network;
+use synod_localnet::query::processes;
 use synod_node::api::client::Client;
 use synod_node::api::types::{Status, TransactionStatus};
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
@@ -83,7 +85,7 @@ impl Net {
         for &index in indices {
             self.network.start(index, true).expect("the process can be started");
         }
-        network::wait_ready(&mut self.network, indices, PATIENCE, |_| {})
+        restart::wait_ready(&mut self.network, indices, PATIENCE, |_| {})
             .await
             .expect("the peers become ready");
     }
@@ -161,7 +163,7 @@ impl Drop for Net {
         }
         if std::thread::panicking() {
             for index in self.network.indices() {
-                let log = inspect::log_tail(&self.network, index).join("\n  ");
+                let log = processes::log_tail(&self.network, index).join("\n  ");
                 eprintln!("{}:\n  {log}", self.network.nodes()[index].name);
             }
         }

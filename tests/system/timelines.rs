@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 
 use crate::support::{Net, program};
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use synod_dht::Id;
-use synod_localnet::setup::settings::PlaySettings;
+use synod_localnet::description::settings::PlaySettings;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
 use synod_node::config::{DhtKind, SearchKind};
 

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use synod_collections::Collect;
 use synod_consensus::engine;
-use synod_localnet::control::faults::selection;
+use synod_localnet::description::selection::selection;
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 

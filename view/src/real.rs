@@ -17,8 +17,9 @@ use std::time::{Duration, SystemTime};
 use serde_json::{Value, json};
 use synod_collections::SharedSort;
 use synod_ledger::ChainId;
-use synod_localnet::nodes::network::{ChangeWatch, Network, inspect};
-use synod_localnet::pay::wallets::{Wallets, is_test};
+use synod_localnet::folder::wallets::{Wallets, is_test};
+use synod_localnet::network::{ChangeWatch, Network};
+use synod_localnet::query::processes;
 use synod_node::api::types::FindMode;
 
 use self::members::Numbering;
@@ -164,8 +165,8 @@ impl RealNetwork {
         Some(json!({
             "api": peer.api_address().to_string(),
             "status": status.ok().and_then(Result::ok),
-            "store_bytes": inspect::store_bytes(&network, node),
-            "log": inspect::log_lines(&network, node, LOG_LINES).unwrap_or_default(),
+            "store_bytes": processes::store_bytes(&network, node),
+            "log": processes::log_lines(&network, node, LOG_LINES).unwrap_or_default(),
         }))
     }
 

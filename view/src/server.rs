@@ -20,7 +20,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use futures::stream;
 use serde_json::json;
-use synod_localnet::setup::ports;
+use synod_localnet::folder::ports;
 use synod_machine::Bytes;
 use tokio::net::TcpListener;
 

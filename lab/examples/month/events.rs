@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use synod_ledger::{Address, Amount};
-use synod_localnet::nodes::process::ResourceUsage;
+use synod_localnet::process::system::ResourceUsage;
 use synod_node::api::client::Client;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Child;

@@ -7,7 +7,7 @@ use std::{fmt, fs, io};
 
 use serde::{Deserialize, Serialize};
 use synod_files::{DEFAULT_MODE, Durability};
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 
 use crate::schedule::Kind;
 use crate::tools::SmallDisk;

@@ -9,7 +9,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::Deserialize;
 use synod_ledger::TxId;
-use synod_localnet::nodes::logs::LogFollower;
+use synod_localnet::process::logs::LogFollower;
 use tokio::process::Child;
 
 use crate::program::Program;

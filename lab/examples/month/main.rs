@@ -25,7 +25,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 use synod_machine::Rng;
 use synod_sim::model::Span;
 use tokio::signal::unix::{SignalKind, signal};

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_ledger::Height;
-use synod_localnet::inspect::status::{self, NetworkStatus};
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
+use synod_localnet::query::status::{self, NetworkStatus};
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
 

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use synod_consensus::Limits;
 use synod_ledger::BLOCK_BYTES_MAX;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::nodes::process::ResourceUsage;
+use synod_localnet::network::Network;
+use synod_localnet::process::system::ResourceUsage;
 use synod_node::api::client::Client;
 use synod_plots::{Plot, Series};
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use synod_experiment::protocols;
-use synod_localnet::setup::create::LOG;
+use synod_localnet::folder::names::LOG;
 use synod_node::api::types::{Status, TransactionInfo, TransactionStatus};
 use tempfile::TempDir;
 

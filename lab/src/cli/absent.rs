@@ -1,6 +1,7 @@
 //! Names the nodes that are paused or stopped, and the command that brings them back.
 
-use synod_localnet::nodes::network::{Network, PeerState};
+use synod_localnet::network::Network;
+use synod_localnet::process::PeerState;
 use synod_text::list;
 
 use super::context::Context;

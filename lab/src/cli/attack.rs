@@ -20,7 +20,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
-use synod_localnet::setup::files;
+use synod_localnet::folder::files;
 use synod_scenario::attack::script::{Family, Strategy};
 
 use super::context::Context;

@@ -10,7 +10,7 @@ use synod_consensus::engine;
 use synod_experiment::memory::MemoryBound;
 use synod_localnet::LocalnetError;
 use synod_localnet::bench::{self, BenchReport, SIMULATOR, SyncSize};
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 
 use super::context::{Context, program};
 use super::signals::{is_interrupted, unless_interrupted, workers};

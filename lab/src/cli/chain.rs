@@ -11,9 +11,9 @@ use comfy_table::Cell;
 use serde_json::{Value, json};
 use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
-use synod_localnet::inspect::block_tree::BlockTree;
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::transactions::Partial;
+use synod_localnet::query::block_tree::BlockTree;
+use synod_localnet::query::fork::Fork;
+use synod_localnet::query::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, IdBeginning, MempoolInfo, MempoolQuery,

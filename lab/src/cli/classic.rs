@@ -14,7 +14,7 @@ use synod_classics::{
     Verdict, diagram, examine,
 };
 use synod_localnet::LocalnetError;
-use synod_localnet::setup::files;
+use synod_localnet::folder::files;
 use synod_plots::{Plot, Point, Series};
 use synod_scenario::Watch;
 use synod_scenario::input;

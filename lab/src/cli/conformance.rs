@@ -4,7 +4,7 @@
 use clap::Args;
 use serde_json::json;
 use synod_localnet::LocalnetError;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 
 use super::context::program;
 use super::signals::is_interrupted;

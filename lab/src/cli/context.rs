@@ -3,11 +3,14 @@
 
 use std::path::PathBuf;
 
-use synod_localnet::nodes::network::{Network, change, reconfigure};
-use synod_localnet::nodes::reach::{self, ReachablePeer, UnreachablePeer};
-use synod_localnet::nodes::{process, witness};
-use synod_localnet::pay::reservations::Reservations;
-use synod_localnet::pay::wallets::{UnlockedWallet, Wallets};
+use synod_localnet::control::change;
+use synod_localnet::folder::reservations::Reservations;
+use synod_localnet::folder::wallets::{UnlockedWallet, Wallets};
+use synod_localnet::folder::{change_lock, configs};
+use synod_localnet::network::Network;
+use synod_localnet::process::system;
+use synod_localnet::query::reach::{self, ReachablePeer, UnreachablePeer};
+use synod_localnet::query::witness;
 
 use super::outputs::Outputs;
 use super::violation;
@@ -44,14 +47,14 @@ impl PeerArg {
 impl Context {
     /// Opens the network in the directory.
     pub(super) fn network(&self) -> Result<Network, CommandError> {
-        process::raise_open_files(); // Some commands connect to every node at once.
+        system::raise_open_files(); // Some commands connect to every node at once.
         let mut network = Network::open(&self.dir, &program()?)?;
         match change::complete_abandoned_files(&mut network) {
             Ok(false) => {}
             Ok(true) => write_remark("note", "completed the change of an interrupted command"),
             Err(error) => warn_once([format!("an interrupted change is not complete: {error}")]),
         }
-        reconfigure::follow_nodes(&mut network);
+        configs::follow_nodes(&mut network);
         warn_once(network.ignored_settings());
         Ok(network)
     }
@@ -142,7 +145,7 @@ impl Context {
         let is_changing = network.is_changing();
         if is_changing {
             let spinner = self.shell.spinner("waiting for another command");
-            drop(change::hold_off_changes(network.dir()).await);
+            drop(change_lock::hold_off_changes(network.dir()).await);
             spinner.finish_and_clear();
         }
         network.refresh() || is_changing
@@ -151,6 +154,6 @@ impl Context {
 
 /// The path of this program. The nodes' processes run the same program.
 pub(super) fn program() -> Result<PathBuf, CommandError> {
-    process::check_visible()?;
+    system::check_visible()?;
     std::env::current_exe().map_err(|error| CommandError::io("synod".as_ref(), error))
 }

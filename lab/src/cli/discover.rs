@@ -15,14 +15,14 @@ use serde_json::json;
 use synod_collections::{Collect, SharedSort};
 use synod_dht::content::CONTENT_BYTES_MAX;
 use synod_localnet::LocalnetError;
-use synod_localnet::inspect::ids::{question_about, shared_item};
-use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::folder::files;
+use synod_localnet::query::ids::{question_about, shared_item};
+use synod_localnet::query::reach::ReachablePeer;
 use synod_localnet::search::content::{
     SearchResult, fetch, peer_without, search, search_modes, share, unshare,
 };
 use synod_localnet::search::overlays;
-use synod_localnet::search::trace::{Trace, trace};
-use synod_localnet::setup::files;
+use synod_localnet::search::trace::Trace;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
 };
@@ -274,7 +274,13 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
         };
         let (mut result, trace) = if args.trace {
             let spinner = context.shell.spinner(&format!("tracing {}", mode.label()));
-            let traced = trace(context.network().ok().as_ref(), peer, &all, &request).await;
+            let traced = synod_localnet::search::trace::trace(
+                context.network().ok().as_ref(),
+                peer,
+                &all,
+                &request,
+            )
+            .await;
             spinner.finish_and_clear();
             let (result, trace) = traced?;
             (result, Some(trace))

@@ -1,6 +1,6 @@
 //! `synod down` stops a network.
 
-use synod_localnet::nodes::lifecycle;
+use synod_localnet::control::down;
 use synod_text::counted;
 
 use super::context::{Context, program};
@@ -9,7 +9,7 @@ use crate::error::CommandError;
 
 pub(super) async fn run(context: &Context) -> Result<(), CommandError> {
     let bar = context.shell.spinner("stopping");
-    let result = lifecycle::stop_in(&context.dir, &program()?).await;
+    let result = down::stop_in(&context.dir, &program()?).await;
     bar.finish_and_clear();
     let result = result?;
     machines::warn_of(&result.uncollected);

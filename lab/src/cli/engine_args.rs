@@ -8,7 +8,7 @@ use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::description::Description;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 use synod_node::config::{MineWhen, adversaries, parse_hash_rate};
 use synod_scenario::config::{read_stake_table, takes_stakes};
 use synod_scenario::input;

@@ -24,7 +24,7 @@ use synod_experiment::protocols::{self, Fingerprint};
 use synod_experiment::summary::Platform;
 use synod_experiment::{Experiment, ExperimentError, idle_fields, inputs, memory};
 use synod_localnet::LocalnetError;
-use synod_localnet::machines::Placement;
+use synod_localnet::process::machines::Placement;
 use synod_machine::text::decode;
 use synod_report::{page, run_label, write_results};
 use synod_scenario::input;

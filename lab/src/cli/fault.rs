@@ -6,12 +6,15 @@ use clap::Subcommand;
 use futures::future::join_all;
 use serde_json::json;
 use synod_localnet::LocalnetError;
-use synod_localnet::control::faults::{self, PeerFaults, indices_in, selection};
-use synod_localnet::inspect::status;
-use synod_localnet::nodes::network::{self, Network, PeerState};
-use synod_localnet::nodes::reach;
-use synod_localnet::setup::behaviours::{self, ALL};
-use synod_localnet::setup::settings::Gossip;
+use synod_localnet::control::faults::{self, PeerFaults};
+use synod_localnet::control::restart;
+use synod_localnet::description::behaviours::{self, ALL};
+use synod_localnet::description::selection::{indices_in, selection};
+use synod_localnet::description::settings::Gossip;
+use synod_localnet::folder::node_list;
+use synod_localnet::network::Network;
+use synod_localnet::process::PeerState;
+use synod_localnet::query::{reach, status};
 use synod_node::api::types::{Faults, Shape, WaitingFor};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
@@ -355,7 +358,7 @@ impl FaultCommand {
     fn action(&self, network: &Network) -> Result<Action, CommandError> {
         let at = Span::ZERO;
         let named =
-            |list: &str| faults::parse_peers(network, list).map(|indices| selection(&indices));
+            |list: &str| node_list::parse_peers(network, list).map(|indices| selection(&indices));
         let listed = |words: &[String]| named(&words.join(","));
         let span =
             |time: Duration| Span::from_nanos(time.as_nanos().try_into().unwrap_or(u64::MAX));
@@ -379,7 +382,7 @@ impl FaultCommand {
                 Action::Crash { at, peers: listed(peers)?, tail: Tail::Kept }
             }
             Self::Link { ref peers, .. }
-                if faults::parse_peers(network, &peers.join(","))?.len() != 2 =>
+                if node_list::parse_peers(network, &peers.join(","))?.len() != 2 =>
             {
                 let peers = peers.join(" ");
                 let message = format!("`{peers}`: a link has two nodes, such as peer1,peer2");
@@ -414,9 +417,9 @@ async fn restart(
     peers: &str,
     timeout: Duration,
 ) -> Result<(), CommandError> {
-    let indices = faults::parse_peers(network, peers)?;
+    let indices = node_list::parse_peers(network, peers)?;
     let bar = context.shell.spinner("restarting");
-    network::restart(network, &indices, timeout).await?;
+    restart::restart(network, &indices, timeout).await?;
     wait_back(network, &indices, timeout).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
@@ -431,7 +434,7 @@ async fn partition(
     text: &str,
 ) -> Result<(), CommandError> {
     let lock = faults::lock_for_action(network).await?;
-    let members = faults::parse_sides(network, text)?;
+    let members = node_list::parse_sides(network, text)?;
     let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
     faults::execute_locked(network, lock, &Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
@@ -449,7 +452,7 @@ async fn partition(
 }
 
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
-    let peers = faults::faults(network).await?;
+    let peers = faults::active(network).await?;
     let has_validators = network.description().chain.consensus.has_validators();
     context.shell.result(&json!({ "peers": peers }), || {
         let header = [

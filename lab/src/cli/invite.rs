@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use synod_localnet::setup::invitation::{Accepted, Invitation};
-use synod_localnet::setup::join::{NewPeer, create_or_update_peer};
+use synod_localnet::join::invitation::{Accepted, Invitation};
+use synod_localnet::join::{NewPeer, create_or_update_peer};
 
 use super::context::Context;
 use super::node::{self, Origin, RoleArgs};

@@ -11,12 +11,13 @@ use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
-use synod_localnet::control::episode;
+use synod_localnet::control::journal;
 use synod_localnet::description::Nodes;
-use synod_localnet::load::{self, CoreWatch, Latencies, LoadReport, MachineLoad, Targets};
-use synod_localnet::load::{LoadLimit, LoadPlan};
-use synod_localnet::nodes::network::Network;
-use synod_localnet::pay::wallets::UnlockedWallet;
+use synod_localnet::folder::wallets::UnlockedWallet;
+use synod_localnet::load::{
+    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Targets,
+};
+use synod_localnet::network::Network;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
 use synod_text::escape;
@@ -189,7 +190,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
         // It is not opened again, because it may have switched to a protocol that is not loaded.
         let faults = match network.zip(start.get()) {
-            Some((network, start)) => episode::actions_since(&network, *start)?,
+            Some((network, start)) => journal::actions_since(&network, *start)?,
             None => Vec::new(),
         };
         files.write(&timeline.with_faults(&faults))?;

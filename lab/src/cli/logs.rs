@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use synod_localnet::nodes::network::inspect;
+use synod_localnet::query::processes;
 
 use super::context::Context;
 use super::signals::wait_for_signal;
@@ -44,7 +44,7 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
         }
     };
     if !args.follow {
-        let lines = inspect::log_lines(&network, index, args.lines)?;
+        let lines = processes::log_lines(&network, index, args.lines)?;
         match context.shell.json {
             true => {
                 context.shell.result(&json!({ "peer": args.peer, "lines": lines }), String::new)
@@ -53,7 +53,7 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
         }
         return Ok(());
     }
-    let mut follower = inspect::follow_log(&network, index, args.lines)?;
+    let mut follower = processes::follow_log(&network, index, args.lines)?;
     let signal = wait_for_signal();
     let following = async {
         loop {

@@ -4,10 +4,11 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use synod_localnet::machines::{
-    ClockOffset, Host, MachineStatus, Placement, Uncollected, set_aside, supervisor,
-};
-use synod_localnet::nodes::network::Network;
+use synod_localnet::control::collect::Uncollected;
+use synod_localnet::network::Network;
+use synod_localnet::process::machines::{ClockOffset, Host, Placement, set_aside};
+use synod_localnet::query::machines::MachineStatus;
+use synod_localnet::supervisor;
 use synod_text::{counted, escape};
 
 use super::context::{Context, program};

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use synod_localnet::pay::merchant::MerchantEvent;
+use synod_localnet::description::settings::Consensus;
+use synod_localnet::pay::merchant::{Merchant, MerchantEvent, is_peer_away};
+use synod_localnet::query::reach::ReachablePeer;
+use synod_localnet::query::witness::CATCH_UP_TIME;
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::Wait;
 use synod_text::counted;
@@ -15,10 +18,6 @@ use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::shell::{Shell, short, write_remark};
 use crate::units;
-use synod_localnet::nodes::reach::ReachablePeer;
-use synod_localnet::nodes::witness::CATCH_UP_TIME;
-use synod_localnet::pay::merchant::{Merchant, is_peer_away};
-use synod_localnet::setup::settings::Consensus;
 
 /// `synod merchant`.
 #[derive(Debug, Args)]

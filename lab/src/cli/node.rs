@@ -17,10 +17,9 @@ use serde_json::json;
 use synod_experiment::protocols;
 use synod_ledger::VersionedGenesis;
 use synod_localnet::LocalnetError;
-use synod_localnet::setup::create::LOOPBACK;
-use synod_localnet::setup::join::{JoinTarget, NewPeer, create_peer};
-use synod_localnet::setup::settings::Gossip;
-use synod_localnet::setup::settings::Transport;
+use synod_localnet::description::LOOPBACK;
+use synod_localnet::description::settings::{Gossip, Transport};
+use synod_localnet::join::{JoinTarget, NewPeer, create_peer};
 use synod_node::config::{OverlaysConfig, load_genesis, parse_hash_rate};
 use synod_node::net::Multiaddr;
 
@@ -282,7 +281,7 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
 mod tests {
     use std::path::Path;
 
-    use synod_localnet::pay::wallets;
+    use synod_localnet::folder::wallets;
     use synod_node::config::Config;
 
     use super::*;

@@ -4,9 +4,9 @@ use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
 use synod_localnet::LocalnetError;
-use synod_localnet::inspect::waiting;
-use synod_localnet::nodes::reach::ReachablePeer;
 use synod_localnet::pay::payments;
+use synod_localnet::query::reach::ReachablePeer;
+use synod_localnet::query::waiting;
 use synod_text::escape;
 use tokio::sync::watch;
 

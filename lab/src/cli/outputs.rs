@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{self, Component, Path, PathBuf};
 
 use clap::ArgMatches;
-use synod_localnet::setup::create::is_part_of_network;
+use synod_localnet::folder::names::is_part_of_network;
 use synod_report::is_part_of_results;
 use synod_scenario::input::split_table_name;
 

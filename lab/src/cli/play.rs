@@ -9,11 +9,13 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
-use synod_localnet::control::play::{self, Reorganised, Side};
-use synod_localnet::nodes::network::Network;
-use synod_localnet::nodes::reach::UnreachablePeer;
+use synod_localnet::folder::snapshots::{self, Snapshot};
+use synod_localnet::mine::{self, Reorganised};
+use synod_localnet::network::Network;
 use synod_localnet::pay::transaction_file::TransactionFile;
-use synod_localnet::setup::snapshots::{self, Returned, Snapshot, SnapshotList};
+use synod_localnet::query::reach::UnreachablePeer;
+use synod_localnet::query::side::{self, Side};
+use synod_localnet::snapshot::{self, Returned, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 use synod_text::{counted, escape};
 
@@ -117,11 +119,11 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
         tokio::time::sleep(ANSWER_TIME_MAX).await;
     };
     let blocks = tokio::select! {
-        blocks = play::mine(&network, &side, &request) => blocks?,
+        blocks = mine::mine(&network, &side, &request) => blocks?,
         () = given_up => return Err(LocalnetError::Interrupted.into()),
     };
     tokio::select! {
-        followed = play::wait_followed(&side, &blocks) => {
+        followed = mine::wait_followed(&side, &blocks) => {
             followed?;
             report(context, &side, &json!({ "blocks": blocks }), || block_lines(&blocks));
             Ok(Exit::Ok)
@@ -150,7 +152,7 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
         Some(Subject::Id(id)) => Some(id),
         None => None,
     };
-    let result = play::reorganise(&side, &context.wallets(), args.depth, replaced.as_ref()).await?;
+    let result = mine::reorganise(&side, &context.wallets(), args.depth, replaced.as_ref()).await?;
     // The blocks are replaced, and must be reported even if the node no longer answers.
     let pending = side.first().client.status().await.map_or(0, |status| status.mempool.payments);
     report(context, &side, &result, || reorg_text(&result, pending));
@@ -161,7 +163,7 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
     let to = context.wallets().resolve(&args.to)?.address;
     let (network, _lock) = locked_network(context).await?;
     let side = side_of(&network).await?;
-    let paid = play::fund(&network, &side, to, args.amount).await;
+    let paid = mine::fund(&network, &side, to, args.amount).await;
     if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
         write_remark(
             "note",
@@ -187,10 +189,10 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
 
 pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), CommandError> {
     let (network, _lock) = locked_network(context).await?;
-    let text = |time| format!("the next block will be from {}", play::format_time(time));
+    let text = |time| format!("the next block will be from {}", mine::format_time(time));
     match command {
         TimeCommand::Forward { by } => {
-            let time = play::forward_time(&network, by).await?;
+            let time = mine::forward_time(&network, by).await?;
             context.shell.result(&time, || text(time));
         }
         TimeCommand::Show => {
@@ -210,35 +212,31 @@ pub(super) async fn snapshot(
     let mut network = context.network()?;
     match command {
         SnapshotCommand::Save { name } => {
-            let snapshot = snapshots::save_snapshot(&mut network, &name).await?;
+            let snapshot = snapshot::save(&mut network, &name).await?;
             context.shell.result(&snapshot, || format!("saved {}", describe(&snapshot)));
         }
         SnapshotCommand::Revert { name } => {
-            let returned = snapshots::return_to(&mut network, &name, RETURN_TIME_MAX).await?;
+            let returned = snapshot::revert(&mut network, &name, RETURN_TIME_MAX).await?;
             context.shell.result(&returned, || returned_text(&returned));
             stall::warn(&network).await;
         }
         SnapshotCommand::List => {
-            let list = snapshots::snapshots(&network)?;
+            let list = snapshot::list(&network)?;
             context.shell.result(&list, || list_text(context, &list));
         }
-        SnapshotCommand::Remove { name } => {
-            match snapshots::remove_snapshot(&network, &name).await? {
-                Some(snapshot) => {
-                    context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
-                }
-                None => {
-                    context.shell.result(&json!({ "name": name }), || format!("removed {name}"))
-                }
+        SnapshotCommand::Remove { name } => match snapshot::delete(&network, &name).await? {
+            Some(snapshot) => {
+                context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
             }
-        }
+            None => context.shell.result(&json!({ "name": name }), || format!("removed {name}")),
+        },
     }
     Ok(())
 }
 
 /// The side on which the command acts. Warns if its nodes show a fork.
 async fn side_of(network: &Network) -> Result<Side, CommandError> {
-    let side = play::side(network).await?;
+    let side = side::acting(network).await?;
     violation::warn(side.fork().await.as_ref());
     Ok(side)
 }

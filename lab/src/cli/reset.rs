@@ -6,9 +6,9 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::lifecycle;
-use synod_localnet::nodes::network::{Network, change};
-use synod_localnet::setup::reset::{self, OldChain};
+use synod_localnet::control::{change, down};
+use synod_localnet::network::Network;
+use synod_localnet::reset::{self, OldChain};
 use synod_text::{counted, escape};
 use tokio::task::block_in_place;
 
@@ -65,7 +65,7 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
     })
     .await?;
     // A signal lets this finish, so that the command can say which chain the network has.
-    let reset = reset::reset(&mut network, &lock).await?;
+    let reset = reset::run(&mut network, &lock).await?;
     bar.finish_and_clear();
     let running = reset.was_running;
     let repaired = reset.repaired.clone();
@@ -73,7 +73,7 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
         && let Err(error) = unless_interrupted(start(context, &mut network, args.timeout)).await
     {
         // If this fails too, only the first error is reported.
-        let _ = lifecycle::stop_all(&mut network).await;
+        let _ = down::stop_all(&mut network).await;
         write_remark("note", "the network has its new chain, but is stopped; run `synod up`");
         return Err(error);
     }

@@ -3,10 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
-use synod_localnet::control::episode;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::nodes::process;
-use synod_localnet::scenario;
+use synod_localnet::network::Network;
+use synod_localnet::process::system;
+use synod_localnet::{export, scenario};
 
 use super::context::{Context, program};
 use crate::error::CommandError;
@@ -44,7 +43,7 @@ a scenario cannot say, such as a hash rate that changes.")]
 pub(super) async fn run(context: &Context, command: ScenarioCommand) -> Result<(), CommandError> {
     match command {
         ScenarioCommand::Export => {
-            let export = episode::export(&context.network()?).await?;
+            let export = export::run(&context.network()?).await?;
             warn_once(&export.caveats);
             context
                 .shell
@@ -53,7 +52,7 @@ pub(super) async fn run(context: &Context, command: ScenarioCommand) -> Result<(
         }
         ScenarioCommand::Play { config, attached } => {
             attached
-                .map_or(Ok(()), process::end_with)
+                .map_or(Ok(()), system::end_with)
                 .map_err(|it| CommandError::io(&config, it))?;
             let mut network = Network::open(config.parent().unwrap_or(&config), &program()?)?;
             let warn = |error| write_remark("warning", &format!("an action has failed: {error}"));

@@ -2,7 +2,7 @@
 //! mistake.
 
 use synod_collections::SharedSort as _;
-use synod_localnet::inspect::status::NetworkStatus;
+use synod_localnet::query::status::NetworkStatus;
 use synod_text::percent;
 
 /// A line with each node's share; `None` if no node has a stake. Of many nodes, it has those with

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use synod_localnet::LocalnetError;
-use synod_localnet::scenario::RealScenario;
+use synod_localnet::folder::scenario::RealScenario;
 use synod_machine::PeerId;
 use synod_scenario::{Progress, Watch, config};
 use synod_sim::{TraceEvent, TraceFilter};

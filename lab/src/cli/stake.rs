@@ -7,12 +7,12 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::control::miner::guest_key;
 use synod_localnet::pay::minters::Minters;
 use synod_localnet::pay::stake::{
     StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, draws_by_stake, stake_status,
 };
-use synod_localnet::setup::miner::guest_key;
+use synod_localnet::query::reach::ReachablePeer;
 use synod_text::counted;
 
 use super::context::{Context, PeerArg};

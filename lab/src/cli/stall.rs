@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use synod_localnet::inspect::status;
-use synod_localnet::liveness;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
+use synod_localnet::query::{liveness, status};
 
 use super::violation;
 use crate::shell::warn_once;

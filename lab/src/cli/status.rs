@@ -6,10 +6,10 @@ use clap::Args;
 use comfy_table::{Cell, Color};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::stakes::{self, NodeStake};
-use synod_localnet::inspect::status::{JoinedNode, NetworkStatus, PeerStatus};
-use synod_localnet::inspect::waiting;
+use synod_localnet::query::fork::Fork;
+use synod_localnet::query::stakes::{self, NodeStake};
+use synod_localnet::query::status::{JoinedNode, NetworkStatus, PeerStatus};
+use synod_localnet::query::waiting;
 use synod_node::api::types::WaitingFor;
 use synod_text::{escape, number, percent};
 
@@ -265,7 +265,7 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
 
 #[cfg(test)]
 mod tests {
-    use synod_localnet::setup::settings::Consensus;
+    use synod_localnet::description::settings::Consensus;
 
     use super::*;
 

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_ledger::Amount;
-use synod_localnet::inspect::stakes;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
+use synod_localnet::network::Network;
+use synod_localnet::query::stakes;
 use synod_localnet::switch::{self, SwitchRequest, Switched, ValidatorChange};
 use synod_text::{counted, list};
 
@@ -113,7 +113,7 @@ pub(super) async fn execute(
     let show = |step: String| spinner.set_message(step);
     let old_era = network.description().chain.era;
     let result =
-        unless_interrupted(async { Ok(switch::switch(&mut network, request, &show).await?) }).await;
+        unless_interrupted(async { Ok(switch::run(&mut network, request, &show).await?) }).await;
     if result.as_ref().is_ok_and(|switched| switched.running) {
         let waiting = async {
             up::wait_usable(&network, request.limit, &spinner).await;

@@ -12,14 +12,14 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_ledger::{Address, Amount, Tx};
 use synod_localnet::LocalnetError;
-use synod_localnet::inspect::transactions::{ListedTransaction, Partial};
-use synod_localnet::inspect::utxos::UtxoName;
-use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::folder::wallets::{Named, UnlockedWallet};
 use synod_localnet::pay::payments::{
     self, ConfirmationWait, PaymentOrder, PaymentReceipt, SignedPayment,
 };
 use synod_localnet::pay::transaction_file::TransactionFile;
-use synod_localnet::pay::wallets::{Named, UnlockedWallet};
+use synod_localnet::query::reach::ReachablePeer;
+use synod_localnet::query::transactions::{ListedTransaction, Partial};
+use synod_localnet::query::utxos::UtxoName;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_text::{counted, escape};
 

@@ -14,14 +14,15 @@ use futures::future::OptionFuture;
 use nix::sys::signal::{Signal, raise};
 use serde::Serialize;
 use synod_consensus::PaymentRoute;
-use synod_localnet::LocalnetError;
-use synod_localnet::inspect::stakes;
-use synod_localnet::inspect::status::NetworkStatus;
-use synod_localnet::machines::Placement;
-use synod_localnet::nodes::lifecycle::{self, PreparedNetwork};
-use synod_localnet::nodes::network::{Network, change};
-use synod_localnet::setup::settings::{Settings, SettingsFile};
-use synod_localnet::setup::snapshots;
+use synod_localnet::control::down;
+use synod_localnet::control::up::{self, PreparedNetwork};
+use synod_localnet::description::settings::{Settings, SettingsFile};
+use synod_localnet::folder::change_lock;
+use synod_localnet::network::Network;
+use synod_localnet::process::machines::Placement;
+use synod_localnet::query::stakes;
+use synod_localnet::query::status::NetworkStatus;
+use synod_localnet::{LocalnetError, snapshot};
 use synod_view::{Server, Source};
 use tokio::runtime::Handle;
 
@@ -62,7 +63,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
-        let copying = async { Ok(snapshots::copy(original, &context.dir, &program).await?) };
+        let copying = async { Ok(snapshot::create(original, &context.dir, &program).await?) };
         drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
@@ -75,7 +76,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             let dir = context.dir.clone();
             let placement = placement.clone();
             workers::compute(move || {
-                lifecycle::prepare_scenario(&dir, &program, &placement, &real_scenario)
+                up::prepare_scenario(&dir, &program, &placement, &real_scenario)
             })??
         }
         None => {
@@ -175,10 +176,10 @@ async fn page_server(context: &Context) -> Option<Server> {
 
 async fn stop(network: &mut Network) -> Result<(), LocalnetError> {
     // A change that is under way could start nodes after they have been stopped.
-    let _changes = change::hold_off_changes(network.dir()).await;
+    let _changes = change_lock::hold_off_changes(network.dir()).await;
     // Nodes may have been added since the last look.
     network.refresh();
-    machines::warn_of(&lifecycle::stop_all(network).await?.uncollected);
+    machines::warn_of(&down::stop_all(network).await?.uncollected);
     machines::note_set_aside(network.dir());
     Ok(())
 }
@@ -209,7 +210,7 @@ fn prepare(
             settings.payments = settings.payments.or(route);
             settings
         };
-        runtime.block_on(lifecycle::prepare(&dir, &program, &placement, choose))
+        runtime.block_on(up::prepare(&dir, &program, &placement, choose))
     })?;
     Ok(prepared?)
 }

@@ -8,9 +8,9 @@ use serde_json::Value;
 use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Role, ValidatorId, params_of};
-use synod_localnet::inspect::status;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
 use synod_localnet::pay::stake::draws_by_stake;
+use synod_localnet::query::status;
 use synod_localnet::switch::{SwitchRequest, ValidatorChange};
 use synod_text::{capitalised, counted, percent};
 

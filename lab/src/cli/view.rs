@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::{Value, json};
-use synod_localnet::setup::{files, ports};
+use synod_localnet::folder::{files, ports};
 use synod_text::escape;
 use synod_view::{Feed, RealNetwork, Server, Source, recording};
 

@@ -4,8 +4,8 @@
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::status::SafetyViolation;
+use synod_localnet::query::fork::Fork;
+use synod_localnet::query::status::SafetyViolation;
 use synod_node::api::types::{CertifiedBlock, ViolationInfo};
 use synod_text::{escape, list};
 

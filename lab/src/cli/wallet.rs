@@ -9,10 +9,10 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::{Address, OutputKind, SecretKey};
 use synod_localnet::LocalnetError;
-use synod_localnet::inspect::balances::{BalanceAnswer, balances};
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::utxos::UtxoList;
-use synod_localnet::pay::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
+use synod_localnet::folder::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
+use synod_localnet::query::balances::{BalanceAnswer, balances};
+use synod_localnet::query::fork::Fork;
+use synod_localnet::query::utxos::UtxoList;
 use synod_machine::{Bytes, text};
 use synod_node::api::types::CoinInfo;
 use synod_scenario::input;
@@ -434,7 +434,7 @@ fn print_wallet(context: &Context, name: &str, address: Address, action: &str) {
 
 #[cfg(test)]
 mod tests {
-    use synod_localnet::nodes::reach::UnreachablePeer;
+    use synod_localnet::query::reach::UnreachablePeer;
 
     use super::*;
     use crate::shell::Shell;

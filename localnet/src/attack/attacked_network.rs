@@ -19,11 +19,14 @@ use synod_node::config::load_genesis;
 use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
+use crate::control::{change, reconfigure, restart};
 use crate::description::{Description, Node};
 use crate::error::LocalnetError;
-use crate::nodes::network::{self, ATTACK_LOCK, Network, PeerState, change, reconfigure};
-use crate::pay::wallets::UnlockedWallet;
-use crate::setup::lock::NetworkLock;
+use crate::folder::change_lock::ATTACK_LOCK;
+use crate::folder::lock::NetworkLock;
+use crate::folder::wallets::UnlockedWallet;
+use crate::network::Network;
+use crate::process::PeerState;
 
 /// The pause between two polls.
 pub(super) const POLL: Duration = Duration::from_millis(50);
@@ -225,7 +228,7 @@ impl AttackedNetwork {
         }
         reconfigure::reconfigure_for_now(&mut self.network, corrupted)?;
         let indices = self.indices(numbers);
-        network::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
+        restart::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
     }
 
     /// Restarts these nodes as they were before [`Self::corrupt`], if that was called.
@@ -233,7 +236,7 @@ impl AttackedNetwork {
         let Some(honest) = self.honest.take() else { return Ok(()) };
         reconfigure::reconfigure(&mut self.network, honest)?;
         let indices = self.indices(numbers);
-        network::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
+        restart::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
     }
 
     /// The chain's genesis.

@@ -18,7 +18,7 @@ use synod_peer::Behaviour;
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::attacker_node::{AttackerNode, NAME};
 use crate::error::LocalnetError;
-use crate::measure;
+use crate::scenario::metrics_page;
 
 /// The attacker's nodes.
 pub(super) struct Attacker {
@@ -72,7 +72,7 @@ impl ControlledNode {
         };
         Ok(AttackerResources {
             hashes: self.status().await?.hashes_total,
-            sent: measure::sent(&page),
+            sent: metrics_page::sent(&page),
             stake,
         })
     }

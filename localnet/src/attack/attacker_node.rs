@@ -6,13 +6,13 @@ use synod_node::api::client::Client;
 use synod_node::config::{MiningConfig, RunFile};
 
 use crate::attack::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
+use crate::description::DATA;
+use crate::description::settings::Transport;
 use crate::error::LocalnetError;
-use crate::machines::local_folder;
-use crate::nodes::network::Network;
-use crate::nodes::process::ResourceUsage;
-use crate::nodes::standalone::{self, NodeOptions, StandaloneNode};
-use crate::setup::create::DATA;
-use crate::setup::settings::Transport;
+use crate::network::Network;
+use crate::process::standalone::{self, NodeOptions, StandaloneNode};
+use crate::process::system::ResourceUsage;
+use crate::supervisor::local_folder;
 
 /// The node's name in messages.
 pub(super) const NAME: &str = "the attacker's node";

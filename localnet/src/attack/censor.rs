@@ -28,9 +28,9 @@ use self::placement::Member;
 pub use self::report::{CensorReport, CensoredOverlay};
 use crate::attack::attacked_network::{AttackedNetwork, Roles};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
-use crate::pay::wallets::{UnlockedWallet, new_key, random};
+use crate::folder::wallets::{UnlockedWallet, new_key, random};
+use crate::network::Network;
+use crate::query::reach::{self, ReachablePeer};
 use crate::search::overlays;
 
 /// The maximum number of Sybils. Each is a process; the paper has 45.

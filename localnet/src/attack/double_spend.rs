@@ -14,9 +14,9 @@ use crate::attack::host::{AttackProgress, Host};
 use crate::attack::journal::Journal;
 use crate::attack::network_copy::NetworkCopy;
 use crate::attack::report::{DoubleSpendReport, DoubleSpendRun};
+use crate::description::settings::Transport;
 use crate::error::LocalnetError;
-use crate::inspect::status;
-use crate::setup::settings::Transport;
+use crate::query::status;
 
 /// How a double spend is run on real nodes.
 #[derive(Clone, Copy, Debug, PartialEq)]

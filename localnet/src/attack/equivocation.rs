@@ -10,15 +10,14 @@ use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
 use synod_scenario::attack::script::{Attack, Outcome, Params, Share, Strategy};
 
-use super::report::TimelineEntry;
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::double_spend::{DoubleSpendOptions, Series};
 use crate::attack::host::AttackProgress;
 use crate::attack::network_copy::NetworkCopy;
-use crate::attack::report::{self, PairStatus, Timeline};
+use crate::attack::report::{self, PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::inspect::status;
-use crate::nodes::network::Network;
+use crate::network::Network;
+use crate::query::status;
 
 /// The result of an equivocation attack.
 #[derive(Clone, Debug, PartialEq, Serialize)]

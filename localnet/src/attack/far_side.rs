@@ -10,12 +10,15 @@ use futures::future::{join_all, try_join_all};
 use synod_node::config::{Config, NetworkConfig, OverlaysConfig};
 
 use crate::attack::attacker_node::NodeFolder;
-use crate::description::Node;
+use crate::control::restart;
+use crate::description::{self, DATA, Node};
 use crate::error::LocalnetError;
-use crate::nodes::network::{self, Network, PeerState, STOP_GRACE, reconfigure};
-use crate::nodes::standalone::StandaloneNode;
-use crate::setup::create::{self, CONFIG, DATA, STORE};
-use crate::setup::{files, ports, snapshots};
+use crate::folder::names::{CONFIG, STORE};
+use crate::folder::{configs, files, ports, stores};
+use crate::network::Network;
+use crate::process::standalone::StandaloneNode;
+use crate::process::{PeerState, STOP_GRACE};
+use crate::snapshot;
 
 /// The time limit for nodes to come back.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
@@ -47,7 +50,7 @@ impl FarSide {
         let entry = |(index, port): (&usize, u16)| Node { port, ..network.nodes()[*index].clone() };
         let entries: Vec<Node> = members.iter().zip(ports).map(entry).collect();
         let transport = network.description().deployment.transport;
-        reconfigure::wait_for_ports(network, &self.moved).await;
+        configs::wait_for_ports(network, &self.moved).await;
         for (&index, entry) in members.iter().zip(&entries) {
             let own = folder.join(&entry.name);
             files::create_dir(&own)?;
@@ -56,15 +59,15 @@ impl FarSide {
                 // A key without its store would not vote.
                 config.data = own.join(DATA);
                 config.api.set_port(0);
-                snapshots::copy_peer(network, index, &config.data).await?;
+                snapshot::copy_peer(network, index, &config.data).await?;
             }
-            snapshots::forget_contacts(network, index, config.data.join(STORE))?;
+            stores::forget_contacts(network, index, config.data.join(STORE))?;
             let others = entries.iter().filter(|other| other.name != entry.name);
             config.bootstrap = others.flat_map(|other| other.addresses(transport)).collect();
-            config.listen = create::listen_addresses(transport, entry.ip(), entry.port);
+            config.listen = description::listen_addresses(transport, entry.ip(), entry.port);
             config.network = NetworkConfig { discover: false, ..config.network };
             config.overlays = OverlaysConfig::default();
-            create::save_config(&own.join(CONFIG), &config)?;
+            configs::save_config(&own.join(CONFIG), &config)?;
             let node = StandaloneNode::start(network.program(), &own.join(CONFIG))?;
             self.nodes.push(node.with_data(config.data));
         }
@@ -84,18 +87,17 @@ impl FarSide {
         self.folder = None;
         // A split that was interrupted may have left some on their way down.
         network.stop(&self.moved, STOP_GRACE).await?;
-        reconfigure::wait_for_ports(network, &self.moved).await;
+        configs::wait_for_ports(network, &self.moved).await;
         let mut started = Ok(());
         for &index in &self.moved {
             // The addresses of the far side lead nowhere now, and would only cost some dials.
-            let _ =
-                snapshots::forget_contacts(network, index, network.data_path(index).join(STORE));
+            let _ = stores::forget_contacts(network, index, network.data_path(index).join(STORE));
             if network.state(index) == PeerState::Stopped {
                 started = started.and(network.start(index, is_attached));
             }
         }
         started?;
-        network::wait_ready(network, &self.moved, RESTART_TIMEOUT, |_| {}).await?;
+        restart::wait_ready(network, &self.moved, RESTART_TIMEOUT, |_| {}).await?;
         self.moved.clear();
         Ok(())
     }

@@ -16,11 +16,11 @@ use tokio::time::Instant;
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::attacker_node::AttackerNode;
 use crate::attack::header_requests::{HeaderRequester, RequestCounts};
+use crate::description::settings::Transport;
 use crate::error::LocalnetError;
+use crate::folder::reservations::Reservations;
+use crate::folder::wallets::UnlockedWallet;
 use crate::load::{self, LoadPlan, LoadReport, Targets};
-use crate::pay::reservations::Reservations;
-use crate::pay::wallets::UnlockedWallet;
-use crate::setup::settings::Transport;
 
 /// The kind of a flood.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -20,8 +20,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
 use crate::attack::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
+use crate::description::listen_addresses;
 use crate::error::LocalnetError;
-use crate::setup::create::listen_addresses;
 
 /// The capacity of the event channel.
 const EVENTS_MAX: usize = 1_024;

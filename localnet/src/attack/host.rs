@@ -29,7 +29,7 @@ use crate::attack::far_side::FarSide;
 use crate::attack::journal::Journal;
 use crate::attack::report::{AttackCosts, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use crate::error::LocalnetError;
-use crate::inspect::status;
+use crate::query::status;
 
 /// The maximum number of double spends to request from a node.
 const CONFLICTS_MAX: u32 = 10_000;

@@ -3,7 +3,7 @@
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::Amount;
@@ -11,11 +11,7 @@ use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
 use crate::attack::attacked_network::AttackedNetwork;
-
-/// The journal's path in a network's directory. Each command that attacks begins it anew.
-pub fn journal_path(dir: &Path) -> PathBuf {
-    dir.join("attack.log")
-}
+use crate::folder::names::attack_log_path;
 
 /// A step of a double spend.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -113,7 +109,7 @@ impl Journal {
         attackers: &[usize],
         is_on_copy: bool,
     ) -> Self {
-        let path = journal_path(network.network.dir());
+        let path = attack_log_path(network.network.dir());
         let _ = std::fs::write(&path, "");
         Self {
             path,

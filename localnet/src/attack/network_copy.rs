@@ -6,10 +6,11 @@ use nix::sys::signal::Signal;
 
 use crate::attack::attacked_network::{AttackedNetwork, POLL};
 use crate::attack::attacker_node::NodeFolder;
+use crate::control::restart;
 use crate::error::LocalnetError;
-use crate::nodes::connectivity;
-use crate::nodes::network::{self, Network};
-use crate::setup::snapshots;
+use crate::network::Network;
+use crate::query::connectivity;
+use crate::snapshot;
 
 /// The time limit for the copy's nodes to start, and again to connect.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
@@ -27,13 +28,13 @@ impl NetworkCopy {
     pub(super) async fn start(original: &AttackedNetwork) -> Result<Self, LocalnetError> {
         let folder = NodeFolder::of(&original.network, "copy");
         let dir = folder.path().join("net");
-        snapshots::copy_running(&original.network, &folder.path().join("state"), &dir).await?;
+        snapshot::copy_running(&original.network, &folder.path().join("state"), &dir).await?;
         let network = Network::open(&dir, original.network.program())?;
         let mut copy = Self { attacked: original.with_network(network), _folder: folder };
         let network = &mut copy.attacked.network;
         let peers = &original.indices(&original.full_peers);
         peers.iter().try_for_each(|index| network.start(*index, true))?;
-        network::wait_ready(network, peers, START_TIMEOUT, |_| {}).await?;
+        restart::wait_ready(network, peers, START_TIMEOUT, |_| {}).await?;
         connectivity::wait_connected(network, peers, START_TIMEOUT, |_| {}).await?;
         Ok(copy)
     }

@@ -11,11 +11,11 @@ use synod_scenario::overlay::{Overlay, OverlayCounts};
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::bench::{BenchReport, Figure, with_network};
+use crate::description::settings::Settings;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::network::Network;
 use crate::scenario::Searcher;
 use crate::search::overlays;
-use crate::setup::settings::Settings;
 
 /// The number of nodes.
 const PEERS: usize = 20;

@@ -4,10 +4,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::bench::{BenchReport, Figure, with_network};
+use crate::description::settings::Settings;
 use crate::error::LocalnetError;
-use crate::nodes::network::{Network, inspect};
-use crate::nodes::process::ResourceUsage;
-use crate::setup::settings::Settings;
+use crate::network::Network;
+use crate::process::system::ResourceUsage;
+use crate::query::processes;
 
 /// The ceiling of the resident memory of a node, in megabytes.
 const MEGABYTES_MAX: f64 = 60.0;
@@ -28,11 +29,11 @@ pub async fn idle(duration: Duration, program: &Path) -> Result<[BenchReport; 2]
 }
 
 async fn measure(network: &Network, duration: Duration) -> Result<[BenchReport; 2], LocalnetError> {
-    let before = inspect::resource_usage(network);
+    let before = processes::resource_usage(network);
     let started_at = Instant::now();
     tokio::time::sleep(duration).await;
     let elapsed_secs = started_at.elapsed().as_secs_f64();
-    let after = inspect::resource_usage(network);
+    let after = processes::resource_usage(network);
     if after.len() < before.len() {
         return Err(LocalnetError::Check {
             what: "a node stopped during the measurement".to_owned(),

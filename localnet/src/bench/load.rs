@@ -10,12 +10,13 @@ use tokio::sync::watch;
 
 use crate::bench::signature_limit::{NODES, SignatureLimit};
 use crate::bench::{BenchReport, Figure, with_network};
+use crate::description::settings::{Consensus, LedgerSettings, Settings};
 use crate::error::LocalnetError;
+use crate::folder::reservations::Reservations;
+use crate::folder::wallets::Wallets;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Targets};
-use crate::nodes::network::{Network, inspect};
-use crate::pay::reservations::Reservations;
-use crate::pay::wallets::Wallets;
-use crate::setup::settings::{Consensus, LedgerSettings, Settings};
+use crate::network::Network;
+use crate::query::processes;
 
 /// The share of the capacity at which latency is measured.
 const LOAD: f64 = 0.70;
@@ -101,7 +102,7 @@ async fn run(
             tokio::select! {
                 report = &mut load => return Ok((report?, bytes_max as f64 / 1e6)),
                 _ = samples.tick() => {
-                    let usage = inspect::resource_usage(&network);
+                    let usage = processes::resource_usage(&network);
                     bytes_max = usage.iter().map(|it| it.memory_bytes).fold(bytes_max, u64::max);
                 }
             }

@@ -19,8 +19,8 @@ use tokio::task::yield_now;
 use crate::bench::BenchReport;
 use crate::bench::chain_builder::ChainBuilder;
 use crate::error::LocalnetError;
-use crate::nodes::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
-use crate::setup::files::ScratchDir;
+use crate::folder::files::ScratchDir;
+use crate::process::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 
 /// The length of the chain to synchronise.
 #[derive(Clone, Copy, Debug)]

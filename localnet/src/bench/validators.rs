@@ -8,10 +8,10 @@ use synod_ledger::Amount;
 
 use crate::bench::signature_limit::{NODES, SignatureLimit};
 use crate::bench::{BenchReport, Figure, load, with_network};
+use crate::description::settings::{Consensus, LedgerSettings, Settings, WalletSettings};
 use crate::error::LocalnetError;
 use crate::load::{Latencies, LoadPlan, LoadReport, Targets};
-use crate::nodes::network::Network;
-use crate::setup::settings::{Consensus, LedgerSettings, Settings, WalletSettings};
+use crate::network::Network;
 
 /// The number of the payer's UTXOs. The load needs to split none, which would wait for a block.
 const COINS: u32 = 10_000;

@@ -4,37 +4,29 @@
 //! running node also gets them through its API.
 
 mod effects;
-mod peer_list;
+mod processes;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, TryLockError};
-use std::path::Path;
+use std::fs::{File, TryLockError};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
-use nix::sys::signal::Signal;
 use serde::Serialize;
-use synod_collections::{Collect, SharedSort};
-use synod_machine::PeerId;
-use synod_node::api::HISTORY_FILE;
 use synod_node::api::types::Faults;
-use synod_node::damage_report;
-use synod_node::fault_files::{self, FAULTS_FILE};
-use synod_node::store::log_paths;
-use synod_scenario::config::{Action, PeerSelection};
+use synod_scenario::config::Action;
 
 use self::effects::Effect;
 pub(crate) use self::effects::apply;
-pub use self::peer_list::PeerListError;
-use crate::control::episode::{self, now_unix_ms};
-use crate::description::Nodes;
+pub(crate) use self::processes::{pause, resume, wait_paused};
+use crate::control::{change, journal};
+use crate::description::selection::indices_in;
+use crate::description::settings::Transport;
 use crate::error::LocalnetError;
-use crate::machines::Request;
-use crate::nodes::folder::Folder;
-use crate::nodes::network::{Network, POLL, PeerState, change, reconfigure};
-use crate::setup::create::STORE;
-use crate::setup::settings::Transport;
-use crate::switch;
+use crate::folder::clock::now_unix_ms;
+use crate::folder::fault_files::{self, read, write};
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::PeerState;
+use crate::process::machines::Request;
 
 /// The faults that a node reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -48,69 +40,6 @@ pub struct PeerFaults {
     pub clock_lead_ms: Option<u64>,
 }
 
-/// The nodes with these indices, as an action names them.
-pub fn selection(indices: &[usize]) -> PeerSelection {
-    PeerSelection::of(indices.iter().map(|index| PeerId(*index as u32)))
-}
-
-/// The indices of the nodes that an action lists.
-pub fn indices_in(action: &Action) -> Vec<usize> {
-    action.peers().iter().map(|peer| peer.0 as usize).collect()
-}
-
-/// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
-/// for its nodes.
-pub fn parse_peers(folder: &Folder, text: &str) -> Result<Vec<usize>, LocalnetError> {
-    let positions = peer_list::parse_peers(&with_machines_replaced(folder, text), &folder.names());
-    let positions = positions.map_err(|error| list_error(folder, error))?;
-    let indices = folder.indices();
-    Ok(positions.into_iter().map(|position| indices[position]).collect())
-}
-
-/// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
-/// the text is a single list, all nodes that are not in the list form the second side.
-pub fn parse_sides(folder: &Folder, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
-    let sides = peer_list::parse_sides(&with_machines_replaced(folder, text), &folder.names());
-    let sides = sides.map_err(|error| list_error(folder, error))?;
-    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for (index, side) in folder.indices().into_iter().zip(sides) {
-        members.entry(side).or_default().push(index);
-    }
-    Ok(members.into_values().collect())
-}
-
-/// Tells a node that was removed from one that has never existed.
-fn list_error(folder: &Folder, error: PeerListError) -> LocalnetError {
-    if let PeerListError::Unknown { peer, .. } = &error
-        && let Err(removed @ LocalnetError::RemovedPeer { .. }) = folder.find(peer)
-    {
-        return removed;
-    }
-    error.into()
-}
-
-/// Writes the names of a machine's nodes in place of its own, in a list or a partition.
-fn with_machines_replaced(folder: &Folder, text: &str) -> String {
-    let machines = folder.by_machine(&folder.indices());
-    let replace = |word| match machines.get(str::trim(word)) {
-        Some(peers) => peers.iter().map(|index| folder.nodes()[*index].name.as_str()).collect(),
-        None => vec![word],
-    };
-    let lists = text.split('|').map(|list| Vec::from_iter(list.split(',').flat_map(replace)));
-    lists.map(|list| list.join(",")).collect::<Vec<_>>().join("|")
-}
-
-/// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
-/// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
-/// down, or to start one that runs. A machine that has failed misses the action.
-pub async fn execute(network: &mut Network, action: &Action) -> Result<(), LocalnetError> {
-    if let Action::Switch(switch) = action {
-        return switch::switch(network, &switch.as_ref().into(), &|_| {}).await.map(drop);
-    }
-    let lock = lock_for_action(network).await?;
-    execute_locked(network, lock, action).await
-}
-
 /// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
 /// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
 pub async fn lock_for_action(network: &mut Network) -> Result<File, LocalnetError> {
@@ -121,7 +50,7 @@ pub async fn lock_for_action(network: &mut Network) -> Result<File, LocalnetErro
     Ok(lock)
 }
 
-/// [Executes](execute) a fault, after [`lock_for_action`].
+/// [Executes](crate::scenario::actions::execute) a fault, after [`lock_for_action`].
 pub async fn execute_locked(
     network: &mut Network,
     _lock: File,
@@ -129,7 +58,7 @@ pub async fn execute_locked(
 ) -> Result<(), LocalnetError> {
     let time_unix_ms = now_unix_ms();
     apply_everywhere(network, action).await?;
-    episode::note(network, time_unix_ms, action)
+    journal::note(network, time_unix_ms, action)
 }
 
 /// Executes an action on all machines. The caller holds [`lock_faults`].
@@ -171,7 +100,7 @@ pub fn check_shapeable(network: &Network, indices: &[usize]) -> Result<(), Local
 }
 
 /// The faults of all running nodes.
-pub async fn faults(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError> {
+pub async fn active(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError> {
     let requests = network.ready(&network.indices()).into_iter().map(async |index| {
         let peer = network.nodes()[index].name.clone();
         let client = network.client(index);
@@ -187,20 +116,9 @@ pub async fn faults(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError>
 
 /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
 /// have cut their links themselves, and should be connected by now.
-pub(crate) async fn restore_faults(
-    network: &Network,
-    indices: &[usize],
-) -> Result<(), LocalnetError> {
+pub(crate) async fn restore(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
     let has_snapshots = network.description().is_play();
     send_faults(network, if has_snapshots { indices } else { &[] }).await
-}
-
-/// Ends the faults of a network that does not run.
-pub(crate) fn forget_faults(folder: &Folder) {
-    for index in folder.indices() {
-        // Most nodes have no such file, and a damaged folder is reported when the node starts.
-        let _ = fs::remove_file(folder.data_path(index).join(FAULTS_FILE));
-    }
 }
 
 /// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
@@ -220,59 +138,10 @@ pub(crate) async fn forget_links(network: &Network, indices: &[usize], gone: &[u
         if matches!(network.state(index), PeerState::Ready(_)) {
             client.set_faults(&changed(client.faults().await.ok()?)?).await.ok().map(drop)
         } else {
-            write_faults(network, index, &changed(read(&network.faults_path(index)).ok()?)?).ok()
+            write(network, index, &changed(read(&network.faults_path(index)).ok()?)?).ok()
         }
     });
     join_all(changes).await;
-}
-
-/// Suspends the processes of those of these nodes that run.
-pub(crate) async fn pause(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    network.signal(indices, Signal::SIGSTOP)?;
-    wait_paused(network, indices).await
-}
-
-/// Waits until the system has suspended the processes that were sent SIGSTOP.
-pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + SUSPEND_TIME_MAX;
-    while indices.iter().any(|index| network.state(*index).is_active()) {
-        if Instant::now() > deadline {
-            let what = "suspending the nodes".to_owned();
-            let limit = SUSPEND_TIME_MAX;
-            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
-        }
-        tokio::time::sleep(POLL / 10).await;
-    }
-    Ok(())
-}
-
-/// Lets paused nodes go on, with the faults that they have got meanwhile.
-pub(crate) async fn resume(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    let mut paused = indices.to_vec();
-    paused.retain(|index| matches!(network.state(*index), PeerState::Paused { .. }));
-    network.signal(&paused, Signal::SIGCONT)?;
-    send_faults(network, &paused).await
-}
-
-async fn start_stopped(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    let mut stopped = indices.to_vec();
-    stopped.retain(|index| network.state(*index) == PeerState::Stopped);
-    reconfigure::wait_for_ports(network, &stopped).await;
-    stopped.iter().try_for_each(|index| network.start(*index, network.is_attached()))
-}
-
-/// The nodes keep their keys, by which they know that they have lost their stores.
-async fn wipe(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    network.kill_all(indices).await?;
-    let files_of = |index: &usize| {
-        let [store, history] = [STORE, HISTORY_FILE].map(|it| network.data_path(*index).join(it));
-        let logs = log_paths(&store);
-        let report = network.data_path(*index).join(damage_report::FILE);
-        [store, history, report].into_iter().chain(logs)
-    };
-    indices.iter().flat_map(files_of).try_for_each(|path| {
-        synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))
-    })
 }
 
 /// Changes the faults of all nodes as an action says, even if one of them fails.
@@ -289,16 +158,11 @@ async fn change_faults(network: &Network, action: &Action) -> Result<(), Localne
         if after == before && !effect.is_repair_of(index) {
             return Ok(());
         }
-        write_faults(network, index, &after)?;
+        write(network, index, &after)?;
         let sent = send_faults(network, &[index]).await;
-        sent.or_else(|error| self::write_faults(network, index, &before).and(Err(error)))
+        sent.or_else(|error| fault_files::write(network, index, &before).and(Err(error)))
     });
     join_all(changes).await.into_iter().collect()
-}
-
-fn write_faults(folder: &Folder, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
-    let path = folder.faults_path(index);
-    fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
 }
 
 /// Gives those of these nodes that run the faults in their files.
@@ -336,69 +200,14 @@ pub(crate) async fn lock_faults(network: &Network) -> Result<File, LocalnetError
         }
     }
 }
-
-/// How long the system may take to suspend a process.
-const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
 /// How long a fault waits for a node that is starting.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
-
-/// The faults in a file of a node's data folder. Without the file, there are none.
-pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
-    fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
-}
-
-/// Whether a node has faults beside cuts, which may keep it from connecting for any time.
-pub(crate) fn are_more_than_cuts(faults: &Faults) -> bool {
-    let Faults { cut, notice_ms, resting, .. } = faults.clone();
-    *faults != Faults { cut, notice_ms, resting, ..Faults::default() }
-}
-
-/// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
-/// nodes by their indices in `peers`.
-pub(crate) fn linked<'a>(
-    peers: &'a Nodes,
-    faults: &'a BTreeMap<usize, Faults>,
-    index: usize,
-) -> impl Iterator<Item = usize> + 'a {
-    let cuts = move |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
-    let others = faults.keys().copied();
-    others.filter(move |&other| other != index && !cuts(index, other) && !cuts(other, index))
-}
-
-/// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
-/// and their nodes are in the order of `peers`.
-pub(crate) fn sides(peers: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
-    let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
-    groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
-}
-
-/// The connected components of a graph, in ascending order.
-pub(crate) fn groups(
-    members: impl Iterator<Item = usize>,
-    are_linked: impl Fn(usize, usize) -> bool,
-) -> Vec<Vec<usize>> {
-    let mut rest: BTreeSet<usize> = members.collect_set();
-    let mut groups = Vec::new();
-    while let Some(first) = rest.pop_first() {
-        let mut group = vec![first];
-        let mut visited = 0;
-        while let Some(&index) = group.get(visited) {
-            let (linked, others): (BTreeSet<usize>, _) =
-                rest.into_iter().partition(|other| are_linked(index, *other));
-            group.extend(linked);
-            rest = others;
-            visited += 1;
-        }
-        group.shared_sort();
-        groups.push(group);
-    }
-    groups
-}
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::setup::settings::Settings;
+    use crate::description::settings::Settings;
+    use crate::query::side::sides;
 
     #[test]
     fn a_side_ends_where_either_end_has_cut_every_way() {

@@ -9,8 +9,7 @@ use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
 use synod_scenario::config::staked_coins;
 
-use crate::setup::settings::{Consensus, LedgerSettings, WalletSettings};
-use crate::switch::STAKES;
+use crate::description::settings::{Consensus, LedgerSettings, WalletSettings};
 
 /// The chain of a network. The genesis fixes all of it but the route of transactions.
 #[derive(Clone, Debug, PartialEq)]
@@ -95,3 +94,6 @@ impl ChainDescription {
         defaults.chain(set).collect_map()
     }
 }
+
+/// The parameter with the weights of the validators' votes.
+pub(crate) const STAKES: &str = "stakes";

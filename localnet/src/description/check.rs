@@ -5,13 +5,12 @@ use std::time::Duration;
 use synod_collections::SharedSort;
 use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
-use synod_ledger::{STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
+use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
+use crate::description::settings::{Consensus, NODES_MAX, Transport};
 use crate::description::{Description, links_between};
 use crate::error::LocalnetError;
-use crate::pay::wallets;
-use crate::setup::settings::{Consensus, NODES_MAX, Transport};
 
 impl Description {
     /// Says so if all full nodes would have been validators by default, but there were too many.
@@ -39,7 +38,7 @@ impl Description {
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }
-        names.into_iter().try_for_each(wallets::check_name)
+        names.into_iter().try_for_each(check_name)
     }
 
     fn check_dht(&self) -> Result<(), LocalnetError> {
@@ -254,4 +253,17 @@ pub(crate) fn check_counts(nodes: usize, light: usize) -> Result<(), LocalnetErr
         );
     }
     Ok(())
+}
+
+/// The maximum length of a wallet's name, in bytes.
+const NAME_BYTES_MAX: usize = 32;
+
+/// Checks a wallet's name. It is also a file name, and must not look like an address.
+pub(crate) fn check_name(name: &str) -> Result<(), LocalnetError> {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    let is_valid = !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_plain);
+    if is_valid && name.parse::<Address>().is_err() {
+        return Ok(());
+    }
+    Err(LocalnetError::WalletName { name: name.to_owned() })
 }

@@ -11,10 +11,9 @@ use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::description::chain::ChainDescription;
 use crate::description::nodes::{Node, Nodes};
+use crate::description::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 use crate::description::validators::Validators;
 use crate::description::{Deployment, Description, Overlays};
-use crate::scenario::wallet_name;
-use crate::setup::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 
 /// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
@@ -132,4 +131,9 @@ fn overlays(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Overlay
     }
     overlays.round_ms = Some(config.round.duration().as_millis() as u64);
     overlays
+}
+
+/// The name of a user's wallet.
+pub(crate) fn wallet_name(user: u8) -> String {
+    format!("person{user}")
 }

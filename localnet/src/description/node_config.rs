@@ -7,8 +7,8 @@ use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, SearchKind,
 };
 
+use crate::description::nodes::listen_addresses;
 use crate::description::{Description, Overlays};
-use crate::setup::create::{DATA, GENESIS, listen_addresses};
 
 impl Description {
     /// The configuration of a node.
@@ -146,6 +146,11 @@ fn bootstrap_peers(index: usize, count: usize) -> Vec<usize> {
     }
     known
 }
+
+/// The name of the genesis file.
+pub(crate) const GENESIS: &str = "genesis.toml";
+/// The name of a node's data folder.
+pub(crate) const DATA: &str = "data";
 
 #[cfg(test)]
 mod tests {

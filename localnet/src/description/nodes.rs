@@ -4,7 +4,7 @@
 //! therefore leaves a gap, and what has recorded an index stays right.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
@@ -12,8 +12,7 @@ use synod_ledger::Address;
 use synod_machine::Bytes;
 use synod_node::net::Multiaddr;
 
-use crate::setup::create::{LOOPBACK, listen_addresses};
-use crate::setup::settings::Transport;
+use crate::description::settings::Transport;
 
 /// The nodes of a network. Methods leave out those that were removed, unless they say otherwise.
 /// Indexing finds those, too.
@@ -257,3 +256,19 @@ pub fn miner_wallet(peer: &str) -> String {
 
 /// How the names of the wallets begin that have the nodes' stakes and block rewards.
 pub(crate) const MINER_PREFIX: &str = "miner-";
+
+/// Where nodes listen, unless their network spans machines.
+pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+
+/// The addresses that a node listens on, without the peer's id.
+pub(crate) fn listen_addresses(transport: Transport, ip: IpAddr, port: u16) -> Vec<Multiaddr> {
+    let host = Multiaddr::from(ip);
+    let tcp = format!("{host}/tcp/{port}");
+    let quic = format!("{host}/udp/{port}/quic-v1");
+    let addresses = match transport {
+        Transport::Both => vec![tcp, quic],
+        Transport::Quic => vec![quic],
+        Transport::Tcp => vec![tcp],
+    };
+    addresses.into_iter().map(|address| address.parse().expect("the address is valid")).collect()
+}

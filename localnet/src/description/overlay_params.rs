@@ -14,9 +14,9 @@ use synod_scenario::config::{OverlaysConfig, PeerSelection};
 use synod_scenario::real;
 use synod_sim::model::Span;
 
+use crate::description::settings::Gossip;
 use crate::description::{Description, Overlays};
 use crate::error::LocalnetError;
-use crate::setup::settings::Gossip;
 
 /// Some fields of a scenario's `[overlays]`, by name.
 pub type OverlayFields = BTreeMap<String, Value>;

@@ -6,9 +6,9 @@ use synod_consensus::engine::ValidatorId;
 use tempfile::TempDir;
 
 use super::*;
-use crate::setup::create::{create, make_key};
-use crate::setup::manifest::MANIFEST;
-use crate::setup::settings::{Consensus, Settings};
+use crate::description::settings::{Consensus, Settings};
+use crate::folder::create::{create, make_key};
+use crate::folder::manifest::MANIFEST;
 
 fn created(settings: &Settings) -> (TempDir, Description) {
     let dir = tempfile::tempdir().expect("a directory");

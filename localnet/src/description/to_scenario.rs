@@ -12,10 +12,10 @@ use synod_scenario::config::{
 };
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
-use crate::control::faults::selection;
 use crate::description::Description;
+use crate::description::selection::selection;
+use crate::description::settings::{Consensus, Gossip};
 use crate::error::LocalnetError;
-use crate::setup::settings::{Consensus, Gossip};
 
 /// The delay of links without regions.
 const DELAY: Span = Span::from_millis(1);
@@ -168,7 +168,7 @@ mod tests {
     use synod_scenario::config::Founders;
 
     use super::*;
-    use crate::setup::settings::Settings;
+    use crate::description::settings::Settings;
 
     fn settings(consensus: Consensus, name: &str, value: impl Into<Value>) -> Settings {
         let params = [(name.to_owned(), value.into())].into();

@@ -9,9 +9,9 @@ use synod_node::api::types::{AddressInfo, CoinPage, ConflictedQuery, HistoryPage
 use crate::explorer::Explorer;
 use crate::explorer::poll::{Groups, Reason};
 use crate::explorer::rows::{Owner, PAGE_ROWS, PARTIES_MAX, Page, TransactionRow, Units};
-use crate::inspect::balances::Balance;
-use crate::inspect::transaction_report::{Outcome, outcome};
-use crate::nodes::reach::ReachablePeer;
+use crate::query::balances::Balance;
+use crate::query::reach::ReachablePeer;
+use crate::query::transaction_report::{Outcome, outcome};
 
 #[derive(Serialize)]
 pub(super) struct AddressReport {

@@ -16,7 +16,7 @@ use synod_node::api::types::{
 use crate::explorer::Explorer;
 use crate::explorer::poll::{Groups, Reason};
 use crate::explorer::rows::{BlockName, BlockRow, Owner, PAGE_ROWS, Page, TransactionRow};
-use crate::nodes::reach::ReachablePeer;
+use crate::query::reach::ReachablePeer;
 
 #[derive(Serialize)]
 pub(super) struct Overview {

@@ -10,8 +10,8 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use tokio::time::timeout;
 
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
+use crate::network::Network;
+use crate::query::reach::{self, ReachablePeer};
 
 /// The nodes that a query asks.
 #[derive(Default)]

@@ -7,8 +7,8 @@ use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Address, Amount, BlockId, Height, OutputKind, TxId};
 use synod_node::api::types::{BlockSummary, InputInfo, OutputInfo};
 
-use crate::nodes::network::Network;
-use crate::pay::wallets::Wallets;
+use crate::folder::wallets::Wallets;
+use crate::network::Network;
 
 /// The number of rows on a page, which fill about one screen.
 pub(super) const PAGE_ROWS: u32 = 25;

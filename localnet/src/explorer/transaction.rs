@@ -17,11 +17,9 @@ use crate::explorer::Explorer;
 use crate::explorer::block::Fork;
 use crate::explorer::poll::{Groups, Poll, Reason};
 use crate::explorer::rows::{BlockName, Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
-use crate::inspect::transaction_proof::Verified;
-use crate::inspect::transaction_report::{
-    Outcome, Sighting, TransactionReport, is_unknown, outcome,
-};
-use crate::nodes::reach::ReachablePeer;
+use crate::query::reach::ReachablePeer;
+use crate::query::transaction_proof::Verified;
+use crate::query::transaction_report::{Outcome, Sighting, TransactionReport, is_unknown, outcome};
 
 /// The numbers of inputs and of outputs on earlier pages.
 #[derive(Clone, Copy, Default)]

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 use synod_collections::Collect;
 use synod_load::LoadProgress;
 
-use crate::nodes::network::{Network, inspect};
+use crate::network::Network;
+use crate::query::processes;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
 /// A switch restarts the processes, so it begins anew then.
@@ -55,7 +56,7 @@ impl CoreWatch {
     }
 
     fn read(&self) -> Reading {
-        let usages = inspect::usage_of(&self.network, &self.network.indices()).into_iter();
+        let usages = processes::usage_of(&self.network, &self.network.indices()).into_iter();
         let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait_seconds?)));
         Reading { at: Instant::now(), wait_seconds: waits.collect_map() }
     }

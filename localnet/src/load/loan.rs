@@ -11,13 +11,14 @@ use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
 use crate::error::LocalnetError;
+use crate::folder::reservations::{Reservations, outpoint};
+use crate::folder::wallets::{UnlockedWallet, new_key};
 use crate::load::prepare::{COINS_PER_CLIENT, await_block, stopped};
 use crate::load::targets::Targets;
-use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
-use crate::pay::reservations::Reservations;
-use crate::pay::spending::{COINS_MAX, Need, Spender, is_spendable, outpoint, take_until, to_coin};
-use crate::pay::wallets::{UnlockedWallet, new_key};
+use crate::pay::spending::{Need, Spender, is_spendable, take_until, to_coin};
+use crate::query::reach::ReachablePeer;
+use crate::query::utxos::COINS_MAX;
 
 /// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
 pub(super) struct Loan<'a> {

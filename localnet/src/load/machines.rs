@@ -18,8 +18,8 @@ use crate::error::LocalnetError;
 use crate::load::report::MachineLoad;
 use crate::load::targets::{Target, Targets};
 use crate::load::{out_error, send_from_here, sign};
-use crate::machines::{Channel, Machines, Request, Session, in_parallel};
-use crate::nodes::network::Network;
+use crate::network::Network;
+use crate::process::machines::{Channel, LoadPart, Machines, Request, Session, in_parallel};
 
 /// Where a target runs in a network that spans machines.
 #[derive(Clone, Debug)]
@@ -28,20 +28,6 @@ pub(super) struct Site {
     pub(super) machine: String,
     /// The node's index in the network.
     pub(super) peer: usize,
-}
-
-/// A machine's part of a load.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct LoadPart {
-    plan: LoadPlan,
-    clients: ClientCoins,
-    /// The targets on this machine.
-    peers: Vec<usize>,
-    /// The targets that get its transactions while none of those answers.
-    others: Vec<usize>,
-    /// See [`Targets::added_from`].
-    added_from: Option<usize>,
-    lists_acknowledged: bool,
 }
 
 /// What the command wants a machine to do now.

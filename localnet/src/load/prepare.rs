@@ -14,13 +14,14 @@ use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
 
 use crate::error::LocalnetError;
+use crate::folder::reservations::{LoadClaim, Reservations, Reserved, outpoint};
+use crate::folder::wallets::UnlockedWallet;
 use crate::load::is_usable;
 use crate::load::targets::Targets;
-use crate::nodes::reach::ReachablePeer;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
-use crate::pay::reservations::{LoadClaim, Reservations, Reserved};
-use crate::pay::spending::{COINS_MAX, Need, Spender, is_spendable, outpoint, take_until, to_coin};
-use crate::pay::wallets::UnlockedWallet;
+use crate::pay::spending::{Need, Spender, is_spendable, take_until, to_coin};
+use crate::query::reach::ReachablePeer;
+use crate::query::utxos::COINS_MAX;
 
 /// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If they are fewer
 /// than the plan wants, the payers first make more, and the load waits for the block that confirms

@@ -8,7 +8,7 @@ use synod_ledger::Amount;
 use synod_load::{Counts, EraCounts, LoadLimit, LoadPlan};
 use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 
-use crate::machines::ClockOffset;
+use crate::process::machines::ClockOffset;
 
 /// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
 /// `refused`, `unknown` and `not_sent`. The pause of a switch counts in no time and no rate.

@@ -13,10 +13,10 @@ use tokio::time::{sleep, timeout};
 
 use crate::error::LocalnetError;
 use crate::load::machines::Site;
-use crate::machines::Machines;
-use crate::nodes::network::{ChangeWatch, Network};
-use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::{self, Candidate};
+use crate::network::{ChangeWatch, Network};
+use crate::process::machines::Machines;
+use crate::query::reach::ReachablePeer;
+use crate::query::witness::{self, Candidate};
 
 /// The nodes that a load sends to.
 #[derive(Clone, Debug)]

@@ -9,10 +9,11 @@ use synod_scenario::overlay::compare::ShortComparison;
 use synod_scenario::real::PEERS_MAX;
 
 use crate::error::LocalnetError;
+use crate::folder::scenario::RealScenario;
 use crate::measure::figures::{Measured, log_of};
-use crate::measure::searches::{RealSearches, mark_unobserved};
 use crate::measure::{Options, on_network};
-use crate::scenario::{RealScenario, RunningScenario};
+use crate::scenario::RunningScenario;
+use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
 /// Runs the searches of a cell. Its processes end when this function returns or the calling thread
 /// ends.

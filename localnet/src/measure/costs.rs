@@ -1,83 +1,14 @@
 //! The traffic in a span of a real or simulated run, and the number of messages per block and
 //! transaction.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
-use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::measure::{ProcessUsage, Stall};
+use synod_scenario::measure::Stall;
 use synod_scenario::metrics::Figures;
 
-use crate::measure::searches::MeasuredSearches;
-
-/// What nodes have done.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Counters {
-    /// Messages sent, by kind.
-    pub(super) sent: BTreeMap<String, MessageCount>,
-    /// The most rounds that a process has begun, if the engine counts them.
-    pub(super) rounds: Option<u64>,
-    /// The bytes that all sockets sent.
-    pub(super) wire_bytes: u64,
-    /// The signatures that all processes made and verified.
-    pub(super) signatures: SignatureCount,
-    pub(super) cpu_seconds: f64,
-    /// How long threads have waited for a core, where the system reports it.
-    pub(super) core_wait_seconds: Option<f64>,
-    /// In the total of all nodes, the mean of their memory peaks, where the system reports them.
-    pub(super) memory_peak_bytes: Option<f64>,
-}
-
-impl Counters {
-    pub(super) fn add(&mut self, other: &Self) {
-        for (kind, count) in &other.sent {
-            self.sent.entry(kind.clone()).or_default().add(count.messages, count.bytes);
-        }
-        self.rounds = self.rounds.max(other.rounds);
-        self.wire_bytes += other.wire_bytes;
-        self.signatures.made += other.signatures.made;
-        self.signatures.checked += other.signatures.checked;
-        self.cpu_seconds += other.cpu_seconds;
-        if let Some(seconds) = other.core_wait_seconds {
-            *self.core_wait_seconds.get_or_insert_default() += seconds;
-        }
-    }
-
-    /// What was added since an earlier reading.
-    pub(super) fn since(mut self, earlier: &Self) -> Self {
-        for (kind, count) in &mut self.sent {
-            let before = earlier.sent.get(kind).copied().unwrap_or_default();
-            count.messages = count.messages.saturating_sub(before.messages);
-            count.bytes = count.bytes.saturating_sub(before.bytes);
-        }
-        self.sent.retain(|_, count| count.messages > 0);
-        let rounds_before = earlier.rounds.unwrap_or_default();
-        self.rounds = self.rounds.map(|rounds| rounds.saturating_sub(rounds_before));
-        self.wire_bytes = self.wire_bytes.saturating_sub(earlier.wire_bytes);
-        self.signatures.made = self.signatures.made.saturating_sub(earlier.signatures.made);
-        self.signatures.checked =
-            self.signatures.checked.saturating_sub(earlier.signatures.checked);
-        self.cpu_seconds -= earlier.cpu_seconds;
-        // A thread that ends takes its waits with it.
-        let waited = earlier.core_wait_seconds.unwrap_or_default();
-        self.core_wait_seconds = self.core_wait_seconds.map(|seconds| (seconds - waited).max(0.0));
-        self
-    }
-
-    /// The usage of processes that have run for so many seconds together.
-    pub(super) fn usage(&self, peer_seconds: f64) -> ProcessUsage {
-        let mut usage = ProcessUsage::default();
-        usage.peer_seconds = peer_seconds;
-        usage.cpu_seconds = self.cpu_seconds;
-        usage.core_wait_seconds = self.core_wait_seconds;
-        usage.memory_peak_bytes = self.memory_peak_bytes;
-        usage.wire_bytes = self.wire_bytes;
-        usage.signatures = self.signatures;
-        usage
-    }
-}
+use crate::scenario::metrics_page::{GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
+use crate::scenario::search_meter::MeasuredSearches;
 
 /// The length of a run, and what it has made.
 #[derive(Clone, Copy, Debug)]
@@ -221,10 +152,6 @@ impl MessageCosts {
 pub(super) const PUSH_BLOCK: &str = "push_block";
 /// The kind of a pushed transaction.
 pub(super) const PUSH_PAYMENT: &str = "push_payment";
-/// The kind of a gossipsub message with a block, which libp2p's metrics count.
-pub(super) const GOSSIPSUB_BLOCK: &str = "gossipsub_block";
-/// The kind of a gossipsub message with a transaction.
-pub(super) const GOSSIPSUB_PAYMENT: &str = "gossipsub_payment";
 
 #[cfg(test)]
 mod tests {

@@ -15,11 +15,11 @@ use synod_machine::Time;
 use synod_scenario::config::Bundle;
 
 use crate::error::LocalnetError;
-use crate::machines::Placement;
+use crate::folder::names::LOG;
+use crate::folder::scenario::RealScenario;
 use crate::measure::figures::Measured;
 use crate::measure::{MACHINES, Options, comparison, metrics, window};
-use crate::scenario::RealScenario;
-use crate::setup::create::LOG;
+use crate::process::machines::Placement;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]

@@ -11,8 +11,8 @@ use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::{EraMeter, LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{EraFigures, Figures};
 
-use crate::measure::costs::Counters;
-use crate::measure::meter::Meter;
+use crate::scenario::meter::Meter;
+use crate::scenario::metrics_page::Counters;
 
 /// The log and the figures of a real run.
 pub(super) struct Measured {

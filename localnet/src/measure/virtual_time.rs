@@ -6,8 +6,8 @@ use synod_scenario::Watch;
 use synod_scenario::checked_run::{RunOptions, examine_observed};
 use synod_scenario::measure::Measurement;
 
+use crate::folder::scenario::RealScenario;
 use crate::measure::costs::{Extent, MeasuredSpan};
-use crate::scenario::RealScenario;
 
 /// Simulates what [`run`](super::run()) runs. `watch` is called now and then, and can stop the run.
 pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) -> MeasuredSpan {

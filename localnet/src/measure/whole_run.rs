@@ -8,15 +8,16 @@ use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::Stall;
 
+use crate::control::up::StartProgress;
 use crate::error::LocalnetError;
-use crate::inspect::fork::Fork;
-use crate::inspect::status::{self, NetworkStatus};
+use crate::folder::scenario::RealScenario;
 use crate::measure::costs::{Extent, MeasuredSpan};
 use crate::measure::figures::{self, Scope, WindowCounters};
-use crate::measure::searches::RealSearches;
 use crate::measure::{Options, on_network};
-use crate::nodes::lifecycle::StartProgress;
-use crate::scenario::{RealScenario, RunningScenario};
+use crate::query::fork::Fork;
+use crate::query::status::{self, NetworkStatus};
+use crate::scenario::RunningScenario;
+use crate::scenario::search_meter::RealSearches;
 
 /// The interval at which a run looks whether it has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);

@@ -8,11 +8,12 @@ use synod_machine::Time;
 use synod_scenario::energy::EnergyModel;
 
 use crate::error::LocalnetError;
+use crate::folder::scenario::RealScenario;
 use crate::measure::figures::{self, Measured, Scope, WindowCounters};
 use crate::measure::metrics::OF_PROCESSES;
-use crate::measure::searches::{RealSearches, mark_unobserved};
 use crate::measure::{Options, on_network};
-use crate::scenario::{RealScenario, RunningScenario};
+use crate::scenario::RunningScenario;
+use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
 /// The interval at which a run looks whether it can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);

@@ -10,19 +10,22 @@ use synod_ledger::Height;
 use synod_node::config::stake_key::HEIGHT_FILE;
 
 pub use self::catch_up::{CatchUp, wait_caught_up};
-use crate::control::{episode, faults};
-use crate::description::{Description, miner_wallet};
+use crate::control::miner::{self, Miner};
+use crate::control::reload::StaleNode;
+use crate::control::up::check_open_files;
+use crate::control::{change, faults, journal, machines, restart};
+use crate::description::settings::{NODES_MAX, Transport};
+use crate::description::{DATA, Description, LOOPBACK, miner_wallet};
 use crate::error::LocalnetError;
+use crate::folder::change_lock::ChangeLock;
+use crate::folder::configs::{self, save_config};
+use crate::folder::create::make_key;
+use crate::folder::names::CONFIG;
+use crate::folder::wallets::Wallets;
+use crate::folder::{files, ports, scenario};
 use crate::membership::set::NodeChange;
-use crate::nodes::lifecycle::check_open_files;
-use crate::nodes::network::{self, ChangeLock, Network, StaleNode, change};
-use crate::nodes::process;
-use crate::pay::wallets::Wallets;
-use crate::setup::create::{CONFIG, DATA, LOOPBACK, make_key, save_config};
-use crate::setup::miner::{self, Miner};
-use crate::setup::settings::{NODES_MAX, Transport};
-use crate::setup::{files, ports};
-use crate::{machines, scenario};
+use crate::network::Network;
+use crate::process::system;
 
 /// The nodes to add.
 #[derive(Clone, Debug)]
@@ -82,7 +85,7 @@ pub async fn add_nodes(
     limit: Duration,
 ) -> Result<Addition, LocalnetError> {
     let lock = change::lock_changes(network).await?;
-    network::check_files(network, &network.indices())?;
+    configs::check_files(network, &network.indices())?;
     let (mut new, indices) = describe_added(network, request)?;
     // No partition may begin or end between the choice of the side and the start.
     let faults_lock = faults::lock_faults(network).await?;
@@ -101,7 +104,7 @@ pub async fn add_nodes(
     }
     let stale = change::commit(network, &lock, new).await?;
     for &index in &indices {
-        episode::note_side(network, index, side.beside)?;
+        journal::note_side(network, index, side.beside)?;
         side::cut_far_ends(network, &side, index).await?;
     }
     if side.goal.is_some() {
@@ -110,7 +113,7 @@ pub async fn add_nodes(
         }
         network.start_each(&indices, network.is_attached()).await?;
         drop(faults_lock);
-        network::wait_ready(network, &indices, limit, |_| {}).await?;
+        restart::wait_ready(network, &indices, limit, |_| {}).await?;
     }
     let members = side.is_apart().then_some(side.members);
     Ok(Addition { indices, side: members, stale, goal: side.goal })
@@ -191,7 +194,7 @@ fn check_addition(network: &Network, request: &NewNodes) -> Result<(), LocalnetE
         );
     }
     mining.check(network, None)?;
-    check_open_files(present + count, process::raise_open_files())
+    check_open_files(present + count, system::raise_open_files())
 }
 
 /// The port of a new node's API, if the network was created with `--api-port`.

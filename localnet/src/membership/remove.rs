@@ -8,7 +8,6 @@
 mod awake;
 mod checks;
 mod ledger;
-mod refusal;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,10 +18,13 @@ use synod_node::config::SearchKind;
 
 use self::awake::Awake;
 pub use self::checks::IdleStake;
-pub use self::refusal::Refusal;
-use crate::control::faults;
-use crate::error::LocalnetError;
-use crate::nodes::network::{self, ChangeLock, Network, STOP_GRACE, StaleNode, change};
+use crate::control::reload::StaleNode;
+use crate::control::{change, faults};
+use crate::error::{LocalnetError, Refusal};
+use crate::folder::change_lock::ChangeLock;
+use crate::folder::{configs, node_list};
+use crate::network::Network;
+use crate::process::STOP_GRACE;
 use crate::search::census::MovedRecords;
 use crate::search::handover::{self, HandedFile};
 use crate::switch::{self, SwitchRequest, Switched, ValidatorChange};
@@ -100,13 +102,13 @@ pub async fn hand_over<'a>(
     on_step: &dyn Fn(String),
 ) -> Result<Handover<'a>, LocalnetError> {
     let lock = change::lock_changes(network).await?;
-    let leaving = faults::parse_peers(network, &request.nodes)?;
+    let leaving = node_list::parse_peers(network, &request.nodes)?;
     let mut staying = network.indices();
     staying.retain(|index| !leaving.contains(index));
     let plan = Plan { leaving, staying, force: request.force, limit: request.limit };
     checks::check_validators(network, &plan)?;
     checks::check_roles(network.description(), &plan)?;
-    network::check_files(network, &plan.staying)?;
+    configs::check_files(network, &plan.staying)?;
 
     let mut removal = Removal { running: network.running_count() > 0, ..Removal::default() };
     for &index in &plan.leaving {
@@ -165,7 +167,7 @@ impl Handover<'_> {
             drop(folders);
             self.awake.undo();
             let network = &mut *self.awake.network;
-            let switched = switch::switch_from(network, &self.lock, new, &request, &|_| {}).await?;
+            let switched = switch::run_from(network, &self.lock, new, &request, &|_| {}).await?;
             faults::forget_links(network, staying, leaving).await;
             return Ok(Removal { switch: Some(switched), ..self.removal });
         }

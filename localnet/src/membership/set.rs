@@ -6,15 +6,17 @@ use std::time::Duration;
 use synod_consensus::engine::Makers;
 use synod_node::config::stake_key::HEIGHT_FILE;
 
-use crate::control::faults;
+use crate::control::miner::{self, Miner, remove_other_keys};
+use crate::control::reload::StaleNode;
+use crate::control::{change, machines, restart};
 use crate::description::{Description, Node};
 use crate::error::LocalnetError;
-use crate::machines;
-use crate::nodes::folder::Folder;
-use crate::nodes::network::{self, Network, PeerState, STOP_GRACE, StaleNode, change};
-use crate::setup::create::{CONFIG, read_config, save_config};
-use crate::setup::files;
-use crate::setup::miner::{self, Miner, remove_other_keys};
+use crate::folder::configs::{self, read_config, save_config};
+use crate::folder::files;
+use crate::folder::names::CONFIG;
+use crate::folder::node_list::full_nodes_in;
+use crate::network::Network;
+use crate::process::{PeerState, STOP_GRACE};
 
 /// What to set. `None` leaves a value as it is.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +47,7 @@ pub async fn set_nodes(
     limit: Duration,
 ) -> Result<ChangedNodes, LocalnetError> {
     let lock = change::lock_changes(network).await?;
-    network::check_files(network, &network.indices())?;
+    configs::check_files(network, &network.indices())?;
     let indices = full_nodes_in(network, names)?;
     let minter = change.miner.as_ref().filter(|miner| miner.mints());
     if minter.is_some() && indices.len() > 1 {
@@ -81,7 +83,7 @@ pub async fn set_nodes(
         }
     }
     // If this command is killed, no process may mint with a stake that counts as free.
-    network::note_restart_begun(network, &restarted)?;
+    restart::note_restart_begun(network, &restarted)?;
     network.stop(&restarted, STOP_GRACE).await?;
     synod_crash::point("set/stopped");
     let mut stale = change::commit(network, &lock, new).await?;
@@ -94,25 +96,9 @@ pub async fn set_nodes(
         return Err(LocalnetError::Check { what: unsent.to_string() });
     }
     if !restarted.is_empty() {
-        network::restart(network, &restarted, limit).await?;
+        restart::restart(network, &restarted, limit).await?;
     }
     Ok(ChangedNodes { indices, restarted, stale })
-}
-
-/// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
-pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<usize>, LocalnetError> {
-    let (light, full): (Vec<usize>, Vec<usize>) = faults::parse_peers(folder, names)?
-        .into_iter()
-        .partition(|index| folder.nodes()[*index].light);
-    for index in light {
-        let name = &folder.nodes()[index].name;
-        if full.is_empty() || names.split(',').any(|word| word.trim() == name) {
-            let message =
-                format!("{name} is a light client, which makes no blocks; name a full node");
-            return Err(LocalnetError::InvalidRequest { message });
-        }
-    }
-    Ok(full)
 }
 
 /// Stages a node's configuration with the new values, so that they also replace those that

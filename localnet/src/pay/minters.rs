@@ -2,8 +2,8 @@
 
 use synod_ledger::Address;
 
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
+use crate::network::Network;
+use crate::query::reach::{self, ReachablePeer};
 
 /// The addresses with whose keys nodes sign their blocks.
 #[derive(Clone, Debug, Default)]

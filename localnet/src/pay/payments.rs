@@ -12,19 +12,18 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
 use synod_text::duration::format_duration;
 
-use crate::control::play;
 use crate::error::LocalnetError;
-use crate::inspect::utxos::{UtxoName, find_named};
-use crate::inspect::waiting;
-use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::CATCH_UP_TIME;
-use crate::pay::reservations::Reservations;
+use crate::folder::reservations::{Reservations, outpoint};
+use crate::folder::wallets::UnlockedWallet;
+use crate::network::Network;
 use crate::pay::spending::{
-    self, Spender, Spending, inputs_max, is_spendable, outpoint, take_until, to_coin,
+    self, Spender, Spending, inputs_max, is_spendable, take_until, to_coin,
 };
 use crate::pay::sweep::{Quantity, Remainder};
-use crate::pay::wallets::UnlockedWallet;
+use crate::query::reach::ReachablePeer;
+use crate::query::utxos::{UtxoName, find_named};
+use crate::query::witness::CATCH_UP_TIME;
+use crate::query::{side, waiting};
 
 /// A requested transaction.
 #[derive(Clone, Copy, Debug)]
@@ -250,7 +249,7 @@ pub async fn lack_of_quorum(network: &Network, name: &str) -> Option<String> {
     if !network.description().chain.consensus.about().is_final() || network.is_changing() {
         return None;
     }
-    let side = play::sides(network).await.ok()?.into_iter().find(|side| side.has(name))?;
+    let side = side::reach_sides(network).await.ok()?.into_iter().find(|side| side.has(name))?;
     let lack = side.check_quorum(network).err()?;
     // A switch stops the validators for a moment, and may replace them.
     (!network.is_changing() && network.refreshed().is_none()).then(|| lack.to_string())

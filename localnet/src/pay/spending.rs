@@ -17,10 +17,11 @@ use tokio::time::Instant;
 
 use self::backoff::Backoff;
 use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
-use crate::pay::reservations::{Reservations, Reserved};
+use crate::folder::reservations::{Reservations, Reserved, outpoint};
+use crate::folder::wallets::UnlockedWallet;
 use crate::pay::sweep::{Quantity, Remainder};
-use crate::pay::wallets::UnlockedWallet;
+use crate::query::reach::ReachablePeer;
+use crate::query::utxos::COINS_MAX;
 
 /// A wallet that pays through a node.
 #[derive(Clone, Copy)]
@@ -337,11 +338,6 @@ pub(crate) fn take_until<'a>(
     Err(got)
 }
 
-/// The outpoint of a listed UTXO.
-pub(crate) const fn outpoint(coin: &CoinInfo) -> OutPoint {
-    OutPoint { tx: coin.tx, index: coin.index }
-}
-
 /// Converts a listed UTXO of `owner` for [`PaymentBuilder::spend`].
 pub(crate) fn to_coin(coin: &CoinInfo, owner: synod_ledger::Address) -> Coin {
     let output = Output { amount: coin.amount, to: owner, kind: coin.kind };
@@ -371,9 +367,6 @@ fn refusal(error: &LocalnetError) -> Refusal {
         Some(_) | None => Refusal::Final,
     }
 }
-
-/// The maximum number of UTXOs that the API lists.
-pub(crate) const COINS_MAX: u32 = 10_000;
 
 #[cfg(test)]
 mod tests {

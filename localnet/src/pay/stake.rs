@@ -10,14 +10,14 @@ use synod_ledger::{
 };
 use synod_node::api::types::{AddressQuery, CoinInfo, StakeInfo};
 
+use crate::description::settings::Consensus;
 use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
+use crate::folder::reservations::{Reservations, outpoint};
+use crate::folder::wallets::{Named, UnlockedWallet};
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
-use crate::pay::reservations::Reservations;
-use crate::pay::spending::{Spender, Spending, outpoint, to_coin};
+use crate::pay::spending::{Spender, Spending, to_coin};
 use crate::pay::sweep::{Quantity, Remainder};
-use crate::pay::wallets::{Named, UnlockedWallet};
-use crate::setup::settings::Consensus;
+use crate::query::reach::ReachablePeer;
 
 /// A change of stake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

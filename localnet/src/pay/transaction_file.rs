@@ -14,7 +14,7 @@ use synod_node::api::types::SubmitRequest;
 use synod_scenario::input;
 
 use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
+use crate::query::reach::ReachablePeer;
 
 /// A transaction that was read from a file, and whose signatures are valid.
 #[derive(Clone, Debug)]

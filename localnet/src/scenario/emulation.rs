@@ -12,8 +12,8 @@ use synod_sim::model::{LinkEnd, LinkModel, Links};
 
 use crate::description::{Description, Nodes};
 use crate::error::LocalnetError;
-use crate::scenario::real_scenario::gossip_of;
-use crate::setup::create::CONFIG;
+use crate::folder::names::CONFIG;
+use crate::folder::scenario::gossip_of;
 
 /// The number of draws that stand for the distribution of the jitter.
 const JITTER_DRAWS: usize = 4_096;

@@ -1,7 +1,6 @@
 //! A scenario that is being played on its network: for a measurement, or by a process of its own.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -17,22 +16,22 @@ use synod_scenario::real::START_SPREAD;
 use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
-use crate::control::episode::{self, now_unix_ms};
+use crate::control::journal;
+use crate::description::wallet_name;
 use crate::error::LocalnetError;
-use crate::measure::{Meter, SearchMeter};
-use crate::nodes::folder::Folder;
-use crate::nodes::network::{self, Network, inspect};
-use crate::nodes::process::{self, PeerProcess};
-use crate::pay::wallets::Wallets;
-use crate::scenario::SCENARIO;
-use crate::scenario::real_scenario::wallet_name;
+use crate::folder::clock::now_unix_ms;
+use crate::folder::files;
+use crate::folder::names::{PLAYER_PID, SCENARIO};
+use crate::folder::wallets::Wallets;
+use crate::network::{self, Network};
+use crate::process::system::{self, scenario_player};
+use crate::query::processes;
+use crate::scenario::meter::Meter;
 use crate::scenario::schedule::Schedule;
 use crate::scenario::schedule_runner::ScheduleRunner;
+use crate::scenario::search_meter::SearchMeter;
 use crate::scenario::searcher::Searcher;
-use crate::setup::files;
 
-/// The id of the process that plays a network's scenario, in the network's directory.
-const PLAYER_PID: &str = "scenario.pid";
 /// What that process reports.
 const PLAYER_LOG: &str = "scenario.log";
 /// The interval at which it looks whether the network is still there.
@@ -75,7 +74,7 @@ impl<'a> RunningScenario<'a> {
         plan: &'a ScenarioPlan,
     ) -> Result<Self, LocalnetError> {
         let late_ms =
-            episode::connected_unix_ms(network)?.map_or(0, |it| now_unix_ms().saturating_sub(it));
+            journal::connected_unix_ms(network)?.map_or(0, |it| now_unix_ms().saturating_sub(it));
         let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
         let peers = 0..plan.graph.peer_count() as usize;
         let full_peers = Vec::from_iter(peers.filter(|peer| plan.is_full(PeerId(*peer as u32))));
@@ -129,7 +128,7 @@ impl<'a> RunningScenario<'a> {
             |index: &usize| !self.plan.has_chain() || self.seen().tips.get(*index) == Some(&None);
         let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
-            Some(index) => Err(inspect::stopped_error(&self.network, index)),
+            Some(index) => Err(processes::stopped_error(&self.network, index)),
             None => Ok(()),
         }
     }
@@ -198,16 +197,9 @@ pub fn start_scenario_player(network: &Network, attached: bool) -> Result<(), Lo
     let supervisor = attached.then(std::process::id);
     let [scenario, log] = [SCENARIO, PLAYER_LOG].map(|name| network.dir().join(name));
     let child =
-        process::spawn(network.program(), &["scenario", "play"], &scenario, &log, supervisor);
+        system::spawn(network.program(), &["scenario", "play"], &scenario, &log, supervisor);
     let pid = child.map_err(|error| LocalnetError::io(network.program(), error))?.id();
     files::write(&network.dir().join(PLAYER_PID), format!("{pid}\n").as_bytes())
-}
-
-/// That process, if it runs.
-pub(crate) fn scenario_player(folder: &Folder) -> Option<PeerProcess> {
-    let pid = fs::read_to_string(folder.dir().join(PLAYER_PID)).ok()?.trim().parse().ok()?;
-    let config = folder.dir().join(SCENARIO);
-    process::activity(pid, &config).map(|_| PeerProcess { pid, config })
 }
 
 #[cfg(test)]

@@ -12,14 +12,16 @@ use synod_scenario::config::{Action, PeerSelection, Switch};
 use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
-use crate::control::faults::{self, indices_in};
+use crate::control::change;
 use crate::description::Nodes;
+use crate::description::selection::indices_in;
 use crate::error::LocalnetError;
-use crate::measure::Meter;
-use crate::nodes::network::{Network, change};
+use crate::folder::change_lock;
+use crate::network::Network;
+use crate::scenario::meter::Meter;
 use crate::scenario::schedule::{Due, Schedule};
 use crate::scenario::searcher::Searcher;
-use crate::scenario::switch;
+use crate::scenario::{actions, switch};
 
 /// A schedule that is being executed.
 pub(crate) struct ScheduleRunner {
@@ -81,7 +83,7 @@ impl ScheduleRunner {
                 continue;
             }
             // An action must not start or stop a node that is being added or removed.
-            let _changes = change::hold_off_changes(network.dir()).await;
+            let _changes = change_lock::hold_off_changes(network.dir()).await;
             network.refresh();
             if !is_churn {
                 let plan = self.era_plan.as_ref().unwrap_or(plan);
@@ -106,7 +108,7 @@ impl ScheduleRunner {
                 _ => {}
             }
             self.tell_searcher(&action);
-            faults::execute(network, &action).await?;
+            actions::execute(network, &action).await?;
         }
         self.clock.sleep_until(until).await;
         self.searcher.as_ref().map_or(Ok(()), Searcher::check)
@@ -131,7 +133,7 @@ impl ScheduleRunner {
         let request = switch::request(switch, era, network.nodes());
         lock(&self.seen).is_switching = true;
         self.meter.pause(network, self.clock.now()).await;
-        let switched = crate::switch::switch_locked(network, &changes, &request, &|_| {}).await;
+        let switched = crate::switch::run_locked(network, &changes, &request, &|_| {}).await;
         self.meter.resume(network, self.clock.now()).await;
         lock(&self.seen).is_switching = false;
         self.started.extend(switched?.started.iter().filter_map(|it| network.nodes().find(it)));

@@ -20,7 +20,7 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use crate::description::peer_name;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
+use crate::network::Network;
 
 /// The items and searches of a plan, under way. They end when this is dropped.
 pub(crate) struct Searcher {

@@ -4,8 +4,8 @@ use synod_consensus::adversary::Behaviour;
 use synod_machine::PeerId;
 use synod_scenario::config::{PeerSelection, PlannedEra, Switch, takes_stakes};
 
-use crate::description::Nodes;
-use crate::switch::{STAKES, SwitchRequest};
+use crate::description::{Nodes, STAKES};
+use crate::switch::SwitchRequest;
 
 /// The request for a planned era. Nodes that were removed by hand are left out.
 pub(super) fn request(switch: &Switch, era: &PlannedEra, nodes: &Nodes) -> SwitchRequest {

@@ -8,7 +8,7 @@ use serde::Serialize;
 use synod_dht::Id;
 use synod_node::api::types::{FindMode, RecordRef, StoredRecords};
 
-use crate::nodes::network::Network;
+use crate::network::Network;
 
 /// The records in synod's own DHTs at one time.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use synod_node::api::types::{
 };
 
 use crate::error::LocalnetError;
-use crate::nodes::reach::ReachablePeer;
+use crate::query::reach::ReachablePeer;
 use crate::search::overlays::search_message_kinds;
 
 /// The result of a search, and what it cost.

@@ -8,8 +8,8 @@ use synod_dht::content::hash_of;
 use synod_node::api::types::{DrainQuery, ItemInfo, NewItem};
 
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
+use crate::network::Network;
+use crate::query::reach::{self, ReachablePeer};
 use crate::search::content::Holdings;
 use crate::search::overlays::{self, is_saboteur};
 

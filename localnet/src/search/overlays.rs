@@ -16,10 +16,10 @@ use synod_node::config::SABOTEUR;
 
 pub use self::forming::{wait_formed, wait_rejoined};
 pub use self::settling::settle_overlays;
-use crate::nodes::connectivity::POLL_PER_PEER;
-use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
-use crate::nodes::witness::{self, connected_groups};
+use crate::network::Network;
+use crate::poll::POLL_PER_PEER;
+use crate::query::reach::ReachablePeer;
+use crate::query::witness::{self, connected_groups};
 
 /// Those of these nodes that answer, grouped by who can reach whom.
 pub(super) async fn overlay_sides(network: &Network, indices: &[usize]) -> Vec<Vec<ReachablePeer>> {

@@ -27,8 +27,8 @@ pub use self::hops::{ChordEntry, Hop, Outcome, Reason, ring_share};
 use self::messages::Log;
 pub use self::messages::TracedMessage;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::network::Network;
+use crate::query::reach::ReachablePeer;
 use crate::search::content::{SearchResult, search, search_traffic};
 
 /// What the nodes have sent for one search. Nodes have their names, or else their peer ids.

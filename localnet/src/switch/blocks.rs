@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 use synod_consensus::eras::{StoreSummary, Terminal};
 use synod_ledger::BlockId;
 
-use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::switch::error::SwitchError;
+use crate::error::{LocalnetError, SwitchError};
+use crate::folder::store_task::{StoreAnswer, StoreTask};
+use crate::network::Network;
+use crate::query::stores;
 use crate::switch::plan::Plan;
-use crate::switch::stores::{self, StoreAnswer, StoreTask};
 use crate::switch::terminal::Stores;
 
 /// What has to be written to stores before the commit.

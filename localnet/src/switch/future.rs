@@ -10,8 +10,8 @@ use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
 use synod_ledger::Height;
 use synod_machine::Time;
 
-use crate::control::episode::now_unix_ms;
 use crate::description::Nodes;
+use crate::folder::clock::now_unix_ms;
 use crate::switch::plan::Plan;
 
 /// The nodes that go on after a switch, and for whose clocks a terminal block is in the future.

@@ -3,9 +3,9 @@
 use synod_consensus::engine::Makers;
 use synod_ledger::Address;
 
-use crate::liveness::{self, Outlook, Stall};
-use crate::quorum::NextBlock;
-use crate::switch::error::SwitchError;
+use crate::error::SwitchError;
+use crate::query::liveness::{self, Outlook, Stall};
+use crate::query::quorum::NextBlock;
 use crate::switch::plan::Plan;
 
 impl Plan {

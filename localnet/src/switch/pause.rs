@@ -8,19 +8,20 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use synod_ledger::{Height, VersionedGenesis};
 
-use crate::control::faults;
-use crate::error::LocalnetError;
-use crate::nodes::network::{
-    self, ChangeLock, Network, POLL, PeerState, STOP_GRACE, StaleNode, change, inspect, reconfigure,
-};
-use crate::nodes::{connectivity, lifecycle};
-use crate::setup::create::save_genesis;
-use crate::setup::lock::NetworkLock;
-use crate::setup::snapshots;
+use crate::control::reload::StaleNode;
+use crate::control::{change, faults, restart, up};
+use crate::error::{LocalnetError, SwitchError};
+use crate::folder::change_lock::ChangeLock;
+use crate::folder::configs;
+use crate::folder::create::save_genesis;
+use crate::folder::lock::NetworkLock;
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::{PeerState, STOP_GRACE};
+use crate::query::stores::NodeState;
+use crate::query::{connectivity, processes};
 use crate::switch::Switched;
-use crate::switch::error::SwitchError;
 use crate::switch::plan::Plan;
-use crate::switch::stores::NodeState;
 
 /// A network whose nodes are stopped for a while. If this is dropped, they are started.
 pub(super) struct Pause<'a> {
@@ -93,12 +94,12 @@ impl<'a> Pause<'a> {
     /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
     pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<usize>, LocalnetError> {
         let started = self.to_start.clone();
-        reconfigure::wait_for_ports(&self.network, &started).await;
+        configs::wait_for_ports(&self.network, &started).await;
         self.start()?;
-        network::wait_ready(&mut self.network, &started, limit, |_| {}).await?;
+        restart::wait_ready(&mut self.network, &started, limit, |_| {}).await?;
         while let Some(&index) = self.to_pause.last() {
-            snapshots::start_to_pause(&mut self.network, index)?;
-            network::wait_ready(&mut self.network, &[index], limit, |_| {}).await?;
+            restart::start_to_pause(&mut self.network, index)?;
+            restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await?;
             faults::pause(&self.network, &[index]).await?;
             self.to_pause.pop();
         }
@@ -135,7 +136,7 @@ impl<'a> Pause<'a> {
         };
         tokio::select! {
             entered = entering => Ok(entered.err().map(|error| error.to_string())),
-            stopped = lifecycle::wait_any_stopped(network, &started) => Err(inspect::stopped_error(network, stopped)),
+            stopped = up::wait_any_stopped(network, &started) => Err(processes::stopped_error(network, stopped)),
         }
     }
 
@@ -186,7 +187,7 @@ impl Drop for Pause<'_> {
         let _ = self.start();
         for index in mem::take(&mut self.to_pause) {
             if self.network.state(index).pid().is_none() {
-                let _ = snapshots::start_to_pause(&mut self.network, index);
+                let _ = restart::start_to_pause(&mut self.network, index);
             }
             let _ = self.network.signal(&[index], Signal::SIGSTOP);
         }

@@ -11,26 +11,21 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::{Tx, TxId};
 use synod_machine::wire;
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::submit::decode;
 use synod_node::api::types::{MempoolEntry, MempoolPage, hex};
-use synod_node::store::{Store, StoreError, StoreIdentity, wait_unlocked};
-use synod_peer::Record;
 use synod_text::counted;
 
-use crate::control::faults;
+use crate::control::handover::submit;
 use crate::error::LocalnetError;
-use crate::nodes::folder::Folder;
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
-use crate::pay::resubmit::submit;
-use crate::setup::create::STORE;
-use crate::setup::files;
+use crate::folder::files;
+use crate::folder::store_task::{StoreAnswer, StoreTask};
+use crate::network::Network;
+use crate::query::reach::{self, ReachablePeer};
+use crate::query::{side, stores};
 use crate::switch::plan::Plan;
-use crate::switch::stores::{self, StoreAnswer, StoreTask};
 
 /// What is left to do for pending transactions once the new era runs.
 pub(super) struct Pending {
@@ -114,21 +109,6 @@ impl Pending {
             "transactions that {name} had only in memory may have to be sent again: {error}"
         ));
     }
-}
-
-/// The transactions that a stopped node of this machine has acknowledged, in hexadecimal.
-pub(super) fn stored_transactions(
-    folder: &Folder,
-    index: usize,
-    owner: &StoreIdentity,
-) -> Result<Vec<String>, StoreError> {
-    let path = folder.data_path(index).join(STORE);
-    let records = wait_unlocked(|| Store::preview(&path, owner))?.hot_of_peer()?;
-    let texts = records.iter().filter_map(|(_, record)| match record {
-        Record::Replica(ReplicaRecord::Payment(tx)) => Some(hex::encode(&wire::encode(tx))),
-        _ => None,
-    });
-    Ok(texts.collect())
 }
 
 /// The file that keeps [`Pending::unstored`] for the next try, because a refused switch restarts
@@ -229,7 +209,7 @@ const OPEN_REQUESTS_MAX: usize = 16;
 fn find_heir(plan: &Plan, index: usize) -> Option<usize> {
     let is_linked = |other: &usize| {
         let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
-        faults::sides(&plan.new.nodes, &pair.into()).len() == 1
+        side::sides(&plan.new.nodes, &pair.into()).len() == 1
     };
     let side = plan.sides().into_iter().filter(|it| it.iter().any(is_linked)).max_by_key(Vec::len);
     let honest = side?.into_iter().filter(|it| plan.nodes[it].is_honest);

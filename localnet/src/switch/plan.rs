@@ -16,17 +16,17 @@ use synod_scenario::config::{
 };
 use synod_sim::model::Span;
 
-use crate::control::episode::now_unix_ms;
-use crate::description::{ChainDescription, Description, MINER_PREFIX, scenario_lottery};
-use crate::error::LocalnetError;
-use crate::machines::{self, check_engine_travels};
-use crate::nodes::network::{self, Network, reconfigure};
-use crate::setup::create::{check_route, founder};
-use crate::setup::settings::Consensus;
-use crate::setup::snapshots;
-use crate::switch::error::SwitchError;
-use crate::switch::request::{STAKES, SwitchRequest, ValidatorChange, invalid};
-use crate::switch::stores::{self, NodeState};
+use crate::description::settings::Consensus;
+use crate::description::{ChainDescription, Description, MINER_PREFIX, STAKES, scenario_lottery};
+use crate::error::{LocalnetError, SwitchError};
+use crate::folder::clock::now_unix_ms;
+use crate::folder::create::{check_route, founder};
+use crate::folder::{self, configs};
+use crate::network::Network;
+use crate::process::machines::check_engine_travels;
+use crate::query::machines;
+use crate::query::stores::{self, NodeState};
+use crate::switch::request::{SwitchRequest, ValidatorChange, invalid};
 use crate::switch::terminal::Stores;
 
 /// A request that has passed all checks for which no node must stop.
@@ -64,7 +64,7 @@ impl Plan {
         request: &SwitchRequest,
     ) -> Result<Self, LocalnetError> {
         machines::check_machines_answer(network)?;
-        network::check_configs(network, &base.nodes.indices())?;
+        configs::check_configs(network, &base.nodes.indices())?;
         let old = network.chain()?;
         let engine = request.engine(base.chain.consensus)?;
         if network.spans_machines() {
@@ -115,7 +115,7 @@ impl Plan {
         plan.set_adversaries(network, request)?;
         plan.set_minters()?;
         plan.new.check()?;
-        plan.configs = reconfigure::configs_after(network, &plan.new)?;
+        plan.configs = configs::configs_after(network, &plan.new)?;
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
@@ -300,7 +300,7 @@ fn context(
 ) -> Result<SwitchContext, LocalnetError> {
     let mut founders = Founders::simulated(&ChainConfig::default(), 0);
     for (index, node) in base.nodes.ever() {
-        snapshots::public_key(network, index)?;
+        folder::stores::public_key(network, index)?;
         founders.nodes.push(founder(node));
     }
     founders.stake_prefix = MINER_PREFIX;

@@ -10,12 +10,14 @@ use synod_scenario::config::{Coins, Switch};
 use synod_sim::model::Span;
 use synod_text::counted;
 
-use crate::control::faults::{self, selection};
-use crate::description::{Description, check_block_time, peer_name, scenario_lottery};
+use crate::description::selection::selection;
+use crate::description::settings::Consensus;
+use crate::description::{Description, STAKES, check_block_time, scenario_lottery};
 use crate::error::LocalnetError;
-use crate::membership::set;
-use crate::nodes::network::{Network, PeerState};
-use crate::setup::settings::Consensus;
+use crate::folder::node_list;
+use crate::network::Network;
+use crate::process::PeerState;
+use crate::query::liveness::{add_command, commands_to_go_on_with};
 use crate::switch::EraValidator;
 
 /// What changes with a new era. What it leaves out stays as it is.
@@ -106,7 +108,7 @@ impl SwitchRequest {
         let ValidatorChange::List(list) = &self.validators else { return None };
         self.params.get(STAKES)?;
         let listed =
-            list.split(',').filter_map(|name| faults::parse_peers(network, name).ok()).flatten();
+            list.split(',').filter_map(|name| node_list::parse_peers(network, name).ok()).flatten();
         let mut listed = Vec::from_iter(listed);
         if listed.is_sorted() {
             return None;
@@ -302,40 +304,9 @@ impl ValidatorChange {
                 ))),
             },
             Self::Add { nodes, .. } | Self::List(nodes) | Self::Remove(nodes) => {
-                set::full_nodes_in(network, nodes)
+                node_list::full_nodes_in(network, nodes)
             }
         }
-    }
-}
-
-/// The commands after which all validators are among the `usable` nodes, or are new. They make
-/// one switch, because a step on the way could lack a quorum or have too few validators.
-pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[usize]) -> String {
-    let nodes = network.nodes();
-    let min = network.description().chain.consensus.validators_min();
-    let (mut next, leaving): (Vec<_>, Vec<_>) =
-        network.validators().nodes().into_iter().partition(|index| usable.contains(index));
-    if next.len() >= min {
-        return format!("`synod validator remove {}`", nodes.list(&leaving));
-    }
-    let is_spare = |index: &usize| usable.contains(index) && !network.validators().contains(*index);
-    next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
-    let missing = min - next.len();
-    let present = next.iter().map(|index| nodes[*index].name.clone());
-    let names = Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
-    let switch = format!("`synod switch --validators {}`", names.join(","));
-    match add_command(missing) {
-        None => switch,
-        Some(add) => format!("{add} and then {switch}"),
-    }
-}
-
-/// The command that adds so many nodes; `None` for none.
-fn add_command(missing: usize) -> Option<String> {
-    match missing {
-        0 => None,
-        1 => Some("`synod node add`".to_owned()),
-        _ => Some(format!("`synod node add --count {missing}`")),
     }
 }
 
@@ -354,9 +325,6 @@ pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
 fn weighs_stakes(genesis: &VersionedGenesis) -> bool {
     EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes)
 }
-
-/// The parameter with the weights of the validators' votes.
-pub(crate) const STAKES: &str = "stakes";
 
 pub(super) fn invalid(message: impl Into<String>) -> LocalnetError {
     LocalnetError::InvalidRequest { message: message.into() }

@@ -9,13 +9,12 @@ use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
-use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::quorum;
-use crate::switch::error::SwitchError;
+use crate::error::{LocalnetError, SwitchError};
+use crate::folder::store_task::{StoreAnswer, StoreTask};
+use crate::network::Network;
+use crate::query::{quorum, stores};
 use crate::switch::future::Objection;
 use crate::switch::plan::Plan;
-use crate::switch::stores::{self, StoreAnswer, StoreTask};
 
 /// The stores of all nodes.
 #[derive(Default)]

@@ -6,8 +6,9 @@ use synod_consensus::eras::Terminal;
 use synod_ledger::{BlockId, Height, TxId};
 
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::switch::stores::{self, StoreAnswer, StoreTask};
+use crate::folder::store_task::{StoreAnswer, StoreTask};
+use crate::network::Network;
+use crate::query::stores;
 use crate::switch::terminal::Stores;
 
 /// The transactions of the dropped blocks that are in no block which stays.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use synod_localnet::setup::create::run_file;
+use synod_localnet::folder::create::run_file;
 
 use super::{confirm, switch};
 use crate::outside::{NetDir, get, text};

@@ -7,7 +7,7 @@ use std::net::TcpListener;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::json;
-use synod_localnet::setup::ports;
+use synod_localnet::folder::ports;
 
 use super::{api, assert_whole, names, node, pay_through, spawn, wait_confirmed};
 use crate::crash::crash_at;

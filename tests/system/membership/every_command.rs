@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
-use synod_localnet::attack;
+use synod_localnet::folder::names;
 
 use crate::outside::{NetDir, list, text};
 use crate::support::{Running, program, wait};
@@ -222,7 +222,7 @@ fn a_node_without_a_stake_leaves_blocks_on_demand_to_the_next() {
 fn attacks_on_work_find_their_nodes() {
     let net = changed_network();
     walk(&net, ATTACKS);
-    let journal = fs::read_to_string(attack::journal_path(&net.path));
+    let journal = fs::read_to_string(names::attack_log_path(&net.path));
     let journal = journal.expect("a double spend leaves its journal");
     let step: Value = serde_json::from_str(journal.lines().next().expect("a step")).expect("JSON");
     assert_eq!(step["merchant"], json!(4), "the page knows peer5 by this index");

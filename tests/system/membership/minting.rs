@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
-use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
+use synod_localnet::network::Network;
 
 use super::{api, spawn};
 use crate::outside::{NetDir, get, list, text};

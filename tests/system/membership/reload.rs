@@ -3,7 +3,8 @@
 use std::fs;
 
 use nix::sys::signal::Signal;
-use synod_localnet::nodes::network::{self, PeerState};
+use synod_localnet::control::reload;
+use synod_localnet::process::PeerState;
 use synod_node::api::client::ClientError;
 use synod_node::api::types::Reloaded;
 
@@ -33,7 +34,7 @@ async fn a_node_applies_what_it_can_and_nothing_of_damaged_files() {
     wait("hashes", async || net.status(0).await.hashes_total > 0).await;
 
     edit(&net, 0, "hash_rate = 500", "hash_rate = 0");
-    assert_eq!(network::reload_nodes(&net.network).await, []);
+    assert_eq!(reload::reload_nodes(&net.network).await, []);
     assert_eq!(role().await, "follower");
 }
 
@@ -46,7 +47,7 @@ async fn a_paused_node_reloads_when_it_is_resumed_and_one_that_refuses_is_named(
     wait("the pause", async || matches!(net.network.state(0), PeerState::Paused { .. })).await;
     edit(&net, 0, "hash_rate = 0", "hash_rate = 500");
     edit(&net, 1, "faults = false", "faults = true");
-    let stale = network::reload_nodes(&net.network).await;
+    let stale = reload::reload_nodes(&net.network).await;
     assert_eq!(stale.iter().map(|node| node.index).collect::<Vec<_>>(), [1]);
     assert_eq!(refusal(net.client(1).reload().await), (403, "reload_forbidden".into()));
     net.network.signal(&[0], Signal::SIGCONT).expect("the node is paused");
@@ -62,7 +63,7 @@ async fn a_node_gets_room_for_more_connections() {
     let api = net.api_address(0);
     wait("a refusal", async || metric(&api, "synod", "connections_max").await > 0.0).await;
     edit(&net, 0, "connections_max = 1", "connections_max = 64");
-    assert_eq!(network::reload_nodes(&net.network).await, []);
+    assert_eq!(reload::reload_nodes(&net.network).await, []);
     wait("both connections", async || net.status(0).await.peers == 2).await;
 }
 

@@ -6,7 +6,7 @@ use std::process::Command;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
-use synod_localnet::nodes::process::find_peers;
+use synod_localnet::process::system::find_peers;
 use tempfile::NamedTempFile;
 
 use super::{api, node};

@@ -12,7 +12,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 use serde_json::Value;
-use synod_localnet::nodes::process::ResourceUsage;
+use synod_localnet::process::system::ResourceUsage;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 
 use crate::support::{Net, Running, is_listening, processes, program, wait};

@@ -11,8 +11,8 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
 use synod_experiment::protocols;
-use synod_localnet::control::episode;
-use synod_localnet::setup::behaviours;
+use synod_localnet::description::behaviours;
+use synod_localnet::export;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};
@@ -68,7 +68,7 @@ impl RealNetwork {
         let action = actions_text(&command.actions(Span::from_millis(time_ms as u64)));
         let note = || {
             // A button must not wait for nodes, which it may just have paused.
-            let scenario = episode::export_from_files(&self.network()).ok().map(|it| it.to_toml());
+            let scenario = export::from_files(&self.network()).ok().map(|it| it.to_toml());
             let (text, line, action) = (text.clone(), line.clone(), action.clone());
             Note::Command { text, line, action, scenario }
         };
@@ -93,7 +93,7 @@ impl RealNetwork {
 
     /// What `synod scenario export` writes.
     pub(crate) async fn scenario(&self) -> Result<String, String> {
-        episode::export(&self.network())
+        export::run(&self.network())
             .await
             .map(|export| export.to_toml())
             .map_err(|error| error.to_string())

@@ -8,9 +8,11 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use synod_collections::SharedSort;
-use synod_localnet::attack::{AttackStep, journal_path, running_attacker};
-use synod_localnet::machines;
-use synod_localnet::nodes::network::{self, PeerState};
+use synod_localnet::attack::{AttackStep, running_attacker};
+use synod_localnet::folder::names::attack_log_path;
+use synod_localnet::network;
+use synod_localnet::process::PeerState;
+use synod_localnet::query::machines;
 use synod_localnet::search::overlays::table_entries;
 use synod_node::api::client::Client;
 use synod_node::api::types::OverlaysInfo;
@@ -112,7 +114,7 @@ impl RealNetwork {
     /// Writes observations in the order of their times, and the steps of attacks.
     async fn merge(&self, inbox: &Inbox) {
         let mut blocks: HashSet<ShortId> = HashSet::new();
-        let journal = journal_path(self.network().dir());
+        let journal = attack_log_path(self.network().dir());
         let read_journal = || std::fs::read_to_string(&journal).unwrap_or_default();
         let mut told = read_journal();
         let mut delay_ms = *MERGE_DELAY_MS.start();

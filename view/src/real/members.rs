@@ -9,7 +9,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
 use synod_node::api::client::Client;
 use synod_node::config::load_genesis;
 

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use synod_localnet::attack;
-use synod_localnet::attack::{FloodAnswers, FloodKind, FloodParams, FloodReport};
+use synod_localnet::attack::{self, FloodAnswers, FloodKind, FloodParams, FloodReport};
 
 use super::{PageArg, RolesArgs, exit, marked};
 use crate::cli::choices;

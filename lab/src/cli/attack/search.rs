@@ -14,7 +14,7 @@ use synod_attack_search::{Findings, Goal, Progress, Search, SearchError};
 use synod_experiment::protocols::{self, ProtocolError};
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_localnet::LocalnetError;
-use synod_localnet::setup::settings::Consensus;
+use synod_localnet::description::settings::Consensus;
 use synod_scenario::ScenarioPlan;
 
 use self::saving::Destination;

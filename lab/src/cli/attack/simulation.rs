@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
-use synod_localnet::setup::files;
+use synod_localnet::folder::files;
 use synod_plots::Plot;
 use synod_scenario::Watch;
 use synod_scenario::attack::script::Strategy;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::SharedSort;
 use synod_ledger::BlockId;
-use synod_localnet::inspect::block_tree::{BlockTree, TreeBlock};
+use synod_localnet::query::block_tree::{BlockTree, TreeBlock};
 use synod_node::api::types::{EraInfo, NodeStatus, TreeNode};
 
 use super::era_mark;

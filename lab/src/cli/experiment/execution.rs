@@ -27,8 +27,8 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
 use crate::shell::{Shell, path_text, write_remark};
-use synod_localnet::machines::{Host, Placement};
 use synod_localnet::measure::RealPeers;
+use synod_localnet::process::machines::{Host, Placement};
 use synod_scenario::real;
 
 /// How the runs are executed.

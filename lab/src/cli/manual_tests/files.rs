@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use synod_experiment::{Experiment, grid};
-use synod_localnet::setup::settings::Settings;
+use synod_localnet::description::settings::Settings;
 use synod_node::config::{Config, parse_genesis};
 use synod_scenario::Scenario;
 use toml::{Table, Value};

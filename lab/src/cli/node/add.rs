@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use synod_localnet::inspect::status;
+use synod_localnet::description::settings::NODES_MAX;
 use synod_localnet::membership::add::{self, CatchUp, NewNodes};
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
+use synod_localnet::query::status;
 use synod_localnet::search::census::{self, MovedRecords};
 use synod_localnet::search::overlays;
-use synod_localnet::setup::settings::NODES_MAX;
 use synod_node::config::parse_hash_rate;
 use synod_text::list;
 

@@ -4,8 +4,8 @@ use synod_consensus::Chain;
 use synod_consensus::engine::Makers;
 use synod_ledger::VersionedGenesis;
 use synod_localnet::LocalnetError;
-use synod_localnet::setup::join::NewMining;
-use synod_localnet::setup::miner::Miner;
+use synod_localnet::control::miner::Miner;
+use synod_localnet::join::NewMining;
 
 use crate::cli::context::Context;
 use crate::error::CommandError;

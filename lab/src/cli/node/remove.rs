@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use synod_localnet::membership::remove::{self, IdleStake, Removal, RemoveRequest};
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
 use synod_localnet::search::{census, overlays};
 use synod_text::{counted, escape, percent};
 

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use synod_consensus::engine::Makers;
-use synod_localnet::nodes::network::Network;
+use synod_localnet::network::Network;
 use synod_localnet::search::census::MovedRecords;
 use synod_node::config::format_hash_rate;
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_localnet::nodes::process;
+use synod_localnet::join::{CONTACT_TIME, wait_for_contact};
+use synod_localnet::process::system;
 use synod_localnet::scenario::emulation;
-use synod_localnet::setup::join::{CONTACT_TIME, wait_for_contact};
 use synod_node::api::client::Client;
 use synod_node::config::{Config, RunFile};
 use synod_node::net::Multiaddr;
@@ -33,9 +33,9 @@ pub(in crate::cli) fn serve(
     origin: Origin,
 ) -> Result<(), CommandError> {
     if let Some(supervisor) = attached {
-        process::end_with(supervisor).map_err(StartError::System)?;
+        system::end_with(supervisor).map_err(StartError::System)?;
     }
-    process::raise_open_files();
+    system::raise_open_files();
     synod_subprocess::set_mode(synod_subprocess::Mode::Node);
     let files = read_files(config, light)?;
     let names = log::start(context.shell.color, files.emulation.names.clone());

@@ -5,9 +5,9 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use serde::Serialize;
 use synod_localnet::LocalnetError;
+use synod_localnet::control::miner::Miner;
 use synod_localnet::membership::set::{self, NodeChange};
-use synod_localnet::nodes::network::Network;
-use synod_localnet::setup::miner::Miner;
+use synod_localnet::network::Network;
 use synod_node::config::{load_genesis, parse_hash_rate};
 
 use super::report::{NodeReport, names};

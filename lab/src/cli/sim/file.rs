@@ -9,7 +9,7 @@ use clap::Args;
 use synod_collections::SharedSort;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols;
-use synod_localnet::scenario::RealScenario;
+use synod_localnet::folder::scenario::RealScenario;
 use synod_machine::text;
 use synod_scenario::config::PlanDraft;
 use synod_scenario::overlay::Overlay;

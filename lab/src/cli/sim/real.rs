@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
-use synod_localnet::machines::Placement;
+use synod_localnet::description::settings::Gossip;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
-use synod_localnet::setup::settings::Gossip;
+use synod_localnet::process::machines::Placement;
 use synod_scenario::metrics::ChainMetric;
 use synod_text::escape;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_experiment::timeline::Timeline;
-use synod_localnet::setup::settings::Gossip;
+use synod_localnet::description::settings::Gossip;
 use synod_scenario::checked_run::{
     CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
 };

@@ -1,6 +1,6 @@
 //! Formats the results of the searches of scenarios.
 
-use synod_localnet::measure::MeasuredSearches;
+use synod_localnet::scenario::search_meter::MeasuredSearches;
 use synod_scenario::overlay::censorship::CensorshipResults;
 use synod_scenario::overlay::{Overlay, SearchResults};
 

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 use synod_ledger::{Address, TxId};
-use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::query::reach::ReachablePeer;
 use synod_node::api::types::{ConflictInfo, ConflictedQuery};
 use synod_text::counted;
 

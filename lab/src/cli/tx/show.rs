@@ -8,9 +8,9 @@ use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
 use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Address, TxId};
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::inspect::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
-use synod_localnet::nodes::reach::ReachablePeer;
+use synod_localnet::query::fork::Fork;
+use synod_localnet::query::reach::ReachablePeer;
+use synod_localnet::query::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
 use synod_node::api::types::{
     AbandonedBlock, EraInfo, IdBeginning, TransactionInfo, TransactionStatus,
 };

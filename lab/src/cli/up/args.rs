@@ -8,9 +8,8 @@ use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
+use synod_localnet::description::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_localnet::description::{Description, Nodes};
-use synod_localnet::setup::settings::Gossip;
-use synod_localnet::setup::settings::{Consensus, NODES_MAX, Settings, Transport};
 use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
 
 use super::overlay_param::{self, OverlayParam};

@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use synod_localnet::LocalnetError;
-use synod_localnet::machines::{Deadline, Placement};
-use synod_localnet::nodes::lifecycle::{self, StartProgress};
-use synod_localnet::nodes::network::Network;
-use synod_localnet::nodes::{self, connectivity};
-use synod_localnet::scenario::{self, RealScenario, first_peers};
+use synod_localnet::control::deploy;
+use synod_localnet::control::up::{self, StartProgress};
+use synod_localnet::folder::scenario::RealScenario;
+use synod_localnet::network::Network;
+use synod_localnet::process::machines::{Deadline, Placement};
+use synod_localnet::query::{connectivity, election};
+use synod_localnet::scenario::{self, first_peers};
 use synod_localnet::search::overlays;
 
 use super::UpArgs;
@@ -36,30 +38,26 @@ pub(super) async fn start(
     }
     let bar = context.shell.spinner("starting");
     let deadline = Deadline::new(args.timeout, stop_flag());
-    let uncollected = synod_localnet::machines::place(
-        network,
-        placement,
-        &args.machines.abandon,
-        &deadline,
-        &|text| bar.set_message(text),
-    )?;
+    let uncollected =
+        deploy::place(network, placement, &args.machines.abandon, &deadline, &|text| {
+            bar.set_message(text)
+        })?;
     bar.suspend(|| machines::warn_of(&uncollected));
     let total = network.nodes().count();
     let show = |progress| bar.set_message(progress_text(progress, total));
     let peers = real_scenario.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
-    let peers = synod_localnet::machines::without(network, &peers, &uncollected);
-    let damage =
-        match lifecycle::start_peers(network, &peers, !args.detach, args.timeout, show).await {
-            Ok(()) => None,
-            Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
-            Err(error) => return Err(error),
-        };
+    let peers = deploy::without(network, &peers, &uncollected);
+    let damage = match up::start_peers(network, &peers, !args.detach, args.timeout, show).await {
+        Ok(()) => None,
+        Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
+        Err(error) => return Err(error),
+    };
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
         wait_usable(network, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
-    synod_localnet::machines::note_placement(network, placement)?;
+    deploy::note_placement(network, placement)?;
     if args.detach {
         network.detach()?;
     }
@@ -92,7 +90,7 @@ pub(in crate::cli) async fn wait_usable(network: &Network, limit: Duration, bar:
 
 /// Waits until validators that have just started have a leader, or warns that they have none.
 pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) {
-    if let Err(error) = nodes::wait_for_leader(network, limit).await {
+    if let Err(error) = election::wait_for_leader(network, limit).await {
         write_remark("warning", &format!("{error}; transactions stay pending until there is one"));
     }
 }

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use synod_ledger::{BlockId, Height};
-use synod_localnet::inspect::status::{NetworkStatus, SafetyViolation};
-use synod_localnet::inspect::{stakes, waiting};
-use synod_localnet::nodes::network::{self, Network};
-use synod_localnet::setup::lock::NetworkLock;
+use synod_localnet::folder::lock::NetworkLock;
+use synod_localnet::network::Network;
+use synod_localnet::query::status::{NetworkStatus, SafetyViolation};
+use synod_localnet::query::{processes, stakes, waiting};
 use synod_text::escape;
 
 use crate::cli::context::Context;
@@ -47,7 +47,7 @@ pub(super) async fn watch_status(
         let is_cut_off = network.hold_machines();
         let is_running = is_cut_off
             || now.peers.iter().any(|peer| peer.pid.is_some())
-            || network::awaits_restart(network);
+            || processes::awaits_restart(network);
         if !is_running && !was_running {
             shell.print_text("All nodes have stopped.");
             return None;

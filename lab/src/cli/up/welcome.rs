@@ -2,8 +2,9 @@
 
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
-use synod_localnet::inspect::fork::Fork;
-use synod_localnet::nodes::network::{Network, reconfigure};
+use synod_localnet::folder::configs;
+use synod_localnet::network::Network;
+use synod_localnet::query::fork::Fork;
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::format_hash_rate;
 use synod_text::{counted, escape};
@@ -121,10 +122,8 @@ fn describe_stakes(network: &Network) -> &'static str {
 
 /// A scenario or an edited `node.toml` can give each node a hash rate of its own.
 fn describe_miners(network: &Network) -> String {
-    let full = reconfigure::configs(network)
-        .unwrap_or_default()
-        .into_values()
-        .filter(|config| !config.light);
+    let full =
+        configs::configs(network).unwrap_or_default().into_values().filter(|config| !config.light);
     let rates = Vec::from_iter(full.map(|it| it.mining.map_or(0, |mining| mining.hash_rate)));
     let [min, max] = [rates.iter().min(), rates.iter().max()]
         .map(|rate| format_hash_rate(rate.copied().unwrap_or_default()));

@@ -7,9 +7,10 @@ use synod_node::api::types::AddressQuery;
 
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;
+use crate::folder::reservations::{Reservations, Reserved, outpoint};
 use crate::load::is_usable;
-use crate::pay::reservations::{Reservations, Reserved};
-use crate::pay::spending::{COINS_MAX, outpoint, take_until, to_coin};
+use crate::pay::spending::{take_until, to_coin};
+use crate::query::utxos::COINS_MAX;
 
 /// The amount that the merchant is paid in an attack.
 pub(crate) const PRICE: Amount = Amount(Amount::COIN);

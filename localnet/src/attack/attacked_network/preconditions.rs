@@ -9,7 +9,7 @@ use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;
-use crate::setup::create::ip_of;
+use crate::folder::create::ip_of;
 
 /// The time limit for peers to notice that a node has ended.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -12,12 +12,13 @@ use synod_node::net::Identity;
 
 use super::placement::Member;
 use crate::attack::attacker_node::NodeFolder;
-use crate::description::Description;
+use crate::description::{DATA, Description, LOOPBACK, listen_addresses};
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::nodes::standalone::StandaloneNode;
-use crate::setup::create::{CONFIG, DATA, IDENTITY_FILE, LOOPBACK, listen_addresses, save_config};
-use crate::setup::files;
+use crate::folder::configs::save_config;
+use crate::folder::files;
+use crate::folder::names::{CONFIG, IDENTITY_FILE};
+use crate::network::Network;
+use crate::process::standalone::StandaloneNode;
 
 /// A node's secret key, and the id that it has in the overlays.
 #[derive(Clone, Copy)]

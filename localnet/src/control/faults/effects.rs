@@ -7,12 +7,13 @@ use synod_node::api::types::{ClockError, Faults, Shape};
 use synod_scenario::config::{Action, Direction, PeerSelection};
 use synod_sim::model::{Rate, Span};
 
-use super::indices_in;
-use crate::control::episode::now_unix_ms;
+use super::processes;
 use crate::description::Description;
+use crate::description::selection::indices_in;
+use crate::description::settings::Gossip;
 use crate::error::LocalnetError;
-use crate::nodes::network::Network;
-use crate::setup::settings::Gossip;
+use crate::folder::clock::now_unix_ms;
+use crate::network::Network;
 
 /// Executes an action on the nodes of this machine.
 pub(crate) async fn apply(network: &mut Network, action: &Action) -> Result<(), LocalnetError> {
@@ -25,17 +26,17 @@ pub(crate) async fn apply(network: &mut Network, action: &Action) -> Result<(), 
         Action::Heal { .. } => {
             super::change_faults(network, action).await?;
             let all = network.own(&network.indices());
-            super::resume(network, &all).await?;
-            super::start_stopped(network, &all).await?;
+            processes::resume(network, &all).await?;
+            processes::start_stopped(network, &all).await?;
         }
-        Action::Pause { .. } => super::pause(network, &indices).await?,
-        Action::Resume { .. } => super::resume(network, &indices).await?,
-        Action::Start { .. } => super::start_stopped(network, &indices).await?,
+        Action::Pause { .. } => processes::pause(network, &indices).await?,
+        Action::Resume { .. } => processes::resume(network, &indices).await?,
+        Action::Start { .. } => processes::start_stopped(network, &indices).await?,
         Action::Switch(_) => {
             let message = "a switch changes the whole network; use `synod switch`".to_owned();
             return Err(LocalnetError::InvalidRequest { message });
         }
-        Action::Wipe { .. } => super::wipe(network, &indices).await?,
+        Action::Wipe { .. } => processes::wipe(network, &indices).await?,
         Action::Bandwidth { .. }
         | Action::Clock { .. }
         | Action::Cut { .. }

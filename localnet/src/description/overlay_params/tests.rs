@@ -1,9 +1,9 @@
 use synod_node::config::{Config, DhtKind, SearchKind};
 
 use super::*;
-use crate::nodes::network::Network;
-use crate::scenario::RealScenario;
-use crate::setup::settings::Settings;
+use crate::description::settings::Settings;
+use crate::folder::scenario::RealScenario;
+use crate::network::Network;
 
 fn settings(params: &Value) -> Settings {
     let dht = vec![DhtKind::Chord, DhtKind::KademliaLab];

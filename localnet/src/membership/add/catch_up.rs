@@ -8,9 +8,9 @@ use synod_node::api::types::Status;
 
 use super::Addition;
 use crate::error::LocalnetError;
-use crate::nodes::connectivity::POLL_PER_PEER;
-use crate::nodes::network::{Network, POLL, inspect};
-use crate::nodes::reach;
+use crate::network::Network;
+use crate::poll::{POLL, POLL_PER_PEER};
+use crate::query::{processes, reach};
 
 /// How far new nodes have caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub async fn wait_caught_up(
         let Some(late) = late.map(|position| indices[position]) else { return Ok(heights) };
         // Another change may be restarting the node.
         if network.has_ended(late) && !network.is_changing() {
-            return Err(inspect::stopped_error(network, late));
+            return Err(processes::stopped_error(network, late));
         }
         let fetched = statuses.iter().flatten().flat_map(|it| [it.syncing, it.height]);
         let fetched: u64 = fetched.map(|height| height.min(goal.height).0).sum();
@@ -63,7 +63,7 @@ pub async fn wait_caught_up(
             return Err(LocalnetError::TimedOut {
                 what,
                 limit,
-                log: inspect::log_tail(network, late),
+                log: processes::log_tail(network, late),
             });
         }
         tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;

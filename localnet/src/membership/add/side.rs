@@ -18,12 +18,15 @@ use synod_scenario::config::Action;
 use synod_sim::model::Span;
 
 use super::{Goal, NewNodes};
-use crate::control::faults::{self, selection};
+use crate::control::faults;
+use crate::description::selection::selection;
 use crate::error::LocalnetError;
-use crate::nodes::connectivity::CONNECTIONS_MIN;
-use crate::nodes::network::{Network, PeerState, reconfigure};
-use crate::nodes::reach::{self, ReachablePeer};
-use crate::nodes::witness;
+use crate::folder::{self, configs};
+use crate::network::Network;
+use crate::process::PeerState;
+use crate::query::connectivity::CONNECTIONS_MIN;
+use crate::query::reach::{self, ReachablePeer};
+use crate::query::witness;
 
 /// Where new nodes join.
 pub(super) struct JoinedSide {
@@ -63,9 +66,7 @@ pub(super) async fn choose_side(
     let mut side = JoinedSide { beside, members, contacts: vec![beside], goal: None, faults };
     if is_running {
         find_contacts(network, &mut side, request.light).await?;
-    } else if !request.light
-        && reconfigure::configs(network)?.values().all(|it| it.prune || it.light)
-    {
+    } else if !request.light && configs::configs(network)?.values().all(|it| it.prune || it.light) {
         let message = "all nodes prune their blocks, and only a running node can tell whether \
                            it still has them all; run `synod up` first";
         return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
@@ -133,7 +134,7 @@ async fn last_faults(network: &Network, index: usize) -> Faults {
         return faults;
     }
     // A node whose file is damaged starts without faults.
-    faults::read(&network.faults_path(index)).unwrap_or_default()
+    folder::fault_files::read(&network.faults_path(index)).unwrap_or_default()
 }
 
 /// Sets the contacts and the goal. A light client needs only headers, which nobody prunes.

@@ -6,11 +6,13 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
 
-use crate::control::faults;
+use crate::control::{faults, reconfigure, restart};
 use crate::error::LocalnetError;
-use crate::nodes::network::{self, Network, POLL, PeerState, STOP_GRACE, reconfigure};
-use crate::setup::create;
-use crate::setup::lock::NetworkLock;
+use crate::folder::lock::NetworkLock;
+use crate::folder::{configs, create};
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::{PeerState, STOP_GRACE};
 
 /// A network whose nodes return to their earlier states when this is dropped.
 pub(super) struct Awake<'a> {
@@ -51,15 +53,15 @@ impl<'a> Awake<'a> {
         if let Some(lock) = &mut self.lock {
             lock.note_start(false).map_err(|error| LocalnetError::io(self.network.dir(), error))?;
         }
-        reconfigure::follow_ports(&self.network)?;
-        reconfigure::wait_for_ports(&self.network, &self.network.indices()).await;
+        configs::follow_ports(&self.network)?;
+        configs::wait_for_ports(&self.network, &self.network.indices()).await;
         reconfigure::replace_used_ports(&mut self.network)?;
         for &index in indices {
             self.start(index).await?;
         }
         for &index in indices {
             // The handover refuses if it needs a node that has failed.
-            let _ = network::wait_ready(&mut self.network, &[index], limit, |_| {}).await;
+            let _ = restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await;
         }
         Ok(())
     }
@@ -78,12 +80,12 @@ impl<'a> Awake<'a> {
             }
             PeerState::Ready(_) | PeerState::Starting { .. } => {}
             PeerState::Stopped => {
-                network::check_files(&self.network, &[index])?;
-                reconfigure::wait_for_ports(&self.network, &[index]).await;
+                configs::check_files(&self.network, &[index])?;
+                configs::wait_for_ports(&self.network, &[index]).await;
                 self.start(index).await?;
             }
         }
-        network::wait_ready(&mut self.network, &[index], limit, |_| {}).await
+        restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await
     }
 
     /// Pauses and stops the nodes again. Errors are ignored, because a started node also ends with

@@ -6,13 +6,12 @@ use synod_ledger::Amount;
 use synod_node::api::types::AddressQuery;
 
 use super::Plan;
-use super::refusal::Refusal;
-use crate::control::faults::groups;
 use crate::description::Description;
-use crate::error::LocalnetError;
-use crate::liveness::{self, Stall};
-use crate::nodes::network::Network;
-use crate::nodes::witness;
+use crate::error::{LocalnetError, Refusal};
+use crate::network::Network;
+use crate::query::liveness::{self, Stall};
+use crate::query::side::groups;
+use crate::query::witness;
 use crate::switch;
 
 /// A stake that stays locked, and loses the node that mints with it.
@@ -33,7 +32,7 @@ pub(super) fn check_validators(network: &Network, plan: &Plan) -> Result<(), Loc
     for &index in &plan.leaving {
         rest.nodes.remove(index);
     }
-    match switch::check_switch(network, rest, &request) {
+    match switch::check(network, rest, &request) {
         Err(LocalnetError::InvalidRequest { message }) => {
             let node = network.nodes()[plan.validators(network)[0]].name.clone();
             Err(Refusal::Validator { node, reason: message }.into())

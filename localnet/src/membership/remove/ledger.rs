@@ -16,14 +16,13 @@ use synod_node::api::submit::decode;
 use synod_node::api::types::{BlockRef, DrainQuery};
 use synod_node::config::Config;
 
-use super::refusal::Refusal;
 use super::{Plan, RemovedNode};
-use crate::error::LocalnetError;
-use crate::nodes::connectivity::POLL_PER_PEER;
-use crate::nodes::network::Network;
-use crate::nodes::reach::{self, ReachablePeer};
-use crate::nodes::witness::{self, connected_groups};
-use crate::pay::resubmit::{branch_payments, submit};
+use crate::control::handover::{branch_payments, submit};
+use crate::error::{LocalnetError, Refusal};
+use crate::network::Network;
+use crate::poll::POLL_PER_PEER;
+use crate::query::reach::{self, ReachablePeer};
+use crate::query::witness::{self, connected_groups};
 
 /// Tries until the time limit, or until it is clear that waiting does not help.
 pub(super) async fn hand_on(

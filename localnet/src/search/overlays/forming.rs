@@ -11,9 +11,9 @@ use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use super::records::{Scope, wait_found};
 use super::{members, pause, table_entries};
-use crate::control::faults;
-use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::network::Network;
+use crate::query::reach::ReachablePeer;
+use crate::query::side;
 use crate::search::content::search_modes;
 
 /// Waits until the nodes that run have formed their overlays and published their records, on
@@ -199,7 +199,7 @@ fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
             links.extend([(index, other), (other, index)]);
         }
     }
-    faults::groups(0..routers.len(), |one, other| links.contains(&(one, other))).len() <= 1
+    side::groups(0..routers.len(), |one, other| links.contains(&(one, other))).len() <= 1
 }
 
 #[cfg(test)]

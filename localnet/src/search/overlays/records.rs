@@ -12,7 +12,7 @@ use synod_node::api::client::ClientError;
 use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
 
 use super::{POLL, is_saboteur, members};
-use crate::nodes::reach::ReachablePeer;
+use crate::query::reach::ReachablePeer;
 use crate::search::content::{GATEWAY_TIMEOUT, Holdings, search_modes};
 
 /// What is searched for.

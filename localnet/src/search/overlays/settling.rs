@@ -10,8 +10,8 @@ use synod_node::api::types::{FindMode, OverlaysInfo};
 use super::forming::{Awaited, wait_tables};
 use super::records::{Scope, wait_found};
 use super::{members, pause};
-use crate::nodes::network::Network;
-use crate::nodes::reach::ReachablePeer;
+use crate::network::Network;
+use crate::query::reach::ReachablePeer;
 
 /// Waits until the overlays have formed again after nodes were added or removed, and searches
 /// find the shared items, on each side of a partition. Gives up after `limit`.

@@ -6,8 +6,8 @@ use synod_dht::Id;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
 use synod_peer::observation::{ShortId, short_id};
 
-use crate::machines;
-use crate::nodes::network::Network;
+use crate::network::Network;
+use crate::query::machines;
 use crate::search::overlays::table_entries;
 
 /// The nodes just before a search.

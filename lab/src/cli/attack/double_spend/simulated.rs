@@ -5,7 +5,7 @@ use synod_consensus::engine::{self, About, Makers};
 use synod_localnet::LocalnetError;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::description::peer_name;
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 use synod_scenario::Watch;
 use synod_scenario::attack::Axis;
 use synod_scenario::attack::script::{Strategy, Target, simulated};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use synod_consensus::engine;
-use synod_localnet::setup::behaviours;
+use synod_localnet::description::behaviours;
 
 use super::schema::words;
 use super::text::{Markdown, code_list};

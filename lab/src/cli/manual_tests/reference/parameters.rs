@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::Value;
 use synod_consensus::engine::{self, EngineType};
 use synod_ledger::{EngineFields, Lottery};
-use synod_localnet::setup::settings::{Consensus, Settings};
+use synod_localnet::description::settings::{Consensus, Settings};
 
 use super::root;
 use super::text::{Markdown, escape};

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use synod_localnet::LocalnetError;
-use synod_localnet::nodes::lifecycle;
-use synod_localnet::scenario::emulation;
-use synod_localnet::scenario::{RealScenario, first_peers};
+use synod_localnet::control::up;
+use synod_localnet::folder::scenario::RealScenario;
+use synod_localnet::scenario::{emulation, first_peers};
 use synod_machine::PeerId;
 use synod_scenario::config::Founders;
 use synod_scenario::overlay::SearchLog;
@@ -56,8 +56,7 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
     };
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dir = folder.path().join("net");
-    let prepared =
-        lifecycle::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &real_scenario);
+    let prepared = up::prepare_scenario(&dir, "-".as_ref(), &Default::default(), &real_scenario);
     let network = prepared.unwrap_or_else(|it| panic!("{it}: {}", scenario.to_toml())).network;
     let genesis = scenario.chain.genesis(scenario.peers, &Founders::simulated(&scenario.chain, 0));
     let mut text = format!("{:?}", (real_scenario.description(), genesis));

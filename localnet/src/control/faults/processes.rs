@@ -1,0 +1,71 @@
+//! The faults that hit a node's process: pausing, resuming, starting and wiping it.
+
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use synod_node::api::HISTORY_FILE;
+use synod_node::damage_report;
+use synod_node::store::log_paths;
+
+use super::send_faults;
+use crate::error::LocalnetError;
+use crate::folder::configs;
+use crate::folder::names::STORE;
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::PeerState;
+
+/// Suspends the processes of those of these nodes that run.
+pub(crate) async fn pause(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    network.signal(indices, Signal::SIGSTOP)?;
+    wait_paused(network, indices).await
+}
+
+/// Waits until the system has suspended the processes that were sent SIGSTOP.
+pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let deadline = Instant::now() + SUSPEND_TIME_MAX;
+    while indices.iter().any(|index| network.state(*index).is_active()) {
+        if Instant::now() > deadline {
+            let what = "suspending the nodes".to_owned();
+            let limit = SUSPEND_TIME_MAX;
+            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+        }
+        tokio::time::sleep(POLL / 10).await;
+    }
+    Ok(())
+}
+
+/// Lets paused nodes go on, with the faults that they have got meanwhile.
+pub(crate) async fn resume(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    let mut paused = indices.to_vec();
+    paused.retain(|index| matches!(network.state(*index), PeerState::Paused { .. }));
+    network.signal(&paused, Signal::SIGCONT)?;
+    send_faults(network, &paused).await
+}
+
+pub(super) async fn start_stopped(
+    network: &mut Network,
+    indices: &[usize],
+) -> Result<(), LocalnetError> {
+    let mut stopped = indices.to_vec();
+    stopped.retain(|index| network.state(*index) == PeerState::Stopped);
+    configs::wait_for_ports(network, &stopped).await;
+    stopped.iter().try_for_each(|index| network.start(*index, network.is_attached()))
+}
+
+/// The nodes keep their keys, by which they know that they have lost their stores.
+pub(super) async fn wipe(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
+    network.kill_all(indices).await?;
+    let files_of = |index: &usize| {
+        let [store, history] = [STORE, HISTORY_FILE].map(|it| network.data_path(*index).join(it));
+        let logs = log_paths(&store);
+        let report = network.data_path(*index).join(damage_report::FILE);
+        [store, history, report].into_iter().chain(logs)
+    };
+    indices.iter().flat_map(files_of).try_for_each(|path| {
+        synod_files::remove_file(&path).map_err(|error| LocalnetError::io(&path, error))
+    })
+}
+
+/// How long the system may take to suspend a process.
+const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);

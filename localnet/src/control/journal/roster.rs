@@ -1,0 +1,60 @@
+//! The nodes that a network has at a moment of its episode.
+//!
+//! The episode notes whole rosters, not what a command has changed. So a change that is killed and
+//! completed by another command is noted once.
+
+use serde::{Deserialize, Serialize};
+use synod_ledger::Address;
+
+use crate::description::{Description, Node};
+
+/// The nodes of a network, with what can change while they run.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Roster {
+    pub(crate) members: Vec<Member>,
+    pub(crate) index_server: usize,
+}
+
+/// A node of a [`Roster`].
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Member {
+    pub(crate) index: usize,
+    pub(crate) hash_rate: u64,
+    pub(crate) miner: Address,
+}
+
+impl Roster {
+    pub(crate) fn of(description: &Description) -> Self {
+        let member = |(index, node): (usize, &Node)| Member {
+            index,
+            hash_rate: description.hash_rate(index),
+            miner: node.miner,
+        };
+        Self {
+            members: description.nodes.iter().map(member).collect(),
+            index_server: description.index_server(),
+        }
+    }
+
+    pub(crate) fn get(&self, index: usize) -> Option<&Member> {
+        self.members.iter().find(|member| member.index == index)
+    }
+
+    pub(crate) fn has(&self, index: usize) -> bool {
+        self.get(index).is_some()
+    }
+
+    pub(crate) fn indices(&self) -> Vec<usize> {
+        self.members.iter().map(|member| member.index).collect()
+    }
+
+    /// The indices of those of its nodes that `other` lacks.
+    pub(crate) fn without(&self, other: &Self) -> Vec<usize> {
+        self.indices().into_iter().filter(|index| !other.has(*index)).collect()
+    }
+}
+
+/// The states of one node in these rosters.
+pub(crate) fn states_of<'a>(rosters: &[&'a Roster], index: usize) -> Vec<&'a Member> {
+    rosters.iter().filter_map(|roster| roster.get(index)).collect()
+}

@@ -1,0 +1,85 @@
+//! Tells the running nodes that their files have changed.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use synod_node::api::client::ClientError;
+
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::PeerState;
+
+/// A running node that has not taken over a change of its files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StaleNode {
+    /// Its index.
+    pub index: usize,
+    /// Its name.
+    pub name: String,
+    /// Why it has not.
+    pub reason: String,
+}
+
+impl fmt::Display for StaleNode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, reason, .. } = self;
+        write!(f, "{name} has not confirmed the change: {reason}; run `synod fault restart {name}`")
+    }
+}
+
+/// Makes all running nodes reload their files, and returns those that have not confirmed it.
+/// A stopped node reads its files when it starts, and a paused one when it is resumed.
+pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
+    // A new server of the index must know its role before the others register with it.
+    let server = network.description().index_server();
+    let first = reload_node(network, server).await;
+    let others = network.indices().into_iter().filter(|index| *index != server);
+    let others = join_all(others.map(|index| self::reload_node(network, index))).await;
+    first.into_iter().chain(others.into_iter().flatten()).collect()
+}
+
+async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
+    let deadline = Instant::now() + RELOAD_TIME_MAX;
+    let client = network.client_with_timeout(index, RELOAD_TIME_MAX);
+    while network.state(index).is_active() {
+        let result = tokio::select! {
+            result = client.reload() => result,
+            () = until_paused(network, index) => return None,
+        };
+        let reason = match result {
+            Ok(reloaded) if reloaded.needs_restart.iter().any(|field| field == "mining") => {
+                "it still has its earlier miner".to_owned()
+            }
+            Ok(_) => return None,
+            Err(ClientError::Api(error)) if error.status == NOT_FOUND => {
+                "it runs an earlier release".to_owned()
+            }
+            Err(ClientError::Api(error)) if error.status != UNAVAILABLE => error.to_string(),
+            Err(error) if Instant::now() >= deadline => error.to_string(),
+            // It is stopping, or it is starting and may have read the old files.
+            Err(_) => {
+                tokio::time::sleep(POLL).await;
+                continue;
+            }
+        };
+        return Some(StaleNode { index, name: network.nodes()[index].name.clone(), reason });
+    }
+    None
+}
+
+async fn until_paused(network: &Network, index: usize) {
+    loop {
+        tokio::time::sleep(PAUSE_POLL).await;
+        if matches!(network.state(index), PeerState::Paused { .. }) {
+            return;
+        }
+    }
+}
+
+/// The time limit for one node, which may have to open its store first.
+const RELOAD_TIME_MAX: Duration = Duration::from_secs(60);
+/// How often the process of a node that does not answer is looked at.
+const PAUSE_POLL: Duration = Duration::from_secs(1);
+const NOT_FOUND: u16 = 404;
+const UNAVAILABLE: u16 = 503;

@@ -1,0 +1,204 @@
+//! Converts between settings and the description of a network.
+//!
+//! Settings count only the nodes that a network was created with, whether these were removed or
+//! not. The command that created a network therefore still fits after it has grown or shrunk.
+
+use synod_collections::Collect;
+use synod_ledger::OTHER_VALIDATORS_MAX;
+use synod_scenario::config::{expand_stakes, takes_stakes};
+
+use super::Settings;
+use crate::description::chain::ChainDescription;
+use crate::description::check::check_counts;
+use crate::description::nodes::{Node, Nodes};
+use crate::description::validators::Validators;
+use crate::description::{Deployment, Description, Overlays};
+use crate::error::LocalnetError;
+
+impl Settings {
+    /// Checks the settings, and describes a new network that has them.
+    pub fn describe(&self) -> Result<Description, LocalnetError> {
+        check_counts(self.nodes, self.light)?;
+        let node = |index| Node { light: self.is_light(index), ..Node::new(index) };
+        let mut description = self.describe_with((0..self.nodes).map(node).collect());
+        description.take_adversaries(self)?;
+        Ok(description)
+    }
+
+    /// The chain, before it has a genesis.
+    pub fn chain(&self) -> ChainDescription {
+        let mut chain = ChainDescription {
+            id: String::new(),
+            resets: 0,
+            era: 1,
+            protocol: None,
+            validators_wanted: self.validators,
+            name: self.name.clone(),
+            consensus: self.consensus,
+            params: self.params.clone(),
+            block_time: self.block_time,
+            slasher: self.slasher,
+            lottery: self.lottery,
+            stake: self.stake,
+            retarget_window: self.retarget_window,
+            payments: self.payments,
+            ledger: self.ledger.clone(),
+            wallets: self.wallets.clone(),
+        };
+        if takes_stakes(self.consensus.about()) {
+            let full = self.nodes.saturating_sub(self.light);
+            let count =
+                if self.consensus.has_validators() { chain.validators_among(full) } else { full };
+            // A wrong formula stays a text, which the check of the network refuses.
+            let _ = expand_stakes(&mut chain.params, count);
+        }
+        chain
+    }
+
+    /// The overlays.
+    pub fn overlays(&self) -> Overlays {
+        Overlays {
+            dht: self.dht.clone(),
+            replicas: self.replicas,
+            defences: self.defences.clone(),
+            search: self.search.clone(),
+            params: self.overlay.clone(),
+            ..Overlays::default()
+        }
+    }
+
+    /// The network of these nodes, unchecked.
+    pub(crate) fn describe_with(&self, nodes: Nodes) -> Description {
+        // One too many is enough for the check to refuse them.
+        let validator_count = self.validator_count().min(OTHER_VALIDATORS_MAX + 1);
+        Description {
+            chain: self.chain(),
+            overlays: self.overlays(),
+            deployment: self.deployment(),
+            validators: Validators::first(validator_count, &nodes),
+            nodes,
+            has_scenario: false,
+        }
+    }
+
+    /// Whether the settings make the node with this index a light client.
+    pub(crate) fn is_light(&self, index: usize) -> bool {
+        (self.nodes.saturating_sub(self.light)..self.nodes).contains(&index)
+    }
+
+    pub(crate) fn validator_count(&self) -> usize {
+        self.chain().validators_among(self.nodes.saturating_sub(self.light))
+    }
+
+    fn deployment(&self) -> Deployment {
+        Deployment {
+            transport: self.transport,
+            gossip: self.gossip,
+            regions: self.regions.clone(),
+            prune: self.prune,
+            hash_rate: self.hash_rate,
+            play: self.play.clone(),
+        }
+    }
+}
+
+impl Default for ChainDescription {
+    fn default() -> Self {
+        Settings::default().chain()
+    }
+}
+
+impl Description {
+    /// As much of the network as settings can say.
+    pub fn settings(&self) -> Settings {
+        let Self { chain, overlays, deployment, nodes, .. } = self.clone();
+        let founders = nodes.founder_count();
+        let adversary = |(_, node): (_, &Node)| Some((node.name.clone(), node.adversary.clone()?));
+        Settings {
+            nodes: founders,
+            light: (0..founders).rev().take_while(|index| nodes[*index].light).count(),
+            adversaries: nodes.ever().filter_map(adversary).collect_map(),
+            validators: chain.validators_wanted,
+            name: chain.name,
+            consensus: chain.consensus,
+            params: chain.params,
+            block_time: chain.block_time,
+            slasher: chain.slasher,
+            lottery: chain.lottery,
+            stake: chain.stake,
+            retarget_window: chain.retarget_window,
+            payments: chain.payments,
+            ledger: chain.ledger,
+            wallets: chain.wallets,
+            dht: overlays.dht,
+            replicas: overlays.replicas,
+            defences: overlays.defences,
+            search: overlays.search,
+            overlay: overlays.params,
+            transport: deployment.transport,
+            gossip: deployment.gossip,
+            regions: deployment.regions,
+            prune: deployment.prune,
+            hash_rate: deployment.hash_rate,
+            play: deployment.play,
+        }
+    }
+
+    /// Like [`with_settings`](Self::with_settings), for those that a user has chosen. The present
+    /// number of light clients describes the network, and changes no node.
+    pub(crate) fn with_chosen(&self, mut new: Settings) -> Result<Self, LocalnetError> {
+        if new.light == self.nodes.values().filter(|node| node.light).count() {
+            new.light = self.settings().light;
+        }
+        self.with_settings(&new)
+    }
+
+    /// The same network with other settings, of which those that determine the genesis are fixed.
+    /// It keeps its nodes, and these keep their own hash rates. `nodes` may be their number now, or
+    /// at its creation.
+    pub fn with_settings(&self, new: &Settings) -> Result<Self, LocalnetError> {
+        let old = self.settings();
+        let mut new = new.clone();
+        if new.nodes == self.nodes.count() {
+            new.nodes = old.nodes;
+        }
+        let mut checked = old.check_change(&new);
+        if let Err(LocalnetError::Contradiction { is_switched, .. }) = &mut checked {
+            *is_switched = self.chain.era > 1;
+        }
+        checked?;
+        let mut changed = self.clone();
+        changed.chain = ChainDescription {
+            id: changed.chain.id,
+            resets: changed.chain.resets,
+            era: changed.chain.era,
+            protocol: changed.chain.protocol,
+            ..new.chain()
+        };
+        let has_same_servers = new.overlay.get("servers") == old.overlay.get("servers");
+        changed.overlays = Overlays {
+            index_server: changed.overlays.index_server.filter(|_| has_same_servers),
+            round_ms: changed.overlays.round_ms,
+            ..new.overlays()
+        };
+        changed.deployment = new.deployment();
+        if new.light != old.light {
+            for index in 0..new.nodes {
+                changed.nodes[index].light = new.is_light(index);
+            }
+        }
+        changed.take_adversaries(&new)?;
+        Ok(changed)
+    }
+
+    /// Gives the nodes the behaviours that the settings name, and checks the result.
+    fn take_adversaries(&mut self, settings: &Settings) -> Result<(), LocalnetError> {
+        let mut unknown = settings.adversaries.clone();
+        for index in 0..self.nodes.index_end() {
+            let node = &mut self.nodes[index];
+            node.adversary = unknown.remove(&node.name);
+        }
+        self.check()?;
+        unknown.iter().try_for_each(|(name, behaviour)| self.check_adversary(name, behaviour))
+    }
+}

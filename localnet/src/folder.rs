@@ -1,0 +1,280 @@
+//! A network's directory: everything that needs its files, but none of its processes.
+//!
+//! [`Folder`] has the description and the paths. The modules below read and write each kind of file.
+
+pub mod actual_settings;
+pub mod change_lock;
+pub mod clock;
+pub mod configs;
+pub mod create;
+pub mod discard;
+pub mod fault_files;
+pub mod files;
+pub mod lock;
+pub mod manifest;
+pub mod names;
+pub mod node_list;
+pub mod ports;
+pub mod reservations;
+pub mod scenario;
+pub mod snapshots;
+pub mod store_task;
+pub mod stores;
+pub mod wallets;
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use synod_consensus::Chain;
+use synod_node::api::TOKEN_FILE;
+use synod_node::api::client::Client;
+use synod_node::config::load_genesis;
+use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
+
+use self::change_lock::ChangeLock;
+use self::manifest::{MANIFEST, Version};
+use self::names::{CONFIG, IDENTITY_FILE, LOG, PENDING};
+use crate::description::{DATA, Description, GENESIS, Nodes, Validators};
+use crate::error::LocalnetError;
+
+/// A network's directory: its description, the paths of its files, and clients of its nodes.
+#[derive(Debug)]
+pub struct Folder {
+    dir: PathBuf,
+    pub(crate) description: Description,
+    /// The version of the manifest from which the description was read.
+    version: Option<Version>,
+    /// A warning for each setting in `net.toml` that the network does not have.
+    pub(crate) ignored_settings: Vec<String>,
+    /// Whether the pending manifest undoes a change of this process, and applies once it has ended.
+    pub(crate) is_changed_for_now: bool,
+    /// In a supervisor: the machine whose nodes it runs.
+    share_of: Option<String>,
+    /// The token of the nodes' APIs, if they listen beyond loopback.
+    token: Option<String>,
+}
+
+impl Folder {
+    /// Opens the network in `dir`. A supervisor names the machine whose share it runs.
+    pub(crate) fn open(dir: &Path, share_of: Option<String>) -> Result<Self, LocalnetError> {
+        let missing = || LocalnetError::NoNetwork { dir: dir.to_owned() };
+        // Use the canonical path, because processes are recognised by it.
+        let canonical = match fs::canonicalize(dir) {
+            Ok(canonical) => canonical,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(missing()),
+            Err(error) => return Err(LocalnetError::io(dir, error)),
+        };
+        let version = Version::of(&canonical);
+        let (description, ignored_settings) =
+            Description::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
+        Ok(Self {
+            // If the token is missing, the nodes say so.
+            token: files::read(&canonical.join(TOKEN_FILE)).ok(),
+            dir: canonical,
+            description,
+            version,
+            ignored_settings,
+            is_changed_for_now: false,
+            share_of,
+        })
+    }
+
+    /// Reads the manifest and the token again.
+    pub(crate) fn reload(&mut self) -> Result<(), LocalnetError> {
+        let Self { description, version, token, .. } = Self::open(&self.dir, None)?;
+        self.description = description;
+        self.version = version;
+        self.token = token;
+        Ok(())
+    }
+
+    /// The version of the manifest from which the description was read.
+    pub(crate) const fn version(&self) -> Option<Version> {
+        self.version
+    }
+
+    /// In a supervisor: the machine whose nodes it runs.
+    pub(crate) fn share_of(&self) -> Option<&str> {
+        self.share_of.as_deref()
+    }
+
+    /// The absolute path of its directory.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Its description.
+    pub const fn description(&self) -> &Description {
+        &self.description
+    }
+
+    /// A warning for each setting in `net.toml` that the network does not have. The
+    /// [description](Self::description) has the true values.
+    pub fn ignored_settings(&self) -> &[String] {
+        &self.ignored_settings
+    }
+
+    /// Its nodes.
+    pub const fn nodes(&self) -> &Nodes {
+        &self.description.nodes
+    }
+
+    /// Which of its nodes are validators.
+    pub const fn validators(&self) -> &Validators {
+        &self.description.validators
+    }
+
+    /// The indices of its nodes. Those of removed nodes are missing.
+    pub fn indices(&self) -> Vec<usize> {
+        self.nodes().indices()
+    }
+
+    /// Its nodes' names, in the order of [`indices`](Self::indices).
+    pub fn names(&self) -> Vec<&str> {
+        self.nodes().values().map(|entry| entry.name.as_str()).collect()
+    }
+
+    /// The index of the node called `name`.
+    pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
+        self.nodes().find(name).ok_or_else(|| {
+            let peer = name.to_owned();
+            let known = self.names().join(", ");
+            if self.nodes().removed().any(|(_, node)| node.name == name) {
+                LocalnetError::RemovedPeer { peer, known }
+            } else {
+                LocalnetError::UnknownPeer { peer, known }
+            }
+        })
+    }
+
+    /// Those of these nodes whose processes and files this process manages itself.
+    pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
+        let is_own = |&index: &usize| match self.nodes().get(index).map(|entry| &entry.place) {
+            // A node whose key the machine has lost would make a new one.
+            Some(Some(place)) => {
+                Some(&place.machine) == self.share_of.as_ref()
+                    && self.data_path(index).join(IDENTITY_FILE).exists()
+            }
+            Some(None) => true,
+            None => false,
+        };
+        indices.iter().copied().filter(is_own).collect()
+    }
+
+    /// Whether supervisors on other machines run the nodes.
+    pub fn spans_machines(&self) -> bool {
+        self.machine_of(self.nodes().first()).is_some()
+    }
+
+    /// The machine of a node, unless this process runs it itself.
+    pub fn machine_of(&self, index: usize) -> Option<&str> {
+        let place = self.nodes().get(index)?.place.as_ref();
+        place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
+    }
+
+    /// These nodes by their machines. It is empty unless the network spans machines.
+    pub(crate) fn by_machine(&self, indices: &[usize]) -> BTreeMap<&str, Vec<usize>> {
+        let mut shares: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+        for &index in indices {
+            if let Some(machine) = self.machine_of(index) {
+                shares.entry(machine).or_default().push(index);
+            }
+        }
+        shares
+    }
+
+    /// Whether the nodes take part in any overlay, if only for their gossip.
+    pub fn has_overlays(&self) -> bool {
+        let description = self.description();
+        description.overlays_config().with_table_of(description.deployment.gossip).is_on()
+    }
+
+    /// A client of a node's API, whether the node runs or not.
+    pub fn client(&self, index: usize) -> Client {
+        self.authorize(Client::new(&self.nodes()[index].api_address()))
+    }
+
+    /// Like [`client`](Self::client), with another time limit for its requests.
+    pub(crate) fn client_with_timeout(&self, index: usize, timeout: Duration) -> Client {
+        self.authorize(Client::with_timeout(&self.nodes()[index].api_address(), timeout))
+    }
+
+    /// A node's configuration file.
+    pub fn config_path(&self, index: usize) -> PathBuf {
+        self.peer_dir(index).join(CONFIG)
+    }
+
+    /// A node's log.
+    pub fn log_path(&self, index: usize) -> PathBuf {
+        self.peer_dir(index).join(LOG)
+    }
+
+    /// A node's data folder.
+    pub fn data_path(&self, index: usize) -> PathBuf {
+        self.peer_dir(index).join(DATA)
+    }
+
+    /// The file with the faults that a node has, or with which it will start.
+    pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
+        let restored = self.data_path(index).join(RESTORED_FILE);
+        if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
+    }
+
+    /// The genesis file.
+    pub fn genesis_path(&self) -> PathBuf {
+        self.dir.join(GENESIS)
+    }
+
+    /// The chain that its genesis begins.
+    pub fn chain(&self) -> Result<Arc<Chain>, LocalnetError> {
+        Chain::real(load_genesis(&self.genesis_path())?)
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
+    }
+
+    /// Whether a command holds the [`ChangeLock`].
+    pub fn is_changing(&self) -> bool {
+        ChangeLock::is_held(self.dir())
+    }
+
+    /// Whether a change is committed, but not complete yet.
+    pub fn has_pending_change(&self) -> bool {
+        self.dir.join(PENDING).exists()
+    }
+
+    /// Whether its manifest has changed since it was opened.
+    pub fn is_outdated(&self) -> bool {
+        Version::of(&self.dir) != self.version
+    }
+
+    /// Reads the description again if it was replaced, and returns whether it did. While the file
+    /// is missing or damaged, the last description stays.
+    pub fn refresh(&mut self) -> bool {
+        self.is_outdated() && self.reload().is_ok()
+    }
+
+    /// Keeps other commands from starting a node, until the returned folder is closed.
+    pub(crate) fn lock_node(&self, index: usize) -> Result<File, LocalnetError> {
+        let folder = self.peer_dir(index);
+        let locked = File::open(&folder).and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| LocalnetError::io(&folder, error))
+    }
+
+    pub(crate) fn peer_dir(&self, index: usize) -> PathBuf {
+        self.dir.join(&self.nodes()[index].name)
+    }
+
+    pub(crate) fn pid_path(&self, index: usize) -> PathBuf {
+        self.peer_dir(index).join("node.pid")
+    }
+
+    fn authorize(&self, client: Client) -> Client {
+        match &self.token {
+            Some(token) => client.with_token(token),
+            None => client,
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! The lock that lets one command at a time change a network.
+//!
+//! It is not the [lock of the directory](crate::folder::lock), which a `synod up` in the foreground
+//! holds for as long as it runs. Commands wait for locks in this order: changes, blocks on demand,
+//! faults.
+
+use std::fs::{self, File, TryLockError};
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use crate::error::LocalnetError;
+use crate::folder::files;
+use crate::folder::manifest::MANIFEST;
+use crate::folder::names::STAGING;
+use crate::poll::POLL;
+
+/// The file that a running attack locks, so that no other attack or change begins.
+pub(crate) const ATTACK_LOCK: &str = "attack.lock";
+/// The file that is locked, in the network's directory.
+const LOCK: &str = ".change.lock";
+/// The content of that file while its holder starts the whole network.
+const STARTING: &[u8] = b"starting";
+
+/// Keeps other commands from changing a network, until this value is dropped.
+#[derive(Debug)]
+pub struct ChangeLock {
+    dir: PathBuf,
+    file: File,
+    /// Further locks that end with this one.
+    included: Vec<File>,
+}
+
+/// Lets a change of the network in `dir` finish before its nodes are stopped, and keeps further
+/// ones out. A network can always be stopped, so this gives up if the files are damaged, if the
+/// change takes long, or if the network is still starting.
+pub async fn hold_off_changes(dir: &Path) -> Option<ChangeLock> {
+    let deadline = Instant::now() + HOLD_OFF_TIME_MAX;
+    while dir.join(MANIFEST).exists() && Instant::now() < deadline {
+        let lock = ChangeLock::try_acquire(dir).ok()?;
+        if lock.is_some() || fs::read(dir.join(LOCK)).ok()? == STARTING {
+            return lock;
+        }
+        tokio::time::sleep(POLL).await;
+    }
+    None
+}
+
+/// How long a command that stops a network waits for a change.
+const HOLD_OFF_TIME_MAX: Duration = Duration::from_secs(60);
+
+impl ChangeLock {
+    /// Whether a command holds the lock of the network in `dir`.
+    pub(crate) fn is_held(dir: &Path) -> bool {
+        let Ok(file) = File::open(dir.join(LOCK)) else { return false };
+        let is_held = matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
+        let _ = file.unlock();
+        is_held
+    }
+
+    /// Blocks until it has the lock, for a command that starts the whole network.
+    pub(crate) fn for_start(dir: &Path) -> Result<Self, LocalnetError> {
+        let path = dir.join(LOCK);
+        let file = open(&path)?;
+        let locked = file.lock().and_then(|()| file.write_all_at(STARTING, 0));
+        locked.map_err(|error| LocalnetError::io(&path, error))?;
+        Ok(Self { dir: dir.to_owned(), file, included: Vec::new() })
+    }
+
+    /// Creates the folder for new files, which has the layout of the network's directory. They are
+    /// discarded unless [`commit`](crate::control::change::commit) follows.
+    pub(crate) fn staging(&self) -> Result<PathBuf, LocalnetError> {
+        let folder = self.dir.join(STAGING);
+        files::create_dir(&folder).map(|()| folder)
+    }
+
+    /// Waits for the lock, but not for an attack, which can take hours.
+    pub(crate) async fn for_change(dir: &Path) -> Result<Self, LocalnetError> {
+        loop {
+            if let Some(lock) = Self::try_acquire(dir)? {
+                return lock.without_attacks()?.ok_or_else(|| LocalnetError::InvalidRequest {
+                    message: "an attack is running on this network; wait until it ends".to_owned(),
+                });
+            }
+            tokio::time::sleep(POLL / 10).await;
+        }
+    }
+
+    /// The lock, unless a change or an attack is running.
+    pub(crate) fn if_free(dir: &Path) -> Result<Option<Self>, LocalnetError> {
+        Self::try_acquire(dir)?.map_or(Ok(None), Self::without_attacks)
+    }
+
+    /// Holds another locked file for as long as this lock.
+    pub(crate) fn include(&mut self, file: File) {
+        self.included.push(file);
+    }
+
+    fn try_acquire(dir: &Path) -> Result<Option<Self>, LocalnetError> {
+        let path = dir.join(LOCK);
+        let Some(file) = try_lock(&path, File::try_lock)? else { return Ok(None) };
+        file.set_len(0).map_err(|error| LocalnetError::io(&path, error))?;
+        Ok(Some(Self { dir: dir.to_owned(), file, included: Vec::new() }))
+    }
+
+    /// Keeps attacks out, too; `None` if one is running.
+    fn without_attacks(mut self) -> Result<Option<Self>, LocalnetError> {
+        let path = self.dir.join(ATTACK_LOCK);
+        let Some(file) = try_lock(&path, File::try_lock_shared)? else { return Ok(None) };
+        self.include(file);
+        Ok(Some(self))
+    }
+}
+
+impl Drop for ChangeLock {
+    fn drop(&mut self) {
+        // If this fails, the next holder empties the file.
+        let _ = self.file.set_len(0);
+        // Closing is not enough: a process that another thread starts at this moment has copies.
+        for file in self.included.iter().chain([&self.file]) {
+            let _ = file.unlock();
+        }
+    }
+}
+
+fn try_lock(
+    path: &Path,
+    lock: fn(&File) -> Result<(), TryLockError>,
+) -> Result<Option<File>, LocalnetError> {
+    let file = open(path)?;
+    match lock(&file) {
+        Ok(()) => Ok(Some(file)),
+        Err(TryLockError::WouldBlock) => Ok(None),
+        Err(TryLockError::Error(error)) => Err(LocalnetError::io(path, error)),
+    }
+}
+
+fn open(path: &Path) -> Result<File, LocalnetError> {
+    let opened = File::options().create(true).truncate(false).read(true).write(true).open(path);
+    opened.map_err(|error| LocalnetError::io(path, error))
+}

@@ -1,0 +1,284 @@
+//! Checks and updates the nodes' configurations. What people have edited there stays, unless a change
+//! concerns it.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use synod_collections::Collect;
+use synod_consensus::engine::params_of;
+use synod_node::config::{Config, load_genesis};
+use synod_node::net::Multiaddr;
+
+use crate::description::settings::Transport;
+use crate::description::{DATA, Description};
+use crate::error::LocalnetError;
+use crate::folder::manifest::MANIFEST;
+use crate::folder::{Folder, files, ports};
+use crate::poll::POLL;
+
+/// The time for killed nodes to release their ports.
+const PORTS_GRACE: Duration = Duration::from_secs(3);
+
+/// The description. In a network from a scenario, only the genesis has the parameters of a
+/// built-in engine, so they are read from there.
+pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, LocalnetError> {
+    let mut description = folder.description().clone();
+    if description.has_scenario && description.chain.params.is_empty() {
+        description.chain.params = params_of(&load_genesis(&folder.genesis_path())?);
+    }
+    Ok(description)
+}
+
+/// Waits until the ports of these nodes are free, at most for a short time. A process that was
+/// killed keeps its ports until the system has released its memory, and on a busy machine it is
+/// gone from the list of processes long before.
+pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[usize]) {
+    let transport = folder.description().deployment.transport;
+    let is_free = |&index: &usize| {
+        let entry = &folder.nodes()[index];
+        ports::check_free(entry.ip(), entry.port, transport)
+            .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
+            .is_ok()
+    };
+    let deadline = Instant::now() + PORTS_GRACE;
+    while !folder.own(indices).iter().all(is_free) && Instant::now() < deadline {
+        tokio::time::sleep(POLL).await;
+    }
+}
+
+/// The configurations of all nodes, which people may have edited.
+pub fn configs(folder: &Folder) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+    let read = |index| Ok((index, read_config(&folder.config_path(index))?));
+    folder.indices().into_iter().map(read).collect()
+}
+
+/// Takes the settings that can change from the nodes' configurations, and writes nothing. It
+/// does nothing while a change is under way, or if a configuration cannot be read.
+pub fn follow_nodes(folder: &mut Folder) {
+    if !folder.has_pending_change()
+        && let Ok(configs) = self::configs(folder)
+    {
+        folder.ignored_settings.extend(folder.description.follow_nodes(&configs));
+    }
+}
+
+/// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
+pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError> {
+    follow_nodes(folder);
+    if folder.ignored_settings.is_empty() {
+        return Ok(());
+    }
+    folder.description().save(&folder.dir().join(MANIFEST))
+}
+
+/// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
+/// have added to `node.toml` stays, such as further addresses.
+pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
+    let transport = folder.description().deployment.transport;
+    let addresses: BTreeMap<String, Vec<Multiaddr>> = folder
+        .nodes()
+        .values()
+        .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
+        .collect_map();
+    for (index, entry) in folder.nodes().iter() {
+        let path = folder.config_path(index);
+        let mut config = read_config(&path)?;
+        let before = config.clone();
+        config.api.set_port(entry.api_port);
+        replace_port(&mut config.listen, entry.port);
+        replace_old(&mut config.bootstrap, &addresses);
+        replace_old(&mut config.overlays.index, &addresses);
+        // In networks of earlier releases, no node takes over the first one's blocks.
+        let usual = folder.description().node_config(index);
+        if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
+            config.mine = usual.mine;
+            config.mine_after = usual.mine_after;
+        }
+        if config != before {
+            save_config(&path, &config)?;
+        }
+    }
+    Ok(())
+}
+
+/// Updates the configurations of the nodes that stay to `new`. Can be repeated.
+pub(crate) fn update_configs(folder: &Folder, new: &Description) -> Result<(), LocalnetError> {
+    for (index, config) in updated_configs(folder, new)? {
+        save_config(&folder.config_path(index), &config)?;
+    }
+    Ok(())
+}
+
+/// The configurations that the nodes which stay have after a change to `new`.
+pub(crate) fn configs_after(
+    folder: &Folder,
+    new: &Description,
+) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+    let mut configs = BTreeMap::new();
+    for index in new.nodes.indices() {
+        configs.insert(index, read_config(&folder.config_path(index))?);
+    }
+    configs.extend(updated_configs(folder, new)?);
+    Ok(configs)
+}
+
+/// The configurations that `new` changes, with the indices of their nodes.
+pub(crate) fn updated_configs(
+    folder: &Folder,
+    new: &Description,
+) -> Result<Vec<(usize, Config)>, LocalnetError> {
+    let is_foreign = |address: &&Multiaddr| {
+        let text = address.to_string();
+        !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
+    };
+    let mut updated = Vec::new();
+    for index in folder.indices().into_iter().filter(|index| new.nodes.contains(*index)) {
+        let before = read_config(&folder.config_path(index))?;
+        let mut config = before.clone();
+        update(&mut config, &folder.description().node_config(index), new.node_config(index));
+        for address in before.bootstrap.iter().filter(is_foreign) {
+            if !config.bootstrap.contains(address) {
+                config.bootstrap.push(address.clone());
+            }
+        }
+        if config != before {
+            updated.push((index, config));
+        }
+    }
+    Ok(updated)
+}
+
+/// Unless the node listens at `port`, replaces the port of its first address in all addresses.
+fn replace_port(listen: &mut [Multiaddr], port: u16) {
+    let port = port.to_string();
+    let Some(old) = listen
+        .first()
+        .and_then(port_of)
+        .filter(|_| !listen.iter().any(|at| port_of(at) == Some(port.clone())))
+    else {
+        return;
+    };
+    for address in listen.iter_mut().filter(|address| port_of(address).as_ref() == Some(&old)) {
+        let text = address.to_string().replacen(&format!("/{old}"), &format!("/{port}"), 1);
+        *address = text.parse().expect("another port keeps an address valid");
+    }
+}
+
+/// Replaces the addresses on this machine at which a node of the network no longer listens.
+/// `addresses` has the present ones by peer id.
+fn replace_old(list: &mut Vec<Multiaddr>, addresses: &BTreeMap<String, Vec<Multiaddr>>) {
+    let mut new: Vec<Multiaddr> = Vec::new();
+    for address in list.drain(..) {
+        let text = address.to_string();
+        let present = text.rsplit_once("/p2p/").and_then(|(_, id)| addresses.get(id));
+        match present
+            .filter(|present| text.starts_with("/ip4/127.0.0.1/") && !present.contains(&address))
+        {
+            Some(present) => new.extend(
+                present
+                    .iter()
+                    .filter(|address| !new.contains(address))
+                    .cloned()
+                    .collect::<Vec<_>>(),
+            ),
+            None => new.push(address),
+        }
+    }
+    *list = new;
+}
+
+/// The port in `/ip4/…/tcp/PORT` or `/ip4/…/udp/PORT/…`.
+fn port_of(address: &Multiaddr) -> Option<String> {
+    address.to_string().split('/').nth(4).map(str::to_owned)
+}
+
+/// Changes those fields of `config` that differ between `old` and `new`. The others may have been
+/// edited by hand.
+fn update(config: &mut Config, old: &Config, new: Config) {
+    fn set<T: PartialEq>(field: &mut T, old: &T, new: T) {
+        if *old != new {
+            *field = new;
+        }
+    }
+    set(&mut config.listen, &old.listen, new.listen);
+    set(&mut config.bootstrap, &old.bootstrap, new.bootstrap);
+    set(&mut config.api, &old.api, new.api);
+    match (&mut config.mining, &old.mining, new.mining) {
+        (Some(mining), Some(old), Some(new)) => {
+            set(&mut mining.address, &old.address, new.address);
+            set(&mut mining.hash_rate, &old.hash_rate, new.hash_rate);
+        }
+        (mining, old, new) => set(mining, old, new),
+    }
+    set(&mut config.adversary, &old.adversary, new.adversary);
+    set(&mut config.mine, &old.mine, new.mine);
+    set(&mut config.mine_after, &old.mine_after, new.mine_after);
+    set(&mut config.light, &old.light, new.light);
+    set(&mut config.prune, &old.prune, new.prune);
+    set(
+        &mut config.network.connections_max,
+        &old.network.connections_max,
+        new.network.connections_max,
+    );
+    set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
+    set(&mut config.network.payments, &old.network.payments, new.network.payments);
+    set(&mut config.overlays.defences, &old.overlays.defences, new.overlays.defences);
+    set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
+    set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);
+    set(&mut config.overlays.params, &old.overlays.params, new.overlays.params);
+    set(&mut config.overlays.replicas, &old.overlays.replicas, new.overlays.replicas);
+    set(&mut config.overlays.round_ms, &old.overlays.round_ms, new.overlays.round_ms);
+    set(&mut config.overlays.search, &old.overlays.search, new.overlays.search);
+}
+
+/// Checks the genesis and the nodes' configurations, so that errors are reported before any
+/// process starts.
+pub fn check_files(folder: &Folder, indices: &[usize]) -> Result<(), LocalnetError> {
+    folder.description().check_protocol()?;
+    check_configs(folder, indices)
+}
+
+/// Like [`check_files`], but the code of a user's protocol may have changed.
+pub(crate) fn check_configs(folder: &Folder, indices: &[usize]) -> Result<(), LocalnetError> {
+    let chain_id = load_genesis(&folder.genesis_path())?.chain_id().to_string();
+    if chain_id != folder.description().chain.id {
+        let expected = folder.description().chain.id.clone();
+        return Err(LocalnetError::Contradiction {
+            is_switched: false,
+            is_ignored: false,
+            option: FOREIGN_GENESIS.to_owned(),
+            expected,
+            got: chain_id,
+        });
+    }
+    for &index in indices {
+        let path = folder.config_path(index);
+        let data = Config::load(&path)?.data;
+        // With another folder, the node would get a new key, and no command would find it.
+        let usual = folder.data_path(index);
+        let is_alias = || data.canonicalize().is_ok_and(|it| usual.canonicalize().ok() == Some(it));
+        if data != usual && !is_alias() {
+            let reason = format!(
+                "`data` must be \"{DATA}\" in a node of a network; to keep its files \
+                     elsewhere, move that folder and leave a symbolic link"
+            );
+            return Err(LocalnetError::Toml { path, reason });
+        }
+    }
+    Ok(())
+}
+
+/// What a [`LocalnetError::Contradiction`] names if the genesis file is another chain's.
+pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
+
+/// Reads a configuration without resolving its paths, so that it can be written again.
+pub(crate) fn read_config(path: &Path) -> Result<Config, LocalnetError> {
+    synod_formats::from_toml(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
+}
+
+/// Writes a node's configuration to `path`. The node's data folder must be in the same directory.
+pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
+    let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
+    files::write(path, text.as_bytes())
+}

@@ -1,0 +1,116 @@
+//! Writes files atomically, and creates temporary directories.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use synod_files::{Durability, PRIVATE_MODE};
+use synod_scenario::input;
+
+use crate::description::settings::decode;
+use crate::error::LocalnetError;
+
+/// Writes or replaces a file atomically.
+pub fn write(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
+    write_with_mode(path, bytes, 0o644)
+}
+
+/// Like [`write()`], but only the file's owner may read the file.
+pub fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
+    write_with_mode(path, bytes, PRIVATE_MODE)
+}
+
+/// Reads a configuration file.
+pub fn read(path: &Path) -> Result<String, LocalnetError> {
+    let bytes = input::read(path, input::DATA_BYTES_MAX);
+    decode(path, &bytes.map_err(|error| LocalnetError::io(path, error))?)
+}
+
+/// Creates a directory and its parents.
+pub fn create_dir(path: &Path) -> Result<(), LocalnetError> {
+    fs::create_dir_all(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Removes a file, or a folder with its content, if it exists.
+pub(crate) fn remove(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::remove_all(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Makes the content of a file durable, or the names in a folder.
+pub(crate) fn sync(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::sync(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// A temporary directory, which is removed when this value is dropped.
+#[derive(Debug)]
+pub struct ScratchDir(PathBuf);
+
+impl ScratchDir {
+    /// Creates a directory whose name contains `purpose`.
+    pub fn new(purpose: &str) -> Result<Self, LocalnetError> {
+        let random = getrandom::u32().map_err(|_| LocalnetError::NoRandomness)?;
+        let path = std::env::temp_dir().join(format!("synod-{purpose}-{random:08x}"));
+        create_dir(&path)?;
+        Ok(Self(path))
+    }
+
+    /// The directory.
+    pub fn path(&self) -> &Path {
+        &self.0
+    }
+
+    /// Returns the path, and never removes the directory.
+    pub fn keep(self) -> PathBuf {
+        let path = self.0.clone();
+        std::mem::forget(self);
+        path
+    }
+}
+
+impl Drop for ScratchDir {
+    fn drop(&mut self) {
+        // If this fails, the operating system removes the directory eventually.
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+fn write_with_mode(path: &Path, bytes: &[u8], mode: u32) -> Result<(), LocalnetError> {
+    // A device or a pipe must not be replaced, and a folder gives the system's error.
+    let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
+    let written = if is_special || path.file_name().is_none() {
+        fs::write(path, bytes)
+    } else {
+        synod_files::write(path, bytes, mode, Durability::File)
+    };
+    written.map_err(|error| LocalnetError::io(path, error))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn a_device_is_not_replaced_and_a_path_without_a_name_is_an_error() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let link = dir.path().join("null");
+        std::os::unix::fs::symlink("/dev/null", &link).expect("a writable directory");
+        write(&link, b"text").expect("the device takes all");
+        assert!(link.is_symlink());
+        assert!(write(&dir.path().join("missing/.."), b"text").is_err());
+    }
+
+    #[test]
+    fn a_written_file_replaces_the_old_file_and_leaves_no_temporary_file() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let path = dir.path().join("file");
+        write(&path, b"a long first text").expect("a writable directory");
+        write_secret(&path, b"second").expect("a writable directory");
+        assert_eq!(read(&path).expect("a readable file"), "second");
+        assert_eq!(
+            fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777,
+            0o600
+        );
+        assert_eq!(fs::read_dir(dir.path()).expect("a readable directory").count(), 1);
+    }
+}

@@ -1,0 +1,49 @@
+//! The era of a snapshot, which may be earlier or later than its network's, or on another branch.
+//!
+//! A snapshot of the first era has no genesis file, because every later one begins with that era.
+
+use std::path::Path;
+
+use synod_consensus::PaymentRoute;
+use synod_ledger::VersionedGenesis;
+use synod_node::config::load_genesis;
+
+use super::About;
+use crate::description::{Description, GENESIS};
+use crate::error::LocalnetError;
+use crate::folder::Folder;
+use crate::folder::create::check_route;
+
+/// The present nodes in the era of a snapshot.
+pub(crate) struct SavedEra {
+    pub(crate) genesis: VersionedGenesis,
+    pub(crate) description: Description,
+}
+
+/// The era of the checked copy of a snapshot, unless the network is in that era.
+pub(super) fn other_era(
+    folder: &Folder,
+    copy: &Path,
+    about: &About,
+) -> Result<Option<SavedEra>, LocalnetError> {
+    let present = load_genesis(&folder.genesis_path())?;
+    let path = copy.join(GENESIS);
+    let genesis = if path.exists() { load_genesis(&path)? } else { present.until_era(1) };
+    if genesis.digest() != present.digest() {
+        return Err(LocalnetError::Check { what: "it belongs to another chain".to_owned() });
+    }
+    if genesis.era_digest() == present.era_digest() {
+        return Ok(None);
+    }
+    if let Some(protocol) = &about.protocol {
+        protocol.check_unchanged("the snapshot")?;
+    }
+    let mut description = folder.description().with_genesis(&genesis);
+    // Not every engine has a leader to which transactions could go.
+    if check_route(&genesis, description.chain.payments).is_err() {
+        description.chain.payments = Some(PaymentRoute::Batches);
+        check_route(&genesis, description.chain.payments)?;
+    }
+    description.check()?;
+    Ok(Some(SavedEra { genesis, description }))
+}

@@ -1,0 +1,159 @@
+//! Fits the copy of a snapshot to the nodes that its network has now.
+//!
+//! A return changes no membership, because the name of a removed node is never used again. A node
+//! that was added since gets the chain and the cut links of a saved node. The transactions and
+//! files of a node that was removed since go to one that stays.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use synod_collections::SharedSort;
+use synod_ledger::Height;
+use synod_node::api::types::Faults;
+use synod_node::fault_files;
+use synod_node::store::Store;
+
+use super::{About, check, copy_file, faults_name, store_name};
+use crate::description::Validators;
+use crate::error::LocalnetError;
+use crate::folder::files::remove;
+use crate::folder::{self, Folder, stores};
+
+/// The present nodes that a snapshot lacks.
+pub(crate) fn added_since(folder: &Folder, about: &About) -> Vec<usize> {
+    let saved = check::saved_nodes(folder, about);
+    folder.indices().into_iter().filter(|index| !saved.contains(index)).collect()
+}
+
+/// The nodes of a snapshot that the network no longer has.
+pub(crate) fn removed_since(folder: &Folder, about: &About) -> Vec<usize> {
+    check::saved_nodes(folder, about)
+        .into_iter()
+        .filter(|it| !folder.nodes().contains(*it))
+        .collect()
+}
+
+/// Makes `dir` hold the stores and faults of exactly the present nodes. `validators` are
+/// those of the snapshot's era.
+pub(super) fn fit_to_nodes(
+    folder: &Folder,
+    dir: &Path,
+    about: &About,
+    validators: &Validators,
+) -> Result<(), LocalnetError> {
+    let added = added_since(folder, about);
+    let removed = removed_since(folder, about);
+    if added.is_empty() && removed.is_empty() {
+        return Ok(());
+    }
+    let mut faults = BTreeMap::new();
+    for index in check::saved_nodes(folder, about) {
+        faults.insert(
+            index,
+            folder::fault_files::read(&dir.join(faults_name(&folder.nodes()[index])))?,
+        );
+    }
+    let holders = holders_of_tip(folder, dir, about, &faults, validators)?;
+    let model = *holders.first().expect("a checked snapshot has its tip");
+    let mut heirs = Vec::from_iter(holders.iter().chain(&added).copied());
+    heirs.retain(|index| folder.nodes().contains(*index));
+    if heirs.is_empty() {
+        let what = format!(
+            "its last block is in the store of {}, which was removed, and of no present node; \
+                 run `synod node add`, and the new node will get it",
+            folder.nodes()[model].name
+        );
+        return Err(LocalnetError::Check { what });
+    }
+    for &index in &added {
+        let path = store_in(folder, dir, index);
+        copy_file(&self::store_in(folder, dir, model), &path)?;
+        stores::open_store(folder, model, path, Store::open)?
+            .give_to(&stores::public_key(folder, index)?)?;
+        copy_cuts(folder, &mut faults, model, index);
+    }
+    heirs.extend(folder.indices());
+    for &index in &removed {
+        // Transactions stay on their side of a partition, if a node is left there.
+        let is_cut = |heir: usize| faults[&index].cut.contains(&folder.nodes()[heir].peer_id);
+        let heir = heirs.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
+        let heir = *heir.expect("a network has a node");
+        let path = self::store_in(folder, dir, index);
+        let own = stores::open_store(folder, index, path.clone(), Store::preview)?;
+        stores::open_store(folder, heir, self::store_in(folder, dir, heir), Store::open)?
+            .inherit(&own)?;
+        remove(&path)?;
+    }
+    write_present_faults(folder, dir, faults)?;
+    stores::close_stores(folder, dir)
+}
+
+/// The saved nodes that have the snapshot's tip. The first is on the side on which commands
+/// acted: that of the first running node, or with validators the largest.
+fn holders_of_tip(
+    folder: &Folder,
+    dir: &Path,
+    about: &About,
+    faults: &BTreeMap<usize, Faults>,
+    validators: &Validators,
+) -> Result<Vec<usize>, LocalnetError> {
+    let mut holders = Vec::new();
+    for index in check::saved_nodes(folder, about) {
+        let store =
+            stores::open_store(folder, index, store_in(folder, dir, index), Store::preview)?;
+        if about.snapshot.height == Height::GENESIS
+            || store.blocks.contains_key(&about.snapshot.tip)
+        {
+            holders.push(index);
+        }
+    }
+    holders.shared_sort_by_key(|index| {
+        let cuts = if validators.is_empty() { 0 } else { faults[index].cut.len() };
+        (was_down(folder, about, *index), cuts, *index)
+    });
+    Ok(holders)
+}
+
+fn was_down(folder: &Folder, about: &About, index: usize) -> bool {
+    let name = &folder.nodes()[index].name;
+    about.contents.iter().any(|it| it.paused.contains(name) || it.stopped.contains(name))
+}
+
+/// Cuts the node `index` off from all from which `model` is cut off.
+fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<usize, Faults>, model: usize, index: usize) {
+    let Faults { cut, lost_to, lost_from, .. } = faults[&model].clone();
+    for list in faults.values_mut().flat_map(cut_lists) {
+        if list.contains(&folder.nodes()[model].peer_id) {
+            list.push(folder.nodes()[index].peer_id.clone());
+        }
+    }
+    faults.insert(index, Faults { cut, lost_to, lost_from, ..Faults::default() });
+}
+
+/// Writes the faults without those of links to removed nodes.
+fn write_present_faults(
+    folder: &Folder,
+    dir: &Path,
+    faults: BTreeMap<usize, Faults>,
+) -> Result<(), LocalnetError> {
+    let is_present = |id: &String| folder.nodes().find_id(id).is_some();
+    for (index, mut own) in faults {
+        let Some(node) = folder.nodes().get(index) else { continue };
+        own.links.retain(|id, _| is_present(id));
+        for list in cut_lists(&mut own) {
+            list.retain(is_present);
+        }
+        let path = dir.join(faults_name(node));
+        fault_files::write(&path, &own).map_err(|error| LocalnetError::io(&path, error))?;
+    }
+    Ok(())
+}
+
+fn store_in(folder: &Folder, dir: &Path, index: usize) -> PathBuf {
+    dir.join(store_name(&folder.nodes()[index]))
+}
+
+/// The lists of peers to which a node's links are cut, in both directions or in one.
+const fn cut_lists(faults: &mut Faults) -> [&mut Vec<String>; 3] {
+    [&mut faults.cut, &mut faults.lost_to, &mut faults.lost_from]
+}

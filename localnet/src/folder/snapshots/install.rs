@@ -1,0 +1,66 @@
+//! Completes a revert: moves a snapshot's stores into the nodes' folders. A node starts only after that.
+
+use std::path::Path;
+use std::{fs, io};
+
+use synod_node::api::HISTORY_FILE;
+use synod_node::fault_files::RESTORED_FILE;
+
+use super::{FOLDER, check, faults_name, store_name};
+use crate::description::Node;
+use crate::error::LocalnetError;
+use crate::folder::Folder;
+use crate::folder::files::{self, remove, sync};
+use crate::folder::names::STORE;
+use crate::folder::reservations::Reservations;
+
+/// The folder in a network's directory with the state to which it is returning.
+pub(crate) const REVERTING: &str = ".reverting";
+/// The file among the snapshots in which earlier releases named the one to which they returned.
+const RETURNING: &str = ".returning";
+
+/// Completes the return to a snapshot, if one has begun. No node runs then.
+pub(crate) fn complete_revert(folder: &Folder) -> Result<(), LocalnetError> {
+    let dir = folder.dir().join(REVERTING);
+    let marker = folder.dir().join(FOLDER).join(RETURNING);
+    if marker.exists() {
+        let draft = super::draft(folder)?;
+        let snapshot = marker.with_file_name(files::read(&marker)?);
+        // Without a whole snapshot, the nodes keep the stores that they have.
+        if check::copy_checked(folder, &snapshot, draft.path()).is_ok() {
+            remove(&dir)?;
+            draft.rename(&dir)?;
+        }
+        remove(&marker)?;
+    }
+    if !dir.exists() {
+        return Ok(());
+    }
+    for (index, entry) in folder.nodes().iter() {
+        install(&dir, entry, &folder.data_path(index))?;
+        synod_crash::point("revert/store-installed");
+    }
+    // UTXOs that were being spent are free again.
+    remove(Reservations::of(folder.dir()).path())?;
+    remove(&dir)?;
+    sync(folder.dir())
+}
+
+/// Moves a node's store from `folder` to its data folder, and has it start with the faults in
+/// `folder`. This can be repeated.
+pub(crate) fn install(folder: &Path, peer: &Node, data: &Path) -> Result<(), LocalnetError> {
+    let store = folder.join(store_name(peer));
+    if !store.exists() {
+        return Ok(());
+    }
+    let faults = folder.join(faults_name(peer));
+    let faults = if faults.exists() { files::read(&faults)? } else { "{}".to_owned() };
+    files::write(&data.join(RESTORED_FILE), faults.as_bytes())?;
+    remove(&data.join(HISTORY_FILE))?;
+    match fs::rename(store, data.join(STORE)) {
+        // Another command has just moved it.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        moved => moved.map_err(|error| LocalnetError::io(data, error)),
+    }?;
+    sync(data)
+}

@@ -1,0 +1,204 @@
+//! Blocks on demand, money, the chain's time, and reorganisations, on a devnet.
+//!
+//! Commands hold [`lock_play`](crate::folder::snapshots::lock_play), so that they act one after the other, and act on a
+//! [`Side`]: the nodes that can be reached, once these are in step.
+
+mod reorg;
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use synod_ledger::{Address, Amount, TxId};
+use synod_node::api::client::{ClientError, ErrorCode};
+use synod_node::api::types::{
+    ChainTime, MineRequest, MinedBlock, TransactionInfo, TransactionStatus,
+};
+
+pub use self::reorg::{Reorganised, reorganise};
+use crate::error::LocalnetError;
+use crate::folder::reservations::Reservations;
+use crate::folder::wallets::Wallets;
+use crate::network::Network;
+use crate::pay::payments::{PaymentOrder, PaymentReceipt, pay};
+use crate::pay::sweep::Quantity;
+use crate::query::reach::{self, ReachablePeer};
+use crate::query::side::Side;
+
+/// Makes blocks with the transactions that wait at any node of the side. Its other nodes get them
+/// later; see [`wait_followed`].
+pub async fn mine(
+    network: &Network,
+    side: &Side,
+    request: &MineRequest,
+) -> Result<Vec<MinedBlock>, LocalnetError> {
+    side.check_quorum(network)?;
+    // Without validators one node makes the blocks. With them, each lets its own transactions go.
+    let has_validators = !network.validators().is_empty();
+    let mut blocks = Vec::new();
+    let mut refusal = None;
+    for peer in side.peers() {
+        if !has_validators {
+            side.gather(peer).await?;
+        }
+        match peer.client.mine(request).await {
+            Ok(mined) => blocks.extend(mined.blocks),
+            Err(ClientError::Api(error))
+                if error.is(ErrorCode::AlreadySigned) || error.is(ErrorCode::NoPayments) =>
+            {
+                refusal = Some(peer.error(error.into()));
+                continue;
+            }
+            // The reason of a node with a stake says more.
+            Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
+                refusal.get_or_insert_with(|| peer.error(error.into()));
+                continue;
+            }
+            Err(error) => return Err(peer.error(error)),
+        }
+        if !has_validators {
+            break;
+        }
+    }
+    blocks.sort_unstable_by_key(|block| (block.height, block.id));
+    blocks.dedup();
+    match refusal {
+        Some(refusal) if blocks.is_empty() => Err(refusal),
+        Some(_) | None => Ok(blocks),
+    }
+}
+
+/// Moves the time of the next block forward on all `peers`, or on none. Returns the new time.
+pub async fn forward_time(network: &Network, by: Duration) -> Result<ChainTime, LocalnetError> {
+    let mut peers = Vec::new();
+    for index in network.indices() {
+        peers.push(reach::reach(network, index).await?);
+    }
+    let mut times = Vec::new();
+    for peer in &peers {
+        times.push(peer.client.chain_time().await.map_err(|error| peer.error(error))?);
+    }
+    let latest = times.iter().map(|time| time.time_unix_ms).max().unwrap_or_default();
+    let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
+    let new = ChainTime { time_unix_ms: latest.saturating_add(by) };
+    let mut next = new;
+    for (done, peer) in peers.iter().enumerate() {
+        match peer.client.set_chain_time(new).await {
+            Ok(time) => next = time,
+            Err(error) => {
+                for (peer, time) in peers.iter().zip(&times).take(done) {
+                    // The first error is the one to report.
+                    let _ = peer.client.set_chain_time(*time).await;
+                }
+                return Err(peer.error(error));
+            }
+        }
+    }
+    Ok(next)
+}
+
+/// The time as text, such as `2026-01-01T01:00:00Z`.
+pub fn format_time(time: ChainTime) -> String {
+    let time = UNIX_EPOCH + Duration::from_millis(time.time_unix_ms);
+    humantime::format_rfc3339_seconds(time).to_string()
+}
+
+/// Pays `amount` from the first test wallet that has it, and confirms the transaction. An error
+/// after the transaction was sent names it.
+pub async fn fund(
+    network: &Network,
+    side: &Side,
+    to: Address,
+    amount: Amount,
+) -> Result<PaymentReceipt, LocalnetError> {
+    side.check_quorum(network)?;
+    let receipt = pay_from_any(
+        network,
+        side,
+        PaymentOrder { to, amount: Quantity::Exactly(amount), fee: None },
+    )
+    .await?;
+    let id = receipt.id;
+    let TransactionInfo { confirmations, is_final, block, height, .. } =
+        confirm(network, side, id).await.map_err(|error| match error {
+            LocalnetError::Conflicted { .. } => error,
+            error => LocalnetError::UnknownResult { id, reason: error.to_string() },
+        })?;
+    let is_final = Some(is_final);
+    Ok(PaymentReceipt { status: "confirmed", confirmations, is_final, block, height, ..receipt })
+}
+
+async fn pay_from_any(
+    network: &Network,
+    side: &Side,
+    order: PaymentOrder,
+) -> Result<PaymentReceipt, LocalnetError> {
+    let wallets = Wallets::of(network.dir());
+    let reservations = Reservations::of(network.dir());
+    let peer = side.first();
+    if network.validators().is_empty() {
+        side.gather(peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
+    }
+    let mut refusal = None;
+    for payer in &network.description().chain.wallets {
+        let Some(wallet) =
+            wallets.unlock_test(&payer.name)?.filter(|wallet| wallet.secret.address() != order.to)
+        else {
+            continue;
+        };
+        match pay(peer, &wallet, &reservations, order, None, std::future::pending(), |_, _| {})
+            .await
+        {
+            Err(error @ (LocalnetError::Funds { .. } | LocalnetError::CoinsInUse { .. })) => {
+                refusal = Some(error);
+            }
+            paid => return paid,
+        }
+    }
+    Err(refusal.unwrap_or_else(|| LocalnetError::Check {
+        what: "the network has no other test wallet that could pay".to_owned(),
+    }))
+}
+
+/// Waits until all nodes have the transaction in a block. Makes blocks, unless the nodes do.
+async fn confirm(
+    network: &Network,
+    side: &Side,
+    id: TxId,
+) -> Result<TransactionInfo, LocalnetError> {
+    let is_confirmed = async |peer: &ReachablePeer| match peer.client.transaction(id).await {
+        // Another node may have seen a conflicting transaction first, which then loses.
+        Ok(info) if info.status == TransactionStatus::Conflicted => {
+            if peer.name == side.first().name {
+                Err(LocalnetError::Conflicted { id })
+            } else {
+                Ok(false)
+            }
+        }
+        Ok(info) => Ok(info.confirmations > 0),
+        // The node has not heard of the transaction yet, or is reorganising.
+        Err(ClientError::Api(_)) => Ok(false),
+        Err(error) => Err(peer.error(error)),
+    };
+    let first = side.first();
+    if network.description().mines_on_demand() {
+        // Many other transactions may come first.
+        for _ in 0..BLOCKS_MAX {
+            if is_confirmed(first).await? {
+                break;
+            }
+            let blocks = mine(network, side, &MineRequest::default()).await?;
+            wait_followed(side, &blocks).await?;
+        }
+    }
+    side.wait_all("the transaction in a block", is_confirmed).await?;
+    first.client.transaction(id).await.map_err(|error| first.error(error))
+}
+
+/// The number of blocks that are made for a transaction at most.
+const BLOCKS_MAX: usize = 100;
+
+/// Waits until the main chain of all nodes has these new blocks, of which the last is the highest.
+pub async fn wait_followed(side: &Side, blocks: &[MinedBlock]) -> Result<(), LocalnetError> {
+    let Some(block) = blocks.last() else { return Ok(()) };
+    let what = format!("block {}, which was made,", block.height);
+    side.wait_all(&what, async |peer| peer.has_followed(block.id).await).await
+}

@@ -1,0 +1,367 @@
+//! A network's folder together with its processes.
+//!
+//! [`Network`] only opens a network, and starts, stops and signals its nodes. Every other operation
+//! is a function in a module of its own.
+
+pub mod watch;
+
+use std::ops::{Deref, DerefMut};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use nix::sys::signal::Signal;
+use serde::de::DeserializeOwned;
+
+pub use self::watch::{ChangeWatch, is_down};
+use crate::description::settings::Settings;
+use crate::error::LocalnetError;
+use crate::folder::lock::NetworkLock;
+use crate::folder::{Folder, create};
+use crate::poll::POLL;
+use crate::process::machines::{Machines, Placement, Request};
+use crate::process::{PeerState, Processes};
+
+/// A network's folder, and the processes of its nodes. It dereferences to the [`Folder`].
+#[derive(Debug)]
+pub struct Network {
+    folder: Folder,
+    pub(crate) processes: Processes,
+}
+
+impl Network {
+    /// Creates a network in `dir`. `program` is the `synod` program that runs its peers.
+    pub fn create(dir: &Path, settings: &Settings, program: &Path) -> Result<Self, LocalnetError> {
+        let description = settings.describe()?;
+        Placement::Here.check(&description)?;
+        create::create_locked(dir, &description)?;
+        Self::open(dir, program)
+    }
+
+    /// Opens the network in `dir`.
+    pub fn open(dir: &Path, program: &Path) -> Result<Self, LocalnetError> {
+        Self::open_for(dir, program, None)
+    }
+
+    /// Opens a machine's share of a network, for its supervisor.
+    pub(crate) fn open_share(
+        dir: &Path,
+        program: &Path,
+        machine: &str,
+    ) -> Result<Self, LocalnetError> {
+        let mut network = Self::open_for(dir, program, Some(machine.to_owned()))?;
+        network.processes.is_attached = true;
+        Ok(network)
+    }
+
+    fn open_for(
+        dir: &Path,
+        program: &Path,
+        share_of: Option<String>,
+    ) -> Result<Self, LocalnetError> {
+        let folder = Folder::open(dir, share_of)?;
+        Ok(Self { processes: Processes::new(&folder, program), folder })
+    }
+
+    /// The `synod` program that runs its nodes.
+    pub(crate) fn program(&self) -> &Path {
+        &self.processes.program
+    }
+
+    /// The supervisors of its nodes, if it spans machines.
+    pub(crate) const fn machines(&self) -> &Machines {
+        &self.processes.machines
+    }
+
+    /// Whether the nodes that this process starts end with it.
+    pub(crate) const fn is_attached(&self) -> bool {
+        self.processes.is_attached
+    }
+
+    /// The state of a node's process.
+    pub fn state(&self, index: usize) -> PeerState {
+        self.processes.state(&self.folder, index)
+    }
+
+    /// The number of nodes with a process.
+    pub fn running_count(&self) -> usize {
+        self.nodes().iter().filter(|(index, _)| self.state(*index) != PeerState::Stopped).count()
+    }
+
+    /// The nodes in `indices` whose API is ready.
+    pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
+        let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
+        indices.iter().copied().filter(is_ready).collect()
+    }
+
+    /// Returns an error if the node is paused. The operating system still accepts connections for a
+    /// paused node, so a request would wait until it times out.
+    pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
+        match self.state(index) {
+            PeerState::Paused { .. } => {
+                Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
+            }
+            PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
+        }
+    }
+
+    /// Locks the directory against other commands that start or change the network, until the lock
+    /// is dropped.
+    pub fn lock(&self) -> Result<NetworkLock, LocalnetError> {
+        let lock = NetworkLock::acquire(self.dir())
+            .map_err(|error| LocalnetError::io(self.dir(), error))?;
+        lock.ok_or_else(|| match self.running_count() {
+            0 => LocalnetError::Busy { dir: self.dir().to_owned() },
+            running => LocalnetError::AlreadyRunning { running, total: self.nodes().count() },
+        })
+    }
+
+    /// Starts a node's process. It ends with this process if `attached`, and otherwise with the
+    /// `synod up` in the foreground that supervises the network, if there is one.
+    pub fn start(&mut self, index: usize, attached: bool) -> Result<(), LocalnetError> {
+        self.processes.start(&self.folder, index, attached)
+    }
+
+    /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
+    pub(crate) async fn start_each(
+        &mut self,
+        indices: &[usize],
+        attached: bool,
+    ) -> Result<(), LocalnetError> {
+        self.ask_each::<()>(indices, Request::Start)?;
+        for index in self.own(indices) {
+            self.start(index, attached)?;
+            synod_crash::point("start/node-started");
+            // Starting many processes takes a while, in which the caller wants to hear signals.
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    /// Collects the exit status of nodes that have ended, so that no zombie processes remain.
+    pub fn reap(&mut self) {
+        self.processes.reap();
+    }
+
+    /// Reaps ended child processes. Returns whether the node with index `index` has ended.
+    pub fn has_ended(&mut self, index: usize) -> bool {
+        self.processes.has_ended(&self.folder, index)
+    }
+
+    /// Sends a signal to those of these nodes that have a process, even if it fails for one.
+    pub fn signal(&self, indices: &[usize], signal: Signal) -> Result<(), LocalnetError> {
+        self.processes.signal(&self.folder, indices, signal)
+    }
+
+    /// Stops nodes with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
+    /// returns their indices.
+    pub async fn stop(
+        &mut self,
+        indices: &[usize],
+        grace: Duration,
+    ) -> Result<Vec<usize>, LocalnetError> {
+        self.signal(indices, Signal::SIGTERM)?;
+        // A paused process handles SIGTERM only after it is resumed.
+        self.signal(indices, Signal::SIGCONT)?;
+        let killed = self.wait_ended(indices, grace).await;
+        self.kill_all(&killed).await.map(|()| killed)
+    }
+
+    /// Kills a node with SIGKILL and waits until it is gone.
+    pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
+        if self.state(index) == PeerState::Stopped {
+            return Err(LocalnetError::NotRunning { peer: self.nodes()[index].name.clone() });
+        }
+        self.kill_all(&[index]).await
+    }
+
+    /// Kills those of these nodes that run, all at once, and waits until they are gone.
+    pub(crate) async fn kill_all(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        self.signal(indices, Signal::SIGKILL)?;
+        match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
+            None => Ok(()),
+            Some(&index) => {
+                let what = format!("killing {}", self.nodes()[index].name);
+                Err(LocalnetError::TimedOut { what, limit: KILL_TIMEOUT, log: Vec::new() })
+            }
+        }
+    }
+
+    /// Sends a request about its share of these nodes to each machine, to all at once.
+    pub(crate) fn ask_each<T: DeserializeOwned + Send>(
+        &self,
+        indices: &[usize],
+        request: impl Fn(Vec<usize>) -> Request + Sync,
+    ) -> Result<Vec<T>, LocalnetError> {
+        self.processes.ask_each(&self.folder, indices, request)
+    }
+
+    /// Those of these nodes whose machine has not failed or stopped.
+    pub(crate) fn within_reach(&self, indices: &[usize]) -> Vec<usize> {
+        self.processes.within_reach(&self.folder, indices)
+    }
+
+    /// Fails with the reason if the machine of a node does not answer.
+    pub fn check_machine(&self, index: usize) -> Result<(), LocalnetError> {
+        match self.machine_of(index) {
+            Some(machine) if !self.machines().answers(machine) => {
+                self.machines().session(machine).map(drop)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// The names of the machines that do not answer.
+    pub fn silent_machines(&self) -> Vec<&str> {
+        self.by_machine(&self.indices())
+            .into_keys()
+            .filter(|it| !self.machines().answers(it))
+            .collect()
+    }
+
+    /// Lets machines that other commands have restarted end with this process, too. Returns whether
+    /// one that it holds is cut off, so that its peers may still run.
+    pub fn hold_machines(&mut self) -> bool {
+        self.processes.machines.hold()
+    }
+
+    /// Lets the supervisors that this process has started go on without it.
+    pub fn detach(&mut self) -> Result<(), LocalnetError> {
+        self.processes.machines.detach()
+    }
+
+    /// Watches for changes since this value has read its description.
+    pub fn watch(&self) -> ChangeWatch {
+        ChangeWatch::of(self)
+    }
+
+    /// Like [`refresh`](Folder::refresh), for a network that is shared.
+    pub fn refreshed(&self) -> Option<Self> {
+        self.is_outdated().then(|| self.watch().open()).flatten()
+    }
+
+    /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices
+    /// of the nodes that still run.
+    async fn wait_ended(&mut self, indices: &[usize], limit: Duration) -> Vec<usize> {
+        let deadline = Instant::now() + limit;
+        let mut remaining = indices.to_vec();
+        loop {
+            remaining.retain(|index| !self.has_ended(*index));
+            if remaining.is_empty() || Instant::now() >= deadline {
+                return remaining;
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+}
+
+impl Deref for Network {
+    type Target = Folder;
+
+    fn deref(&self) -> &Folder {
+        &self.folder
+    }
+}
+
+impl DerefMut for Network {
+    fn deref_mut(&mut self) -> &mut Folder {
+        &mut self.folder
+    }
+}
+/// The maximum time for a killed process to disappear.
+pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::control::restart::wait_ready;
+    use crate::folder::configs::{self, check_files};
+    use crate::process::STOP_GRACE;
+    use crate::testing::waiting_program;
+
+    fn network(program: &str) -> (tempfile::TempDir, Network) {
+        let base = tempfile::tempdir().expect("the directory can be created");
+        let settings = Settings { nodes: 2, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, Path::new(program));
+        (base, network.expect("the settings are valid"))
+    }
+
+    #[test]
+    fn damaged_files_are_detected_before_any_peer_starts() {
+        let (_base, network) = network("unused");
+        check_files(&network, &[0, 1]).expect("the files are unchanged");
+        let config = fs::read_to_string(network.config_path(1)).expect("the file exists");
+        let moved = config.replace("data = \"data\"", "data = \"other\"");
+        fs::write(network.config_path(1), moved).expect("the file can be written");
+        let error =
+            configs::check_files(&network, &[1]).expect_err("no command would find the peer");
+        assert!(error.to_string().contains("`data` must be \"data\""), "{error}");
+        fs::write(network.config_path(1), "x = 1").expect("the file can be written");
+        configs::check_files(&network, &[0]).expect("only the other peer's file is damaged");
+        let error =
+            configs::check_files(&network, &[0, 1]).expect_err("a configuration is damaged");
+        assert_eq!(error.code(), "config_invalid", "{error}");
+        fs::write(network.genesis_path(), "x = 1").expect("the file can be written");
+        let error = configs::check_files(&network, &[0]).expect_err("the genesis is damaged");
+        assert_eq!(error.code(), "config_invalid", "{error}");
+    }
+
+    #[tokio::test]
+    async fn another_command_can_find_and_pause_a_started_peer() {
+        let (base, mut network) = network("unused");
+        network.processes.program = waiting_program(base.path());
+        network.start(0, false).expect("the peer is stopped");
+        let other = Network::open(&base.path().join("net"), Path::new("unused"))
+            .expect("the network exists");
+        let state = other.state(0);
+        assert!(matches!(state, PeerState::Starting { .. }), "{state:?}");
+        assert_eq!(other.state(1), PeerState::Stopped);
+        assert!(matches!(network.start(0, false), Err(LocalnetError::Running { .. })));
+        other.signal(&[0], Signal::SIGSTOP).expect("the peer can be signalled");
+        while !matches!(other.state(0), PeerState::Paused { .. }) {
+            tokio::task::yield_now().await;
+        }
+        other.signal(&[1], Signal::SIGSTOP).expect("a missing process is not an error");
+        network.kill(0).await.expect("the peer runs");
+        assert_eq!(other.state(0), PeerState::Stopped);
+        assert!(matches!(network.kill(0).await, Err(LocalnetError::NotRunning { .. })));
+    }
+
+    #[tokio::test]
+    async fn the_error_for_a_peer_that_ends_at_once_contains_its_log() {
+        let (_base, mut network) = network("/usr/bin/false");
+        network.start(1, false).expect("the peer is stopped");
+        fs::write(network.log_path(1), "port in use\n").expect("the file can be written");
+        let error = wait_ready(&mut network, &[1], Duration::from_secs(60), |_| {})
+            .await
+            .expect_err("the peer ended");
+        assert_eq!(error.to_string(), "peer2 stopped; its log ends with:\n  port in use");
+    }
+
+    #[tokio::test]
+    async fn waiting_for_a_peer_that_is_never_ready_times_out() {
+        let (base, mut network) = network("unused");
+        network.processes.program = waiting_program(base.path());
+        network.start(0, false).expect("the peer is stopped");
+        let error = wait_ready(&mut network, &[0], Duration::ZERO, |_| {})
+            .await
+            .expect_err("the peer is never ready");
+        assert!(matches!(error, LocalnetError::TimedOut { .. }), "{error}");
+        assert_eq!(
+            network.stop(&[0, 1], STOP_GRACE).await.expect("the peers can be stopped"),
+            Vec::<usize>::new()
+        );
+    }
+
+    #[test]
+    fn only_one_command_holds_the_lock() {
+        let (base, network) = network("unused");
+        let lock = network.lock().expect("the lock is free");
+        let other = Network::open(&base.path().join("net"), Path::new("unused"))
+            .expect("the network exists");
+        assert!(matches!(other.lock(), Err(LocalnetError::Busy { .. })));
+        drop(lock);
+        other.lock().expect("the lock is free again");
+    }
+}

@@ -1,0 +1,119 @@
+//! Tells the hosts and the options of Slurm that this user has given from those of somebody else.
+//!
+//! Networks and results remember them, and people pass these folders around. But they can name
+//! a program, as a host's `program=` and `sbatch --wrap` do. So a file holds them with an
+//! [`Approval`], which only the user's own secret can make. Those that name none need no approval,
+//! and earlier releases have stored none.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use synod_files::{Durability, PRIVATE_MODE};
+use synod_machine::Bytes;
+
+use super::hosts::{Host, is_name};
+use super::placement::Placement;
+use super::roster::random;
+
+/// The proof that this user has given a value on a command line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Approval(Bytes<32>);
+
+impl Approval {
+    /// Approves a value. `None` if the user has no folder for a secret: that must not stop the
+    /// command which names the value, but later ones have to name it again.
+    pub(super) fn of(value: &impl Serialize) -> Option<Self> {
+        let path = secret_path()?;
+        if !path.exists() {
+            // Another command may have been faster, and then its secret holds.
+            let _ = create_secret(&path);
+        }
+        Self::with_secret(&path, value)
+    }
+
+    /// Whether this user has made it for this value.
+    pub(super) fn covers(self, value: &impl Serialize) -> bool {
+        secret_path().and_then(|path| Self::with_secret(&path, value)) == Some(self)
+    }
+
+    fn with_secret(path: &Path, value: &impl Serialize) -> Option<Self> {
+        let secret = fs::read(path).ok().filter(|secret| secret.len() == SECRET_BYTES)?;
+        let value = serde_json::to_vec(value).ok()?;
+        // With the secret last, nobody can extend the digest of one value to that of another.
+        Some(Self(Bytes(Sha256::new_with_prefix(value).chain_update(secret).finalize().into())))
+    }
+}
+
+/// Whether a host starts nothing but this program. A roster's hosts have passed no parser.
+pub(super) fn is_harmless_host(host: &Host) -> bool {
+    host.program.is_none() && is_name(&host.name)
+}
+
+/// Whether a placement starts nothing but this program.
+pub(super) fn is_harmless(placement: &Placement) -> bool {
+    match placement {
+        Placement::Here => true,
+        Placement::Hosts(hosts) => hosts.iter().all(is_harmless_host),
+        Placement::Slurm(options) => options.iter().all(|option| asks_for_resources(option)),
+    }
+}
+
+/// An option's value must be a part of it, or the next word could be taken for the job's script.
+fn asks_for_resources(option: &str) -> bool {
+    const BEGINNINGS: &str = "--account= --constraint= --cpus-per-task= --exclude= --mem= \
+        --mem-per-cpu= --nodelist= --nodes= --partition= --qos= --reservation= --signal= --time= \
+        -A -C -N -c -p -q -t -w -x";
+    let has_value = |start| option.strip_prefix(start).is_some_and(|value| !value.is_empty());
+    option == "--exclusive" || BEGINNINGS.split(' ').any(has_value)
+}
+
+/// A relative path is not used, because it could lead into the folder of somebody else.
+fn secret_path() -> Option<PathBuf> {
+    let is_absolute = |path: &PathBuf| path.is_absolute();
+    let named = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(is_absolute);
+    let usual = || Some(std::env::home_dir().filter(is_absolute)?.join(".local/state"));
+    Some(named.or_else(usual)?.join("synod/secret"))
+}
+
+/// Writes the secret whole or not at all, and never replaces one.
+fn create_secret(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path.parent().expect("the secret lies in a folder"))?;
+    let secret = random::<SECRET_BYTES>().map_err(io::Error::other)?;
+    synod_files::write_new(path, &secret.0, PRIVATE_MODE, Durability::File)
+}
+
+const SECRET_BYTES: usize = 32;
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use super::*;
+
+    #[test]
+    fn only_options_that_ask_for_resources_need_no_approval() {
+        let slurm = |line: &str| Placement::Slurm(line.split(' ').map(str::to_owned).collect());
+        assert!(is_harmless(&slurm("--nodes=10 -t60 --exclusive")));
+        for line in ["--nodes=2 --wrap=id", "--export=BASH_ENV=x", "-N", "job.sh", "--output=x"] {
+            assert!(!is_harmless(&slurm(line)), "{line}");
+        }
+    }
+
+    #[test]
+    fn an_approval_depends_on_the_value_and_on_a_secret_that_stays() {
+        let home = tempfile::tempdir().expect("a directory");
+        let [own, other] = ["own/secret", "other/secret"].map(|name| home.path().join(name));
+        assert_eq!(Approval::with_secret(&own, &"rack1"), None);
+        create_secret(&own).and(create_secret(&other)).expect("a writable directory");
+        let approval = Approval::with_secret(&own, &"rack1");
+        assert_ne!(Approval::with_secret(&own, &"rack2"), approval);
+        assert_ne!(Approval::with_secret(&other, &"rack1"), approval);
+
+        create_secret(&own).expect_err("it exists");
+        assert_eq!(Approval::with_secret(&own, &"rack1"), approval);
+        assert_eq!(own.metadata().expect("it exists").permissions().mode() & 0o777, 0o600);
+        assert_eq!(fs::read_dir(home.path().join("own")).expect("it exists").count(), 1);
+    }
+}

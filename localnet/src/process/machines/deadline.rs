@@ -1,0 +1,62 @@
+//! Ends the wait for other machines, after a time or at a signal.
+
+use std::net::{Shutdown, TcpStream};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::error::LocalnetError;
+use crate::poll::POLL;
+
+/// How long a command waits for its machines.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Deadline<'a> {
+    since: Instant,
+    limit: Duration,
+    stop: &'a AtomicBool,
+}
+
+impl<'a> Deadline<'a> {
+    /// Waits for `limit` from now, or until `stop` is true.
+    pub fn new(limit: Duration, stop: &'a AtomicBool) -> Self {
+        Self { since: Instant::now(), limit, stop }
+    }
+
+    /// Fails if the wait is over. `what` says what has taken too long.
+    pub(super) fn check(&self, what: impl FnOnce() -> String) -> Result<(), LocalnetError> {
+        self.check_stop()?;
+        if self.since.elapsed() > self.limit {
+            return Err(LocalnetError::MachinesLate { what: what(), limit: self.limit });
+        }
+        Ok(())
+    }
+
+    /// Runs `work`. If that still waits soon after a stop, these sockets are shut down.
+    pub(crate) fn cutting_short<T: Send>(
+        &self,
+        sockets: Vec<TcpStream>,
+        work: impl FnOnce() -> Result<T, LocalnetError> + Send,
+    ) -> Result<T, LocalnetError> {
+        thread::scope(|scope| {
+            let working = scope.spawn(work);
+            let mut wanted_at = Instant::now();
+            while !working.is_finished() {
+                if self.check_stop().is_ok() {
+                    wanted_at = Instant::now();
+                } else if wanted_at.elapsed() > GRACE {
+                    sockets.iter().for_each(|socket| _ = socket.shutdown(Shutdown::Both));
+                }
+                thread::sleep(POLL / 5);
+            }
+            self.check_stop().and(working.join().expect("the work does not panic"))
+        })
+    }
+
+    pub(crate) fn check_stop(&self) -> Result<(), LocalnetError> {
+        if self.stop.load(Ordering::Relaxed) { Err(LocalnetError::Interrupted) } else { Ok(()) }
+    }
+}
+
+/// The time in which a transfer may end by itself.
+const GRACE: Duration = Duration::from_secs(1);

@@ -1,0 +1,296 @@
+//! Where a network runs, and which machine gets which node.
+
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use synod_experiment::memory::{MemoryBound, MemoryNeed};
+use synod_experiment::protocols::Fingerprint;
+
+use super::approval::{Approval, is_harmless};
+use super::hosts::Host;
+use super::roster::{self, Roster};
+use crate::description::settings::Transport;
+use crate::description::{Description, Nodes};
+use crate::error::LocalnetError;
+use crate::folder::files;
+use crate::folder::names::PENDING;
+
+/// Where the nodes of a network run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Placement {
+    /// On this machine, on loopback.
+    #[default]
+    Here,
+    /// On machines that SSH reaches.
+    Hosts(Vec<Host>),
+    /// On the machines of a job, with these options for `sbatch`.
+    Slurm(Vec<String>),
+}
+
+impl Placement {
+    /// Where the network in `dir` last ran. Fails if its hosts or options of Slurm could start
+    /// another program, and this user has not given them.
+    pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
+        let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
+        if roster.is_placement_approved() {
+            return Ok(roster.placement.fitted_to(dir));
+        }
+        let message = format!(
+            "{} names machines that you have not given yourself, and they could start any \
+             program; say where the nodes run: `--on here`, `--hosts FILE` or `--on slurm`",
+            roster::path(dir).display()
+        );
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
+    /// Copies the file from which the user has had these hosts read into a folder of results.
+    pub fn save_hosts(&self, file: &Path, results: &Path) -> Result<(), LocalnetError> {
+        files::write(&results.join(HOSTS), files::read(file)?.as_bytes())?;
+        let approval = serde_json::to_vec(&Approval::of(self)).expect("it can be written as JSON");
+        files::write(&results.join(APPROVAL), &approval)
+    }
+
+    /// The file of hosts in a folder of results, if it has one. Fails if they name a program,
+    /// unless this user has [saved](Self::save_hosts) them.
+    pub fn saved_hosts(results: &Path) -> Result<Option<PathBuf>, LocalnetError> {
+        let file = results.join(HOSTS);
+        if !file.exists() {
+            return Ok(None);
+        }
+        let hosts = Self::Hosts(Host::load_all(&file)?);
+        let text = files::read(&results.join(APPROVAL)).unwrap_or_default();
+        let is_approved =
+            synod_formats::from_json(&text).is_ok_and(|it: Approval| it.covers(&hosts));
+        if is_approved || is_harmless(&hosts) {
+            return Ok(Some(file));
+        }
+        let message = format!(
+            "{} names machines that you have not given yourself, and they could start any \
+             program; name yours with `--hosts FILE`, or remove the file to run on this machine",
+            file.display()
+        );
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
+    /// The same without some machines, whose nodes the others share.
+    #[must_use]
+    pub fn without(self, machines: &[String]) -> Self {
+        let Self::Hosts(mut hosts) = self else { return self };
+        let count = hosts.len();
+        hosts.retain(|host| !machines.contains(&host.name));
+        if hosts.len() < count && hosts.iter().all(|host| host.nodes.is_some()) {
+            hosts.iter_mut().for_each(|host| host.nodes = None);
+        }
+        if hosts.is_empty() { Self::Here } else { Self::Hosts(hosts) }
+    }
+
+    /// The size of a new network: the sum of the hosts' numbers if each has one. Otherwise it is
+    /// `usual`, or more if a host would get less than its number, or no node.
+    pub fn default_nodes(&self, usual: usize) -> usize {
+        let least = self.hosts().iter().map(|host| host.nodes.unwrap_or(1)).sum();
+        self.room().unwrap_or(usual.max(least))
+    }
+
+    /// Says what the hosts ask for, but a network does not give them.
+    pub fn warnings(&self, description: &Description) -> Vec<String> {
+        let mut warnings = Vec::from_iter(self.shortfall(description.nodes.count()));
+        if self.has_regions() && description.has_scenario {
+            let text = "the regions of the hosts are not used; a scenario has links of its own";
+            warnings.push(text.to_owned());
+        }
+        warnings
+    }
+
+    /// Whether the network stays on this machine's loopback.
+    pub fn is_here(&self) -> bool {
+        match self {
+            Self::Here => true,
+            Self::Hosts(hosts) => matches!(&hosts[..], [host] if host.is_plainly_local()),
+            Self::Slurm(_) => false,
+        }
+    }
+
+    /// Checks that a network can run there.
+    pub(crate) fn check(&self, description: &Description) -> Result<(), LocalnetError> {
+        let refuse = |message: &str| Err(LocalnetError::InvalidRequest { message: message.into() });
+        if let Some(room) = self.room().filter(|room| *room < description.nodes.count()) {
+            return refuse(&format!(
+                "the hosts take {room} nodes, but the network has {}; raise their numbers, or \
+                 leave one out",
+                description.nodes.count()
+            ));
+        }
+        if self.is_here() {
+            return check_memory(description.nodes.count());
+        }
+        check_engine_travels(description.chain.consensus.about().name)?;
+        if description.is_play() {
+            return refuse(
+                "a devnet with blocks on demand stays on loopback, because anybody may know its \
+                 keys; leave out `--seed` and `--mine`, or run it on this machine",
+            );
+        }
+        let has_regions = self.has_regions();
+        if has_regions && !description.deployment.regions.is_empty() {
+            return refuse("the hosts have regions, and so has the network; use `--regions none`");
+        }
+        if has_regions && description.deployment.transport != Transport::Tcp {
+            return refuse("the regions of the hosts need `--transport tcp`");
+        }
+        Ok(())
+    }
+
+    pub(crate) fn hosts(&self) -> &[Host] {
+        if let Self::Hosts(hosts) = self { hosts } else { &[] }
+    }
+
+    /// The same with the numbers of nodes that the hosts have after some were added or removed.
+    fn fitted_to(mut self, dir: &Path) -> Self {
+        let Self::Hosts(hosts) = &mut self else { return self };
+        // Whoever starts the network completes a pending change, and reports a damaged file.
+        let pending = Description::load_file(&dir.join(PENDING)).ok().flatten();
+        let description = pending.or_else(|| Description::load(dir).ok()?);
+        let Some(nodes) = description.map(|it| it.nodes).filter(has_changed) else { return self };
+        let names = Vec::from_iter(hosts.iter().map(|host| host.name.as_str()));
+        let division = present_division(&nodes, &nodes.indices(), &names);
+        for (machine, host) in hosts.iter_mut().enumerate() {
+            let count = |all: &Vec<usize>| all.iter().filter(|it| **it == machine).count();
+            host.nodes = host.nodes.and(division.as_ref().map(count));
+        }
+        self
+    }
+
+    fn has_regions(&self) -> bool {
+        self.hosts().iter().any(|host| host.region.is_some())
+    }
+
+    /// The number of nodes that the hosts take, if each has a number.
+    fn room(&self) -> Option<usize> {
+        let Self::Hosts(hosts) = self else { return None };
+        hosts.iter().map(|host| host.nodes).sum()
+    }
+
+    /// Names the hosts that get less than their number, or no node.
+    fn shortfall(&self, nodes: usize) -> Option<String> {
+        let wanted: Vec<_> = self.hosts().iter().map(|host| host.nodes).collect();
+        let division = divide(nodes, &wanted);
+        let mut short = Vec::new();
+        for (machine, Host { name, nodes, .. }) in self.hosts().iter().enumerate() {
+            let count = division.iter().filter(|it| **it == machine).count();
+            match nodes {
+                Some(wanted) if count < *wanted => {
+                    short.push(format!("{name} gets {count} instead of {wanted}"));
+                }
+                None if count == 0 => short.push(format!("{name} gets none")),
+                Some(_) | None => {}
+            }
+        }
+        let short = (!short.is_empty()).then(|| short.join(", "))?;
+        Some(format!("the hosts ask for more nodes than the network's {nodes}: {short}"))
+    }
+}
+
+/// Checks that other machines have the code of an engine.
+pub(crate) fn check_engine_travels(engine: &str) -> Result<(), LocalnetError> {
+    if Fingerprint::of(engine).is_none() {
+        return Ok(());
+    }
+    let message =
+        "a protocol of `--protocol` is not copied to other machines; run the network on this one";
+    Err(LocalnetError::InvalidRequest { message: message.to_owned() })
+}
+
+/// Checks that this many nodes fit into this machine's memory.
+pub(crate) fn check_memory(peers: usize) -> Result<(), LocalnetError> {
+    MemoryBound::of_processes()
+        .check(&MemoryNeed::of_real_peers(peers))
+        .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
+}
+
+/// The index of each node's machine. The machines take nodes in turn, so that the validators, which
+/// are the first, lie apart. A machine takes its `wanted` number, and those without one the rest.
+pub(crate) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
+    let mut rest = peers.checked_sub(wanted.iter().flatten().sum()).unwrap_or(peers);
+    let mut machines = Vec::new();
+    for round in 0..peers {
+        for (machine, wanted) in wanted.iter().enumerate() {
+            if wanted.map_or(rest > 0, |wanted| round < wanted) {
+                rest -= usize::from(wanted.is_none());
+                machines.push(machine);
+            }
+        }
+    }
+    machines.truncate(peers);
+    machines
+}
+
+/// The index of each of these nodes' machines in `machines`, if all are among them.
+pub(crate) fn present_division(
+    nodes: &Nodes,
+    indices: &[usize],
+    machines: &[&str],
+) -> Option<Vec<usize>> {
+    let machine_of = |index: &usize| {
+        let place = nodes[*index].place.as_ref()?;
+        machines.iter().position(|name| *name == place.machine)
+    };
+    indices.iter().map(machine_of).collect()
+}
+
+/// Whether a node was ever added or removed.
+pub(crate) fn has_changed(nodes: &Nodes) -> bool {
+    nodes.ever().any(|(index, node)| node.is_added || !nodes.contains(index))
+}
+
+/// In a folder of results, the copy of the file that `--hosts` has named.
+const HOSTS: &str = "hosts.txt";
+/// Beside it, the approval of its hosts.
+const APPROVAL: &str = "hosts.approval";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn machines_take_peers_in_turn_until_they_have_their_number() {
+        assert_eq!(divide(5, &[None, None]), [0, 1, 0, 1, 0]);
+        assert_eq!(divide(2, &[None, None, None]), [0, 1]);
+        assert_eq!(divide(5, &[Some(1), None]), [0, 1, 1, 1, 1]);
+        assert_eq!(divide(5, &[None, Some(4)]), [0, 1, 1, 1, 1]);
+        assert_eq!(divide(4, &[Some(9), Some(1), None]), [0, 1, 2, 0], "too few for all");
+    }
+
+    fn hosts(numbers: &[Option<usize>]) -> Placement {
+        let host = |(nodes, number): (&Option<usize>, u32)| Host {
+            name: format!("rack{number}"),
+            nodes: *nodes,
+            ..Host::default()
+        };
+        Placement::Hosts(numbers.iter().zip(1..).map(host).collect())
+    }
+
+    #[test]
+    fn a_new_network_has_enough_nodes_for_every_host() {
+        let cases: [(&[Option<usize>], usize); 4] = [
+            (&[Some(1), Some(2)], 3),
+            (&[Some(2), None], 5),
+            (&[Some(6), None], 7),
+            (&[None; 8], 8),
+        ];
+        for (numbers, nodes) in cases {
+            assert_eq!(hosts(numbers).default_nodes(5), nodes, "{numbers:?}");
+            assert_eq!(hosts(numbers).shortfall(nodes), None);
+        }
+        assert_eq!(Placement::Here.default_nodes(5), 5);
+    }
+
+    #[test]
+    fn hosts_that_get_too_few_nodes_are_named() {
+        let begin = "the hosts ask for more nodes than the network's";
+        let shortfall = |nodes| hosts(&[Some(6), None]).shortfall(nodes).expect("too few");
+        assert_eq!(shortfall(5), format!("{begin} 5: rack1 gets 3 instead of 6"));
+        assert_eq!(shortfall(6), format!("{begin} 6: rack2 gets none"));
+    }
+}

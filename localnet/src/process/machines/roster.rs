@@ -1,0 +1,167 @@
+//! `machines/roster.json` in a network's directory: where its supervisors are, and their key.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use synod_experiment::slurm::SlurmJob;
+use synod_machine::Bytes;
+
+use super::approval::{Approval, is_harmless, is_harmless_host};
+use super::channel::Key;
+use super::clock::ClockOffset;
+use super::hosts::Host;
+use super::placement::Placement;
+use crate::error::LocalnetError;
+use crate::folder::files;
+
+/// The machines of a network.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Roster {
+    /// Tells the network's folders on a machine from those of other networks.
+    pub(crate) id: Bytes<8>,
+    pub(crate) key: Key,
+    /// The network's directory, by which a copy of it is recognised.
+    dir: String,
+    /// Where the network last ran. A start that fails does not change it.
+    pub(crate) placement: Placement,
+    /// That of the placement.
+    approval: Option<Approval>,
+    /// The job that runs the supervisors, until it is cancelled.
+    pub(crate) job: Option<SlurmJob>,
+    /// The machines that run, and those that have failed and still hold nodes.
+    pub(crate) machines: Vec<Machine>,
+    /// The clock of each machine when it was last started.
+    pub(crate) clocks: BTreeMap<String, ClockOffset>,
+}
+
+/// A machine on which a supervisor was started.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Machine {
+    pub(crate) name: String,
+    pub(crate) supervisor: SocketAddr,
+    /// How another supervisor is started there. `None` in a job of Slurm.
+    pub(crate) host: Option<Host>,
+    /// That of the host.
+    approval: Option<Approval>,
+}
+
+impl Machine {
+    /// A machine that this user has started.
+    pub(crate) fn new(name: String, supervisor: SocketAddr, host: Option<Host>) -> Self {
+        let approval = host.as_ref().and_then(Approval::of);
+        Self { name, supervisor, host, approval }
+    }
+
+    /// The host on which to start another supervisor. Fails if it has a program that this user has
+    /// not named.
+    pub(crate) fn approved_host(&self) -> Result<Option<&Host>, LocalnetError> {
+        let Some(host) = &self.host else { return Ok(None) };
+        if is_harmless_host(host) || self.approval.is_some_and(|approval| approval.covers(host)) {
+            return Ok(Some(host));
+        }
+        let reason = "it does not answer, and synod starts only programs that you have named \
+                      yourself; run `synod down`, and `synod up --hosts FILE`";
+        Err(LocalnetError::machine(&self.name, reason))
+    }
+}
+
+impl Roster {
+    /// A roster without machines, with a new id and key. It keeps the placement of the stored one.
+    pub(crate) fn new(dir: &Path) -> Result<Self, LocalnetError> {
+        let stored = Self::load(dir)?.map(|stored| (stored.placement, stored.approval));
+        let (placement, approval) = stored.unwrap_or_default();
+        Ok(Self {
+            id: random()?,
+            key: random()?,
+            dir: dir.display().to_string(),
+            placement,
+            approval,
+            job: None,
+            machines: Vec::new(),
+            clocks: BTreeMap::new(),
+        })
+    }
+
+    /// The roster of the network in `dir`, if it was started on other machines.
+    pub(crate) fn load(dir: &Path) -> Result<Option<Self>, LocalnetError> {
+        let path = path(dir);
+        if !path.exists() {
+            return Ok(None);
+        }
+        let parsed = synod_formats::from_json(&files::read(&path)?);
+        parsed.map(Some).map_err(|error| LocalnetError::Toml { path, reason: error.to_string() })
+    }
+
+    pub(crate) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
+        let text = synod_formats::to_json_pretty(self).expect("a roster can be written as JSON");
+        files::write_secret(&path(dir), text.as_bytes())
+    }
+
+    /// Waits for other commands that start or collect the machines, and keeps them away until the
+    /// file is closed.
+    pub(crate) fn lock(dir: &Path) -> Result<File, LocalnetError> {
+        files::create_dir(&folder(dir))?;
+        let path = folder(dir).join(".lock");
+        let locked = File::create(&path).and_then(|file| file.lock().map(|()| file));
+        locked.map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Fails if `dir` is a copy of the directory to which the machines must return their peers.
+    pub(crate) fn check_original(&self, dir: &Path) -> Result<(), LocalnetError> {
+        let original = Path::new(&self.dir);
+        let inode = |dir: &Path| dir.metadata().ok().map(|it| (it.dev(), it.ino()));
+        let exists = Self::load(original).ok().flatten().is_some_and(|it| it.id == self.id);
+        if !exists || inode(original) == inode(dir) {
+            return Ok(());
+        }
+        let message = format!(
+            "this directory was copied from {} while its nodes were on other machines; stop that \
+             network, and copy it again",
+            self.dir
+        );
+        Err(LocalnetError::InvalidRequest { message })
+    }
+
+    /// Notes a placement that this user has given.
+    pub(crate) fn set_placement(&mut self, placement: Placement) {
+        self.approval = if placement.is_here() { None } else { Approval::of(&placement) };
+        self.placement = placement;
+    }
+
+    /// Whether the placement starts only this program, or this user has given it.
+    pub(super) fn is_placement_approved(&self) -> bool {
+        is_harmless(&self.placement) || self.approval.is_some_and(|it| it.covers(&self.placement))
+    }
+
+    pub(crate) fn find(&self, name: &str) -> Option<&Machine> {
+        self.machines.iter().find(|machine| machine.name == name)
+    }
+
+    /// Adds a machine, or replaces the one of its name.
+    pub(crate) fn enter(&mut self, machine: Machine, clock: ClockOffset) {
+        self.machines.retain(|other| other.name != machine.name);
+        self.clocks.insert(machine.name.clone(), clock);
+        self.machines.push(machine);
+    }
+}
+
+/// The folder with the roster and with what `ssh` and Slurm have reported.
+pub(super) fn folder(dir: &Path) -> PathBuf {
+    dir.join("machines")
+}
+
+pub(super) fn path(dir: &Path) -> PathBuf {
+    folder(dir).join(ROSTER)
+}
+
+pub(crate) fn random<const N: usize>() -> Result<Bytes<N>, LocalnetError> {
+    let mut bytes = [0; N];
+    getrandom::fill(&mut bytes).map_err(|_| LocalnetError::NoRandomness)?;
+    Ok(Bytes(bytes))
+}
+
+const ROSTER: &str = "roster.json";

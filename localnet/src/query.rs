@@ -1,0 +1,24 @@
+//! Reads the state of a network, of its nodes and of its ledger, and changes nothing.
+
+pub mod balances;
+pub mod block_tree;
+pub(crate) mod conflicts;
+pub mod connectivity;
+pub mod election;
+pub mod fork;
+pub mod ids;
+pub mod liveness;
+pub mod machines;
+pub mod processes;
+pub mod quorum;
+pub mod reach;
+pub mod side;
+pub mod stakes;
+pub mod status;
+pub mod stores;
+pub mod transaction_proof;
+pub mod transaction_report;
+pub mod transactions;
+pub mod utxos;
+pub mod waiting;
+pub mod witness;

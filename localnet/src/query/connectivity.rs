@@ -1,0 +1,285 @@
+//! Waits until nodes are connected to each other and have the same tip.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use synod_collections::Collect;
+use synod_ledger::{BlockId, Height};
+use synod_node::api::types::{ConnectedPeer, Faults, Status};
+
+use crate::control::faults;
+use crate::error::LocalnetError;
+use crate::folder::fault_files;
+use crate::network::Network;
+use crate::poll::POLL_PER_PEER;
+use crate::query::{conflicts, processes, side};
+
+/// How well nodes are connected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Connectivity {
+    /// The number of nodes that have enough connections and a settled tip.
+    pub connected: usize,
+    /// Whether all nodes have the same tip, or tips of equal weight in a devnet, and report no
+    /// conflicting commits.
+    pub agree: bool,
+}
+
+/// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
+/// at least three connections (or as many as there are other nodes, or all of a scenario). In a
+/// partition, this holds for each side. After a safety violation, the tips may differ. Nodes
+/// that have started from a snapshot then get its delays, under which they might not have
+/// connected.
+pub async fn wait_connected(
+    network: &Network,
+    indices: &[usize],
+    limit: Duration,
+    mut on_change: impl FnMut(Connectivity),
+) -> Result<(), LocalnetError> {
+    let deadline = Instant::now() + limit;
+    let cuts = self::cuts(network, indices).await;
+    let sides = side::sides(network.nodes(), &cuts);
+    let needed = |index: usize| match network.nodes()[index].neighbours {
+        Some(_) => usize::MAX,
+        None => CONNECTIONS_MIN,
+    };
+    let connections_min =
+        |index| side::linked(network.nodes(), &cuts, index).take(needed(index)).count();
+    // Only the next block breaks a tie, and in a devnet nobody makes one unasked.
+    let description = network.description();
+    let allows_ties = description.is_play() && description.validators.is_empty();
+    let is_final = description.chain.consensus.about().is_final();
+    let mut first_height = None;
+    loop {
+        let peers = join_all(indices.iter().map(|&index| connections(network, index))).await;
+        let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
+        let heights: Option<Vec<Height>> = heights.collect();
+        first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
+        // A light client hears of blocks some seconds late, so a fast chain is always ahead.
+        // Under load, final blocks come faster than all nodes can answer.
+        let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
+        let is_same = |(one, other): (&Tip, &Tip)| {
+            one.id == other.id
+                || allows_ties && one.work == other.work
+                || one.is_light && has_caught_up(one)
+                || is_final
+                    && one.height != other.height
+                    && [one, other].into_iter().all(has_caught_up)
+        };
+        let is_connected = |peer: &&Connections| {
+            peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
+        };
+        let connected = peers.iter().filter(is_connected).count();
+        let members = |side: &Vec<usize>| -> Vec<&Connections> {
+            peers.iter().filter(|peer| side.contains(&peer.index)).collect()
+        };
+        let agree = sides.iter().map(members).all(|side| {
+            let first = side[0].tip.as_ref();
+            side.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same))
+        });
+        // Waiting would not end a conflict, so it is only reported.
+        let statuses = || peers.iter().filter_map(|peer| peer.status.as_ref());
+        let is_forked = statuses().any(|status| status.violation.is_some())
+            || conflicts::find(statuses()).is_some();
+        on_change(Connectivity { connected, agree: agree && !is_forked });
+        let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
+        if connected == indices.len() && (agree || is_forked) && are_sides_whole() {
+            return faults::restore(network, indices).await;
+        }
+        if Instant::now() >= deadline {
+            let isolated = peers.iter().position(|peer| !is_connected(&peer));
+            let index = indices[isolated.unwrap_or(0)];
+            let connections_min = connections_min(index);
+            let name = &network.nodes()[index].name;
+            let what = match isolated {
+                Some(found) => {
+                    let count = peers[found].others.len();
+                    format!(
+                        "waiting until {name} has a settled tip and {connections_min} \
+                             connections (it has {count})"
+                    )
+                }
+                None => "connecting all nodes to one network with the same tip".to_owned(),
+            };
+            return Err(LocalnetError::TimedOut {
+                what,
+                limit,
+                log: processes::log_tail(network, index),
+            });
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;
+    }
+}
+
+/// Waits until restarted nodes are connected to the running nodes that no partition separates
+/// from them. Returns those that are not in time. Nodes with other faults are left out, because
+/// a delay or a loss may keep them from connecting for any time.
+pub async fn wait_reconnected(network: &Network, indices: &[usize], limit: Duration) -> Vec<usize> {
+    let deadline = Instant::now() + limit.min(RECONNECT_TIME_MAX);
+    loop {
+        let mut cuts = self::cuts(network, &network.ready(&network.indices())).await;
+        cuts.retain(|_, faults| !fault_files::are_more_than_cuts(faults));
+        let restarted = indices.iter().filter(|index| cuts.contains_key(index));
+        let mut isolated = Vec::new();
+        for peer in join_all(restarted.map(|index| connections(network, *index))).await {
+            let linked = side::linked(network.nodes(), &cuts, peer.index);
+            if peer.others.len() < linked.take(CONNECTIONS_MIN).count() {
+                isolated.push(peer.index);
+            }
+        }
+        if isolated.is_empty() || Instant::now() >= deadline {
+            return isolated;
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * cuts.len() as u32)).await;
+    }
+}
+
+/// Waits until a node of a scenario is connected to its neighbours among `others`.
+pub(crate) async fn wait_linked(
+    network: &Network,
+    index: usize,
+    others: &[usize],
+    limit: Duration,
+) -> Result<(), LocalnetError> {
+    let deadline = Instant::now() + limit;
+    let expected = others.iter().filter(|other| are_neighbours(network, index, **other)).count();
+    let client = network.client(index);
+    while client.status().await.map_or(true, |status| status.peers < expected as u64) {
+        if Instant::now() >= deadline {
+            let what = format!("connecting {}", network.nodes()[index].name);
+            return Err(LocalnetError::TimedOut {
+                what,
+                limit,
+                log: processes::log_tail(network, index),
+            });
+        }
+        tokio::time::sleep(crate::poll::POLL).await;
+    }
+    Ok(())
+}
+
+/// Whether two nodes may have a link. Only a scenario says otherwise.
+fn are_neighbours(network: &Network, one: usize, other: usize) -> bool {
+    network.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
+}
+
+/// The faults of the nodes at `indices`. Links that a scenario lacks count as cut.
+async fn cuts(network: &Network, indices: &[usize]) -> BTreeMap<usize, Faults> {
+    let cuts = indices.iter().map(async |&index| {
+        let mut faults = network.client(index).faults().await.unwrap_or_default();
+        let strangers = indices.iter().filter(|other| !are_neighbours(network, index, **other));
+        faults.cut.extend(strangers.map(|other| network.nodes()[*other].peer_id.clone()));
+        (index, faults)
+    });
+    join_all(cuts).await.collect_map()
+}
+
+async fn connections(network: &Network, index: usize) -> Connections {
+    let client = network.client(index);
+    let (status, others) = futures::join!(client.status(), client.peers());
+    let status = status.ok();
+    let tip = status.as_ref().filter(|status| status.settled).map(|status| Tip {
+        id: status.tip,
+        height: status.height,
+        work: status.work.clone(),
+        is_light: status.light,
+    });
+    Connections {
+        index,
+        peer_id: network.nodes()[index].peer_id.clone(),
+        others: others.unwrap_or_default(),
+        tip,
+        status,
+    }
+}
+
+/// A node's tip and its connections to other nodes.
+struct Connections {
+    index: usize,
+    peer_id: String,
+    others: Vec<ConnectedPeer>,
+    /// `None` while the node does not answer or is changing its tip.
+    tip: Option<Tip>,
+    status: Option<Status>,
+}
+
+struct Tip {
+    id: BlockId,
+    height: Height,
+    work: String,
+    is_light: bool,
+}
+
+/// The minimum number of connections of each peer. A random graph in which each node has three
+/// neighbours is almost always connected.
+pub(crate) const CONNECTIONS_MIN: usize = 3;
+/// A node may never find the others, for example if it has lost their addresses with its store.
+const RECONNECT_TIME_MAX: Duration = Duration::from_secs(20);
+/// The interval between requests to the nodes.
+const POLL: Duration = Duration::from_millis(200);
+
+/// Whether every node can be reached from the first node. A connection counts if at least one of
+/// its ends reports it.
+fn is_one_network(peers: &[&Connections]) -> bool {
+    let mut links: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for peer in peers {
+        for other in &peer.others {
+            links.entry(&peer.peer_id).or_default().insert(&other.peer_id);
+            links.entry(&other.peer_id).or_default().insert(&peer.peer_id);
+        }
+    }
+    let Some(first) = peers.first() else { return true };
+    let mut reached = [first.peer_id.as_str()].collect_set();
+    let mut to_visit = vec![first.peer_id.as_str()];
+    while let Some(peer) = to_visit.pop() {
+        for &other in links.get(peer).into_iter().flatten() {
+            if reached.insert(other) {
+                to_visit.push(other);
+            }
+        }
+    }
+    peers.iter().all(|peer| reached.contains(peer.peer_id.as_str()))
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_node::api::types::Direction;
+
+    use super::*;
+
+    fn connections(peer: &str, others: &[&str]) -> Connections {
+        let other = |id: &&str| ConnectedPeer {
+            peer_id: (*id).to_owned(),
+            address: String::new(),
+            direction: Direction::Inbound,
+            height: None,
+            connected_ms: 0,
+            agent: String::new(),
+            rtt_ms: None,
+            sent_bytes: 0,
+            received_bytes: 0,
+            dropped_frames: 0,
+        };
+        Connections {
+            index: 0,
+            peer_id: peer.to_owned(),
+            others: others.iter().map(other).collect(),
+            tip: None,
+            status: None,
+        }
+    }
+
+    #[test]
+    fn a_partitioned_network_is_not_one_network() {
+        assert!(is_one_network(&[]));
+        assert!(is_one_network(&[&connections("a", &[])]));
+        assert!(is_one_network(&[
+            &connections("a", &["b"]),
+            &connections("b", &[]),
+            &connections("c", &["b"])
+        ]));
+        let halves = [("a", "b"), ("b", "a"), ("c", "d"), ("d", "c")]
+            .map(|(peer, other)| connections(peer, &[other]));
+        assert!(!is_one_network(&halves.each_ref()));
+    }
+}

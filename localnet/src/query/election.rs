@@ -1,0 +1,83 @@
+//! Waits until validators that have just started have elected a leader.
+//!
+//! An election is under way at a validator that reports a round without a leader. Engines whose
+//! leaders take turns always name one, so nobody waits for them.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use synod_consensus::Chain;
+use synod_consensus::engine::Role;
+use synod_node::api::types::{EngineInfo, Faults};
+
+use crate::error::LocalnetError;
+use crate::network::Network;
+use crate::poll::{POLL, POLL_PER_PEER};
+use crate::query::side;
+
+/// Waits until a quorum of validators knows its leader. Returns at once if no election is under
+/// way, or if too few honest validators without faults reach each other to be sure of one.
+pub async fn wait_for_leader(network: &Network, limit: Duration) -> Result<(), LocalnetError> {
+    let validators = network.validators().nodes();
+    if validators.is_empty() {
+        return Ok(());
+    }
+    let chain = network.chain()?;
+    let deadline = Instant::now() + limit;
+    while is_electing(network, &chain, &validators).await {
+        if Instant::now() >= deadline {
+            let what = "electing a leader".to_owned();
+            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+        }
+        tokio::time::sleep(POLL.max(POLL_PER_PEER * validators.len() as u32)).await;
+    }
+    Ok(())
+}
+
+async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> bool {
+    let answers =
+        join_all(network.ready(validators).into_iter().map(|it| voter(network, it))).await;
+    let mut cuts = BTreeMap::new();
+    let mut engines = BTreeMap::new();
+    for Voter { index, engine, faults } in answers.into_iter().flatten() {
+        cuts.insert(index, faults);
+        engines.insert(index, engine);
+    }
+    let is_quorum = |indices: &[usize]| {
+        let ids = indices.iter().filter_map(|index| network.validators().id_of(*index));
+        chain.stakes().sum(ids) >= chain.quorum_stake()
+    };
+    let lacks_leader = |engine: &EngineInfo| {
+        engine.round.is_some() && engine.leader.is_none() && engine.role != Role::Follower.name()
+    };
+    // The others still name a leader that was restarted, until their timeouts end.
+    let has_leader = |index: &usize| {
+        let engine = &engines[index];
+        let leader = engine.leader.as_ref().and_then(|name| engines.get(&network.find(name).ok()?));
+        !lacks_leader(engine) && !leader.is_some_and(lacks_leader)
+    };
+    side::sides(network.nodes(), &cuts).iter().any(|side| {
+        is_quorum(side) && !is_quorum(&Vec::from_iter(side.iter().copied().filter(has_leader)))
+    })
+}
+
+/// The validator at `index`, if an election can count on its vote.
+async fn voter(network: &Network, index: usize) -> Option<Voter> {
+    let client = network.client(index);
+    let (status, faults) = futures::try_join!(client.status(), client.faults()).ok()?;
+    let engine = status.engine?;
+    let has_lost_disk = [Role::Recovering, Role::Retired].iter().any(|it| it.name() == engine.role);
+    let only_cuts = Faults { cut: faults.cut.clone(), ..Faults::default() };
+    let is_reliable = status.adversary.is_none()
+        && status.violation.is_none()
+        && !has_lost_disk
+        && faults == only_cuts;
+    is_reliable.then_some(Voter { index, engine, faults })
+}
+
+struct Voter {
+    index: usize,
+    engine: EngineInfo,
+    faults: Faults,
+}

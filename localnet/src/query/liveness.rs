@@ -1,0 +1,311 @@
+//! Whether a network can make blocks: the one check behind every command that changes it.
+//!
+//! It takes a running maker with its key and its hash rate or stake, or a quorum of validators that
+//! reach each other. A switch and a removal ask before they commit, and may refuse. The other
+//! commands ask afterwards, and warn.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use futures::future::join_all;
+use synod_collections::Collect;
+use synod_consensus::Chain;
+use synod_consensus::engine::{Makers, Role, ValidatorId};
+use synod_ledger::{Amount, Height};
+use synod_node::api::types::{AddressQuery, Status, WaitingFor};
+use synod_node::config::Config;
+
+use crate::description::{Description, peer_name};
+use crate::error::LocalnetError;
+use crate::folder::clock::now_unix_ms;
+use crate::network::Network;
+use crate::query::quorum::{self, NextBlock};
+use crate::query::stores::{self, NodeState};
+use crate::query::{reach, side, witness};
+
+/// What a network has, or will have after a change.
+pub(crate) struct Outlook<'a> {
+    pub(crate) chain: &'a Chain,
+    pub(crate) description: &'a Description,
+    /// The nodes that make blocks while they run.
+    pub(crate) makers: &'a [usize],
+    /// The full nodes that run, grouped by who can reach whom.
+    pub(crate) sides: &'a [Vec<usize>],
+    pub(crate) next_block: NextBlock,
+}
+
+/// Why a network makes no block, or makes none final. Lists name the nodes as commands take them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stall {
+    /// No node has a hash rate.
+    NoHashRate,
+    /// No node has the key of a stake that counts.
+    NoStake,
+    /// These miners or stakers are stopped or paused, and there are no others.
+    MakersDown(Makers, String),
+    /// It takes some of these stopped or paused validators to make a quorum.
+    ValidatorsDown(String),
+    /// A quorum runs, but the engine needs more live leaders in a row than it has without these.
+    LeadersDown(String),
+    /// Too many validators have lost their stores or their nodes.
+    ValidatorsLost,
+    /// A quorum runs, but not on one side of the partition.
+    Partition,
+    /// The time of the last block is ahead of all clocks, by this much more than the engine allows.
+    TipAhead(Duration),
+}
+
+impl Outlook<'_> {
+    pub(crate) fn stall(&self) -> Option<Stall> {
+        if self.sides.iter().any(|side| self.are_enough(side) && self.have_leaders(side)) {
+            return None;
+        }
+        let running = self.sides.concat();
+        let mut down = self.makers.to_vec();
+        down.retain(|index| !running.contains(index));
+        let down = self.description.nodes.list(&down);
+        if self.are_enough(&running) {
+            return Some(if self.have_leaders(&running) {
+                Stall::Partition
+            } else if self.have_leaders(self.makers) {
+                Stall::LeadersDown(down)
+            } else {
+                Stall::ValidatorsLost
+            });
+        }
+        Some(match (self.chain.about().makers(), self.are_enough(self.makers)) {
+            (Makers::Validators, true) => Stall::ValidatorsDown(down),
+            (Makers::Validators, false) => Stall::ValidatorsLost,
+            (makers, true) => Stall::MakersDown(makers, down),
+            (Makers::Miners, false) => Stall::NoHashRate,
+            (_, false) => Stall::NoStake,
+        })
+    }
+
+    fn are_enough(&self, nodes: &[usize]) -> bool {
+        if self.chain.about().makers() != Makers::Validators {
+            return nodes.iter().any(|index| self.makers.contains(index));
+        }
+        quorum::can_decide(self.chain, &self.voters_among(nodes), self.next_block)
+    }
+
+    fn have_leaders(&self, nodes: &[usize]) -> bool {
+        let voters = self.voters_among(nodes);
+        self.chain.has_enough_leaders(&|validator| voters.contains(&validator))
+    }
+
+    fn voters_among(&self, nodes: &[usize]) -> Vec<ValidatorId> {
+        let makers = nodes.iter().filter(|index| self.makers.contains(index));
+        makers.filter_map(|index| self.description.validators.id_of(*index)).collect()
+    }
+}
+
+impl Stall {
+    /// What the user can do.
+    pub fn remedy(&self) -> String {
+        match self {
+            Self::NoHashRate => "run `synod node set all --hash-rate 2k`".to_owned(),
+            Self::NoStake => "give a node one of the stakes that `synod stake show` lists, with \
+                              `synod node set NODE --miner WALLET`"
+                .to_owned(),
+            Self::MakersDown(_, down) => format!("run `synod fault restart {down}`"),
+            Self::ValidatorsDown(down) | Self::LeadersDown(down) => format!(
+                "run `synod fault restart {down}`, or choose others with `synod switch \
+                 --validators NODES`"
+            ),
+            Self::ValidatorsLost => {
+                "`synod switch --validators NODES` begins an era in which they all vote".to_owned()
+            }
+            Self::Partition => "`synod fault heal` ends it".to_owned(),
+            Self::TipAhead(_) => {
+                "`synod fault clock` sets the clocks, and `synod reset` begins a new chain"
+                    .to_owned()
+            }
+        }
+    }
+}
+
+impl fmt::Display for Stall {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoHashRate => write!(out, "no node has a hash rate"),
+            Self::NoStake => write!(out, "no node has a stake to mint with"),
+            Self::MakersDown(makers, _) => write!(out, "none of the {} is running", makers.name()),
+            Self::ValidatorsDown(down) => {
+                write!(out, "the running validators are no quorum without {down}")
+            }
+            Self::LeadersDown(down) => {
+                write!(out, "without {down}, too few leaders in a row are running")
+            }
+            Self::ValidatorsLost => {
+                write!(out, "too few validators still have a node and a store")
+            }
+            Self::Partition => write!(out, "no side of the partition has a quorum"),
+            Self::TipAhead(wait) => write!(
+                out,
+                "its last block is ahead of the clocks of all nodes, which make none for {}",
+                humantime::format_duration(*wait)
+            ),
+        }
+    }
+}
+
+/// The full nodes that mine. It goes by their own files, which may have been edited. With blocks on
+/// demand, each of them can make a block.
+pub(crate) fn miners(description: &Description, configs: &BTreeMap<usize, Config>) -> Vec<usize> {
+    let mut miners = description.nodes.full();
+    if !description.is_play() {
+        miners.retain(|index| match configs.get(index) {
+            Some(config) => config.mining.as_ref().is_some_and(|mining| mining.hash_rate > 0),
+            None => description.hash_rate(*index) > 0,
+        });
+    }
+    miners
+}
+
+/// The full nodes among `running`, grouped by who can reach whom.
+pub(crate) fn sides(
+    description: &Description,
+    states: &BTreeMap<usize, NodeState>,
+    running: &[usize],
+) -> Vec<Vec<usize>> {
+    let full = running.iter().filter(|index| !description.nodes[**index].light);
+    let faults = full.map(|index| (*index, states[index].faults().clone()));
+    side::sides(&description.nodes, &faults.collect_map())
+}
+
+/// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would
+/// start it, but only a running node can tell the stakes and who has lost a store.
+pub async fn stall(network: &Network) -> Result<Option<Stall>, LocalnetError> {
+    stall_without(network, &[]).await
+}
+
+/// Like [`stall`], once the `leaving` nodes are gone.
+pub(crate) async fn stall_without(
+    network: &Network,
+    leaving: &[usize],
+) -> Result<Option<Stall>, LocalnetError> {
+    let description = network.description();
+    let chain = network.chain()?;
+    let states = stores::node_states(network);
+    let mut staying = description.nodes.full();
+    staying.retain(|index| !leaving.contains(index));
+    let sides = if states.values().any(NodeState::has_process) {
+        let mut running = staying.clone();
+        running.retain(|index| states[index].has_process() && !states[index].is_paused());
+        sides(description, &states, &running)
+    } else {
+        vec![staying.clone()]
+    };
+    let statuses = self::statuses(network, &network.ready(&description.nodes.full())).await;
+    if let Some(wait) = wait_for_clocks(&statuses) {
+        return Ok(Some(Stall::TipAhead(wait)));
+    }
+    let mut makers = self::makers(network, &chain, &statuses).await?;
+    makers.retain(|index| staying.contains(index));
+    let height = statuses.values().map(|status| status.height).max();
+    let next_block = NextBlock::Within(height.map_or(Height(u64::MAX), Height::next));
+    Ok(Outlook { chain: &chain, description, makers: &makers, sides: &sides, next_block }.stall())
+}
+
+/// The nodes that have a hash rate.
+pub(crate) fn mining_nodes(network: &Network) -> Vec<usize> {
+    let config = |index| Some((index, Config::load(&network.config_path(index)).ok()?));
+    miners(network.description(), &network.indices().into_iter().filter_map(config).collect_map())
+}
+
+/// The nodes that make blocks while they run, as far as those with a status can tell.
+async fn makers(
+    network: &Network,
+    chain: &Chain,
+    statuses: &BTreeMap<usize, Status>,
+) -> Result<Vec<usize>, LocalnetError> {
+    let description = network.description();
+    let mut makers = description.makers();
+    match chain.about().makers() {
+        Makers::Miners => makers = mining_nodes(network),
+        Makers::Validators => makers.retain(|index| {
+            let engine = statuses.get(index).and_then(|status| status.engine.as_ref());
+            engine.is_none_or(|engine| engine.role != Role::Retired.name())
+        }),
+        _ if statuses.is_empty() => {}
+        _ => makers = minters(network, statuses).await?,
+    }
+    Ok(makers)
+}
+
+/// The nodes that mint with a stake that counts. A new stake counts only after further blocks,
+/// which somebody has to make.
+async fn minters(
+    network: &Network,
+    statuses: &BTreeMap<usize, Status>,
+) -> Result<Vec<usize>, LocalnetError> {
+    let witness = witness::witness(network).await?;
+    let mut minters = Vec::new();
+    for index in network.nodes().full() {
+        // A running node names an address only if it has the key.
+        let address = match statuses.get(&index) {
+            Some(status) if !network.description().is_play() => status.mints_for,
+            Some(_) | None => Some(network.nodes()[index].miner),
+        };
+        let Some(address) = address else { continue };
+        let info = witness.client.address(address, AddressQuery::default()).await;
+        let stake = info.map_err(|error| witness.error(error))?.stake;
+        if stake.is_some_and(|stake| stake.counting > Amount::ZERO) {
+            minters.push(index);
+        }
+    }
+    Ok(minters)
+}
+
+/// The statuses of those of the nodes that answer.
+async fn statuses(network: &Network, indices: &[usize]) -> BTreeMap<usize, Status> {
+    let ask =
+        async |index: &usize| Some((*index, reach::reach(network, *index).await.ok()?.status));
+    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
+}
+
+/// The time until the first of the nodes can make a block, if all wait long for their clocks.
+fn wait_for_clocks(statuses: &BTreeMap<usize, Status>) -> Option<Duration> {
+    let until = |status: &Status| {
+        status.waiting.as_ref().filter(|info| info.reason == WaitingFor::Clock)?.until_unix_ms
+    };
+    let times: Option<Vec<u64>> = statuses.values().map(until).collect();
+    let wait = Duration::from_secs(times?.into_iter().min()?.saturating_sub(now_unix_ms()) / 1_000);
+    (wait > CLOCK_WAIT_MIN).then_some(wait)
+}
+
+/// A shorter wait is over before the user could do anything about it.
+const CLOCK_WAIT_MIN: Duration = Duration::from_secs(10);
+
+/// The commands after which all validators are among the `usable` nodes, or are new. They make
+/// one switch, because a step on the way could lack a quorum or have too few validators.
+pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[usize]) -> String {
+    let nodes = network.nodes();
+    let min = network.description().chain.consensus.validators_min();
+    let (mut next, leaving): (Vec<_>, Vec<_>) =
+        network.validators().nodes().into_iter().partition(|index| usable.contains(index));
+    if next.len() >= min {
+        return format!("`synod validator remove {}`", nodes.list(&leaving));
+    }
+    let is_spare = |index: &usize| usable.contains(index) && !network.validators().contains(*index);
+    next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
+    let missing = min - next.len();
+    let present = next.iter().map(|index| nodes[*index].name.clone());
+    let names = Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
+    let switch = format!("`synod switch --validators {}`", names.join(","));
+    match add_command(missing) {
+        None => switch,
+        Some(add) => format!("{add} and then {switch}"),
+    }
+}
+
+/// The command that adds so many nodes; `None` for none.
+pub(crate) fn add_command(missing: usize) -> Option<String> {
+    match missing {
+        0 => None,
+        1 => Some("`synod node add`".to_owned()),
+        _ => Some(format!("`synod node add --count {missing}`")),
+    }
+}

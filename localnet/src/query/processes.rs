@@ -1,0 +1,151 @@
+//! Reads the logs of nodes, and what they use of their machines, wherever they run.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::PathBuf;
+
+use synod_collections::Collect;
+use synod_node::damage_report;
+
+use crate::error::{DamagedPeer, LocalnetError};
+use crate::folder::names::STORE;
+use crate::folder::{create, lock};
+use crate::network::Network;
+use crate::process::logs::{self, LogFollower};
+use crate::process::machines::{self, Request, Session};
+use crate::process::system::{self, ResourceUsage};
+use crate::process::{LOG_TAIL_LINES, PeerState};
+
+/// The last lines of a node's log, with one that is not complete yet.
+pub fn log_lines(
+    network: &Network,
+    peer: usize,
+    lines_max: usize,
+) -> Result<Vec<String>, LocalnetError> {
+    machines::unpack_returned(network, peer)?;
+    if let Some(machine) = machines::holder_of(network, peer) {
+        return network.machines().ask(machine, &Request::Log { peer, lines_max });
+    }
+    let path = network.log_path(peer);
+    fs::File::open(&path).map_err(|error| LocalnetError::io(&path, error))?;
+    Ok(logs::tail(&path, 0, lines_max))
+}
+
+/// Follows a node's log from its last lines on.
+pub fn follow_log(
+    network: &Network,
+    peer: usize,
+    lines_max: usize,
+) -> Result<FollowedLog, LocalnetError> {
+    machines::unpack_returned(network, peer)?;
+    if let Some(machine) = machines::holder_of(network, peer) {
+        let mut session = network.machines().session(machine)?;
+        let unread = session.ask(&Request::FollowLog { peer, lines_max })?;
+        return Ok(FollowedLog { unread, source: Source::Machine(Box::new(session)) });
+    }
+    let path = network.log_path(peer);
+    let opened = LogFollower::after_tail(&path, lines_max);
+    let (follower, unread) = opened.map_err(|error| LocalnetError::io(&path, error))?;
+    Ok(FollowedLog { unread, source: Source::File(path, follower) })
+}
+
+/// The lines of a node's log that an error shows. If this process or a supervisor has started
+/// the node, earlier lines are left out.
+pub fn log_tail(network: &Network, index: usize) -> Vec<String> {
+    if let Some(machine) = machines::holder_of(network, index) {
+        return network.machines().ask(machine, &Request::LogTail(index)).unwrap_or_default();
+    }
+    let start = network.processes.log_start(index);
+    logs::tail(&network.log_path(index), start, LOG_TAIL_LINES)
+}
+
+/// The error for a node that has stopped by itself, or with its machine.
+pub(crate) fn stopped_error(network: &Network, index: usize) -> LocalnetError {
+    if let Err(error) = network.check_machine(index) {
+        return error;
+    }
+    let name = network.nodes()[index].name.clone();
+    match damage_report(network, index) {
+        Some(report) => LocalnetError::StoresDamaged {
+            peers: vec![DamagedPeer { name, report }],
+            running: network.running_count(),
+            timeout: None,
+        },
+        None => LocalnetError::PeerStopped { peer: name, log: log_tail(network, index) },
+    }
+}
+
+/// What a node has said about its damaged store.
+pub(crate) fn damage_report(network: &Network, index: usize) -> Option<String> {
+    match machines::holder_of(network, index) {
+        Some(machine) => network.machines().ask(machine, &Request::Damage(index)).ok()?,
+        None => damage_report::read(&network.data_path(index)),
+    }
+}
+
+/// The size of a node's store.
+pub fn store_bytes(network: &Network, index: usize) -> Option<u64> {
+    match machines::holder_of(network, index) {
+        Some(machine) => network.machines().ask(machine, &Request::StoreBytes(index)).ok()?,
+        None => fs::metadata(network.data_path(index).join(STORE)).ok().map(|file| file.len()),
+    }
+}
+
+/// The resource usage of the running nodes.
+pub fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
+    usage_of(network, &network.indices()).into_values().collect()
+}
+
+/// The resource usage of those of these nodes that run, by their indices.
+pub(crate) fn usage_of(network: &Network, indices: &[usize]) -> BTreeMap<usize, ResourceUsage> {
+    let usage = |index| Some((index, ResourceUsage::of(network.state(index).pid()?)?));
+    let others = network.ask_each::<BTreeMap<_, _>>(&network.within_reach(indices), Request::Usage);
+    let others = others.unwrap_or_default().into_iter().flatten();
+    network.own(indices).into_iter().filter_map(usage).chain(others).collect_map()
+}
+
+/// A node's log that is read while it grows.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct FollowedLog {
+    unread: Vec<String>,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    File(PathBuf, LogFollower),
+    Machine(Box<Session>),
+}
+
+impl FollowedLog {
+    /// The complete lines that no earlier call has returned.
+    pub fn new_lines(&mut self) -> Result<Vec<String>, LocalnetError> {
+        self.unread.extend(match &mut self.source {
+            Source::File(path, file) => {
+                file.new_lines().map_err(|it| LocalnetError::io(path, it))?
+            }
+            Source::Machine(session) => session.poll(&())?,
+        });
+        Ok(std::mem::take(&mut self.unread))
+    }
+}
+
+/// Whether a node runs, or a process that watches or starts nodes.
+pub(crate) fn is_up(network: &Network) -> bool {
+    network.running_count() > 0
+        || lock::supervisor(network.dir()).is_some()
+        || system::scenario_player(network).is_some()
+}
+
+/// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
+/// again. In a devnet, `fault restart` and `snapshot revert` bring back those
+/// that were killed.
+pub fn awaits_restart(network: &Network) -> bool {
+    let was_killed = |index| {
+        network.state(index) == PeerState::Stopped
+            && create::run_file(&network.data_path(index)).is_some()
+    };
+    system::scenario_player(network).is_some()
+        || network.description().is_play() && network.indices().into_iter().any(was_killed)
+}

@@ -1,0 +1,114 @@
+//! The node at which a command goes on when its own has fallen behind or was removed.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use synod_load::ChainRank;
+use synod_node::api::types::Status;
+use tokio::time::sleep;
+
+use super::{Candidate, catches_up, choose};
+use crate::error::LocalnetError;
+use crate::network::Network;
+use crate::poll::POLL_PER_PEER;
+use crate::query::reach::ReachablePeer;
+
+impl ReachablePeer {
+    /// Waits until this node is removed, or another has a better chain that this one does not get
+    /// within `grace`. Returns the node to go on with. One that the user has named is no witness,
+    /// and is left only if it is removed. Fails when the network is reset.
+    pub async fn successor(&self, grace: Duration) -> Result<Self, LocalnetError> {
+        let Some(mut changes) = self.changes.clone() else {
+            self.clone().until_reset().await;
+            return Err(LocalnetError::WasReset);
+        };
+        let mut own = self.clone();
+        loop {
+            let network = tokio::select! {
+                biased;
+                changed = changes.next() => changed?,
+                better = own.overtaker(grace) => return Ok(better),
+            };
+            if network.nodes().find(&own.name).is_none() {
+                return next_witness(network).await;
+            }
+            own.changes = Some(changes.clone());
+            if let Some(choice) = &mut own.choice {
+                let candidates = super::candidates(&network).await;
+                // No node may answer in the middle of a change.
+                let all = || network.indices().into_iter().map(|it| super::candidate(&network, it));
+                Arc::make_mut(choice).candidates = candidates.unwrap_or_else(|_| all().collect());
+            }
+        }
+    }
+
+    /// Whether this node was removed since it was reached.
+    pub fn was_removed(&self) -> bool {
+        let changed = self.changes.clone().and_then(|mut changes| changes.poll().ok()?);
+        changed.is_some_and(|network| network.nodes().find(&self.name).is_none())
+    }
+
+    async fn overtaker(&self, grace: Duration) -> Self {
+        let others = self.choice.iter().flat_map(|choice| &choice.candidates);
+        let others: Vec<&Candidate> = others.filter(|other| other.name != self.name).collect();
+        let interval = REVIEW_INTERVAL.max(POLL_PER_PEER * others.len() as u32);
+        let mut asked = FuturesUnordered::new();
+        for other in others {
+            asked.push(status_after(interval, other));
+        }
+        let mut own = self.clone();
+        while let Some((other, status)) = asked.next().await {
+            asked.push(status_after(interval, other));
+            let Some(status) = status else { continue };
+            if catches_up(&mut own, &ChainRank::of(&status), grace).await {
+                continue;
+            }
+            let Some(choice) = self.choice.as_ref().filter(|_| own.chooses_head()) else {
+                let Candidate { name, client, .. } = other.clone();
+                return Self { name, client, status, ..own };
+            };
+            // The longer branch may be that of a side with fewer votes.
+            if let Ok(witness) = choose(choice.candidates.clone()).await
+                && witness.name != self.name
+            {
+                return Self { changes: own.changes, ..witness };
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Waits until the node's network has another chain.
+    pub(crate) async fn until_reset(self) {
+        if let Some(changes) = self.changes {
+            return changes.until_reset().await;
+        }
+        // Without its network's directory, only the node itself can tell.
+        loop {
+            sleep(REVIEW_INTERVAL).await;
+            if self.client.status().await.is_ok_and(|now| now.chain.id != self.status.chain.id) {
+                return;
+            }
+        }
+    }
+}
+
+/// Waits until a node answers, and returns the witness.
+async fn next_witness(mut network: Network) -> Result<ReachablePeer, LocalnetError> {
+    loop {
+        if let Ok(witness) = super::witness(&network).await {
+            return Ok(witness);
+        }
+        sleep(REVIEW_INTERVAL).await;
+        network = network.watch().poll()?.unwrap_or(network);
+    }
+}
+
+async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Option<Status>) {
+    sleep(wait).await;
+    (candidate, candidate.client.status().await.ok())
+}
+
+/// The interval at which a witness is compared with each other node.
+const REVIEW_INTERVAL: Duration = Duration::from_millis(250);

@@ -1,0 +1,117 @@
+//! Sums the counters of nodes, which begin anew with each of their processes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::future::join_all;
+use synod_consensus::Chain;
+use synod_machine::Time;
+use synod_scenario::measure::EraMeter;
+
+use crate::network::Network;
+use crate::process::PeerState;
+use crate::query::processes;
+use crate::scenario::metrics_page::{self, Counters};
+use crate::scenario::search_meter::SearchMeter;
+
+/// The last counters of each process that was read.
+#[derive(Debug)]
+pub(crate) struct Meter {
+    /// The counters of the overlays, if the run has searches.
+    pub(crate) searches: Option<SearchMeter>,
+    /// By the node's index and the process id, which other machines may use as well.
+    by_process: BTreeMap<(usize, u32), Counters>,
+    /// The highest memory peak of each node, in bytes.
+    memory_peaks: BTreeMap<usize, u64>,
+    pub(crate) eras: EraMeter<Counters>,
+    pause: Option<Pause>,
+}
+
+/// The network before a switch that is under way.
+#[derive(Debug)]
+struct Pause {
+    since: Time,
+    chain: Arc<Chain>,
+    counters: Counters,
+}
+
+impl Meter {
+    pub(crate) const fn new() -> Self {
+        Self {
+            searches: None,
+            by_process: BTreeMap::new(),
+            memory_peaks: BTreeMap::new(),
+            eras: EraMeter::new(),
+            pause: None,
+        }
+    }
+
+    /// Reads those of these nodes that answer.
+    pub(crate) async fn read(&mut self, network: &Network, indices: &[usize]) {
+        let has_searches = self.searches.is_some();
+        let readings = indices.iter().map(async |&index| {
+            let PeerState::Ready(run) = network.state(index) else { return None };
+            let client = network.client(index);
+            let page = client.metrics().await.ok()?;
+            let overlays = if has_searches { client.overlays().await.ok() } else { None };
+            Some((index, run.pid, page, overlays))
+        });
+        let readings = join_all(readings).await;
+        let usages = processes::usage_of(network, indices);
+        for (index, pid, page, overlays) in readings.into_iter().flatten() {
+            let Some(usage) = usages.get(&index) else { continue };
+            if let (Some(meter), Some(overlays)) = (&mut self.searches, overlays) {
+                meter.on_read(index, pid, overlays, &page);
+            }
+            let mut counters = Counters::default();
+            metrics_page::add(&page, &mut counters);
+            counters.cpu_seconds = usage.cpu_seconds;
+            counters.core_wait_seconds = usage.core_wait_seconds;
+            // Where the system keeps no peak, the highest reading stands for it.
+            let peak = usage.memory_peak_bytes.unwrap_or(usage.memory_bytes);
+            let highest = self.memory_peaks.entry(index).or_default();
+            *highest = peak.max(*highest);
+            self.by_process.insert((index, pid), counters);
+        }
+    }
+
+    /// To be called before a switch.
+    pub(crate) async fn pause(&mut self, network: &Network, now: Time) {
+        let counters = self.total(network).await;
+        self.pause = network.chain().ok().map(|chain| Pause { since: now, chain, counters });
+    }
+
+    /// To be called after a switch. One that has failed leaves no era.
+    pub(crate) async fn resume(&mut self, network: &Network, now: Time) {
+        let (Some(pause), Ok(chain)) = (self.pause.take(), network.chain()) else { return };
+        if chain.era_id() == pause.chain.era_id() {
+            return;
+        }
+        self.eras.pause(pause.since, &pause.chain, pause.counters);
+        // The new engine counts its own rounds.
+        for counters in self.by_process.values_mut() {
+            counters.rounds = None;
+        }
+        let counters = self.total(network).await;
+        self.eras.resume(now, &chain, counters);
+    }
+
+    /// Reads all nodes, and returns the sum of what they have done since the network started.
+    pub(crate) async fn total(&mut self, network: &Network) -> Counters {
+        self.read(network, &network.indices()).await;
+        self.sum()
+    }
+
+    /// That sum at the last reading.
+    pub(crate) fn sum(&self) -> Counters {
+        let mut total = Counters { memory_peak_bytes: self.memory_peak(), ..Counters::default() };
+        self.by_process.values().for_each(|counters| total.add(counters));
+        total
+    }
+
+    /// The mean of the nodes' memory peaks, in bytes, where the system reports them.
+    fn memory_peak(&self) -> Option<f64> {
+        let count = self.memory_peaks.len() as f64;
+        (count > 0.0).then(|| self.memory_peaks.values().sum::<u64>() as f64 / count)
+    }
+}

@@ -1,0 +1,192 @@
+//! Counts the messages of real searches. The simulator's formulas make figures of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::Serialize;
+use synod_machine::{MessageCount, Time};
+use synod_node::api::types::{OverlaysInfo, TrafficInfo};
+use synod_scenario::metrics::{Figures, SearchMetric};
+use synod_scenario::overlay::compare::{Comparison, Latency};
+use synod_scenario::overlay::{OverlayCounts, SearchResults, Superpeers};
+
+use crate::scenario::metrics_page;
+use crate::scenario::running_scenario::RunningScenario;
+use crate::scenario::searcher::{Searcher, find_mode};
+
+/// What both backends know of the searches in one overlay. [`SearchResults`] defines the figures.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct MeasuredSearches {
+    /// The name of the overlay.
+    pub overlay: &'static str,
+    /// The number of searches.
+    pub asked: u64,
+    /// Those that succeeded.
+    pub found: u64,
+    /// Their mean number of hops.
+    pub hops: Option<f64>,
+    /// Their times.
+    pub latency: Option<Latency>,
+    /// The messages of a search.
+    pub messages: f64,
+    /// Their bytes.
+    pub bytes: f64,
+    /// The superpeers at the end, if this overlay has them.
+    pub superpeers: Option<Superpeers>,
+}
+
+impl From<SearchResults> for MeasuredSearches {
+    fn from(results: SearchResults) -> Self {
+        let SearchResults { overlay, asked, found, hops, latency, messages, bytes, .. } = results;
+        Self {
+            overlay,
+            asked,
+            found,
+            hops,
+            latency,
+            messages,
+            bytes,
+            superpeers: results.superpeers,
+        }
+    }
+}
+
+/// The results of a run's searches.
+pub(crate) struct RealSearches {
+    pub(crate) by_overlay: Vec<MeasuredSearches>,
+    pub(crate) together: Comparison,
+}
+
+impl RealSearches {
+    /// The results at the meter's last reading, if the run has searches.
+    pub(crate) fn of(run: &RunningScenario<'_>) -> Option<Self> {
+        let searcher = run.runner.searcher.as_ref()?;
+        let meter = run.runner.meter.searches.as_ref()?;
+        let modes = run.plan.overlays()?.modes();
+        let online = &run.runner.started;
+        let peers = run.plan.graph.peer_count();
+        let ends: usize = (0..peers).map(|peer| run.plan.graph.neighbours(peer).len()).sum();
+        let mut counts = OverlayCounts::default();
+        counts.online = online.len() as u32;
+        counts.leaves = online.iter().filter_map(|index| *meter.leaves.get(index)?).collect();
+        counts.degree = ends as f64 / f64::from(peers);
+        for &mode in modes {
+            let readings = meter.by_process.values();
+            let parts = readings.filter_map(|it| it.searches.get(find_mode(mode).name()));
+            counts.add_searches(mode, sum(parts));
+        }
+        let after = meter.totals(searcher);
+        let before = meter.before.as_ref().unwrap_or(&after);
+        // The first searches are under way while the nodes are read.
+        let since = |of: fn(&MessageCount) -> u64| {
+            (of(&after.sent) + of(&before.searches)).saturating_sub(of(&before.sent))
+        };
+        let sent = MessageCount { messages: since(|it| it.messages), bytes: since(|it| it.bytes) };
+        let received = (0..peers as usize).map(|index| {
+            let of = |totals: &Totals| totals.received.get(&index).copied().unwrap_or(0);
+            of(&after).saturating_sub(of(before))
+        });
+        let online_secs = after.online_time.saturating_sub(before.online_time).as_secs_f64();
+        let log = searcher.log();
+        let pooled = log.results(modes, &counts);
+        Some(Self {
+            by_overlay: modes.iter().map(|mode| log.results(&[*mode], &counts).into()).collect(),
+            together: Comparison::new(pooled, sent, received.collect(), online_secs),
+        })
+    }
+}
+
+/// Replaces the figures that real nodes cannot observe by the reason.
+pub(crate) fn mark_unobserved(figures: &mut Figures) {
+    let reason = "a real node does not know what the requests of others are for";
+    figures.set(SearchMetric::BusiestPerQuestion, Err(reason));
+    figures.set(SearchMetric::PublishMessagesPerCopy, Err(reason));
+    for metric in [SearchMetric::FalseAlarms, SearchMetric::SybilTries, SearchMetric::SizeEstimate]
+    {
+        figures.set(metric, Err("only the simulator has such figures"));
+    }
+}
+
+/// The overlays' last counters in each process that was read.
+#[derive(Debug)]
+pub(crate) struct SearchMeter {
+    /// By the node's index and the process id.
+    by_process: BTreeMap<(usize, u32), Reading>,
+    /// By the node's index: the number of its leaves, if it is a superpeer.
+    leaves: BTreeMap<usize, Option<u32>>,
+    first_search: Option<Time>,
+    /// The totals at that time, once it is reached.
+    before: Option<Totals>,
+}
+
+#[derive(Debug)]
+struct Reading {
+    /// The messages of the overlays, by kind.
+    sent: BTreeMap<String, TrafficInfo>,
+    /// Those of searches, by mode.
+    searches: BTreeMap<String, TrafficInfo>,
+    /// The number of all received messages, by kind.
+    received: BTreeMap<String, u64>,
+}
+
+/// The overlays' messages from the start of the network until one moment.
+#[derive(Debug)]
+struct Totals {
+    sent: MessageCount,
+    searches: MessageCount,
+    /// By the node's index.
+    received: BTreeMap<usize, u64>,
+    online_time: Duration,
+}
+
+impl SearchMeter {
+    /// The meter of searches that have not begun.
+    pub(crate) fn new(searcher: &Searcher) -> Self {
+        let first_search = searcher.log().next_time();
+        Self { by_process: BTreeMap::new(), leaves: BTreeMap::new(), first_search, before: None }
+    }
+
+    /// When the nodes must be read for [`start`](Self::start), unless that is done.
+    pub(crate) fn start_time(&self) -> Option<Time> {
+        self.first_search.filter(|_| self.before.is_none())
+    }
+
+    /// Load and maintenance traffic count from the last reading on.
+    pub(crate) fn start(&mut self, searcher: &Searcher) {
+        self.before = Some(self.totals(searcher));
+    }
+
+    /// Takes the overlays and the `/metrics` page of a node's process.
+    pub(super) fn on_read(&mut self, index: usize, pid: u32, overlays: OverlaysInfo, page: &str) {
+        let role = overlays.superpeer.filter(|role| role.superpeer);
+        self.leaves.insert(index, role.map(|role| role.leaves.len() as u32));
+        let reading = Reading {
+            sent: overlays.traffic,
+            searches: overlays.search_traffic,
+            received: metrics_page::received(page),
+        };
+        self.by_process.insert((index, pid), reading);
+    }
+
+    fn totals(&self, searcher: &Searcher) -> Totals {
+        let readings = || self.by_process.values();
+        let kinds = BTreeSet::from_iter(readings().flat_map(|reading| reading.sent.keys()));
+        let mut received: BTreeMap<usize, u64> = BTreeMap::new();
+        for ((index, _), reading) in &self.by_process {
+            let counts = kinds.iter().filter_map(|kind| reading.received.get(*kind));
+            *received.entry(*index).or_default() += counts.sum::<u64>();
+        }
+        Totals {
+            sent: sum(readings().flat_map(|reading| reading.sent.values())),
+            searches: sum(readings().flat_map(|reading| reading.searches.values())),
+            received,
+            online_time: searcher.online_time(),
+        }
+    }
+}
+
+fn sum<'a>(parts: impl Iterator<Item = &'a TrafficInfo>) -> MessageCount {
+    let mut sum = MessageCount::default();
+    parts.for_each(|part| sum.add(part.messages, part.bytes));
+    sum
+}

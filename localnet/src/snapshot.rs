@@ -1,0 +1,243 @@
+//! Snapshots of a devnet: the state and the faults of all nodes, to which the network
+//! can go back while it runs, or from which another network begins.
+//!
+//! To save it, all nodes are suspended while their stores are copied. What a suspended process has
+//! written is what a crash would leave, and a store opens after any crash.
+
+mod copy;
+mod revert;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use nix::sys::signal::Signal;
+use serde::Serialize;
+use synod_ledger::{BlockId, Height};
+use synod_node::api::types::BlockRef;
+use synod_node::net::Identity;
+use synod_node::store::log_paths;
+
+pub use self::copy::create;
+pub(crate) use self::copy::{copy_peer, copy_running};
+pub use self::revert::{Returned, ReturnedEra, revert};
+use crate::control::{change, faults};
+use crate::description::{self, GENESIS};
+use crate::error::LocalnetError;
+use crate::folder::files::remove;
+use crate::folder::names::{IDENTITY_FILE, STORE};
+use crate::folder::snapshots::{
+    self, About, Contents, Draft, FOLDER, Snapshot, check_play, copy_file, digest_of, faults_name,
+    lock_play, snapshot_names, store_name,
+};
+use crate::folder::stores;
+use crate::network::Network;
+use crate::poll::POLL;
+use crate::process::PeerState;
+use crate::query::reach::ReachablePeer;
+use crate::query::side;
+
+/// The result of [`list`], by name.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct SnapshotList {
+    /// The snapshots that have all their files. The files' content is checked when it is used.
+    pub snapshots: Vec<Snapshot>,
+    /// The others.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<DamagedSnapshot>,
+}
+
+/// A snapshot that cannot be used.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct DamagedSnapshot {
+    /// Its name.
+    pub name: String,
+    /// What is wrong with it.
+    pub error: String,
+}
+
+/// The saved states.
+pub fn list(network: &Network) -> Result<SnapshotList, LocalnetError> {
+    let mut list = SnapshotList::default();
+    for name in snapshot_names(network)? {
+        let folder = network.dir().join(FOLDER).join(&name);
+        let whole = About::read(&folder).and_then(|about| {
+            let stores = snapshots::saved_nodes(network, &about)
+                .into_iter()
+                .map(|it| store_name(&network.nodes()[it]));
+            for file in stores.chain(about.snapshot.era.map(|_| GENESIS.to_owned())) {
+                let path = folder.join(file);
+                fs::metadata(&path).map_err(|error| LocalnetError::io(&path, error))?;
+            }
+            Ok(about)
+        });
+        match whole {
+            Ok(about) => list.snapshots.push(about.snapshot),
+            Err(error) => list.damaged.push(DamagedSnapshot { name, error: error.to_string() }),
+        }
+    }
+    Ok(list)
+}
+
+/// Saves the state of all nodes, once those that can reach each other are in step.
+pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, LocalnetError> {
+    check_play(network)?;
+    let _lock = change::lock_changes(network).await?;
+    // Like a wallet's name, it becomes that of a file.
+    description::check_name(name)
+        .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
+    let path = network.dir().join(FOLDER).join(name);
+    if path.exists() {
+        return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
+    }
+    // A snapshot may lack only the stores of added nodes.
+    for (index, node) in network.nodes().iter() {
+        if !node.is_added && has_no_store_yet(network, index) {
+            return Err(LocalnetError::NotRunning { peer: node.name.clone() });
+        }
+    }
+    for side in side::reach_sides(network).await? {
+        side.wait_in_step().await?;
+        if network.validators().is_empty() {
+            side.store_pending().await?;
+        }
+    }
+    let peer = side::acting(network).await?.first().clone();
+    let height_min = peer.status_now().await?.height;
+    for _ in 0..ATTEMPTS_MAX {
+        let draft = Draft::create(path.with_file_name(".draft"))?;
+        let contents = copy_state(network, draft.path()).await?;
+        let (tip, height) =
+            last_among(&peer, &stores::verify_stores(network, draft.path())?).await?;
+        if height >= height_min {
+            let chain = &network.description().chain;
+            let era = Some(chain.era).filter(|era| *era > 1);
+            let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
+            About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
+            synod_crash::point("snapshot/drafted");
+            draft.rename(&path)?;
+            return Ok(snapshot);
+        }
+        tokio::time::sleep(POLL).await; // The last block is on its way to the disk.
+    }
+    let what = format!("no node has written block {height_min} to its disk yet; try again");
+    Err(LocalnetError::Check { what })
+}
+
+/// Removes a saved state. Returns it, unless its description is damaged.
+pub async fn delete(network: &Network, name: &str) -> Result<Option<Snapshot>, LocalnetError> {
+    let _lock = lock_play(network).await?;
+    snapshots::complete_revert(network)?; // It may need this snapshot.
+    let folder = find_snapshot(network, name)?;
+    let snapshot = About::read(&folder).ok().map(|about| about.snapshot);
+    remove(&folder)?;
+    Ok(snapshot)
+}
+
+/// The folder of the snapshot with this name.
+fn find_snapshot(network: &Network, name: &str) -> Result<PathBuf, LocalnetError> {
+    let names = snapshot_names(network)?;
+    let path = network.dir().join(FOLDER).join(name);
+    // A file with a snapshot's name is in the way of `save`, so `remove` must find it.
+    if names.iter().any(|known| known == name)
+        || description::check_name(name).is_ok() && path.symlink_metadata().is_ok()
+    {
+        return Ok(path);
+    }
+    let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+    Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
+}
+
+/// Whether a node lacks a store only because it has not run since it was added or reset.
+fn has_no_store_yet(network: &Network, index: usize) -> bool {
+    let data = network.data_path(index);
+    !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
+}
+
+/// Copies the stores and the faults of all nodes into a folder, and a genesis with eras.
+async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, LocalnetError> {
+    let mut contents = Contents::default();
+    let mut sources = Vec::new();
+    if network.description().chain.era > 1 {
+        sources.push((network.genesis_path(), GENESIS.to_owned()));
+    }
+    let mut logs = Vec::new();
+    for (index, entry) in network.nodes().iter() {
+        let data = network.data_path(index);
+        let faults = network.faults_path(index);
+        match network.state(index) {
+            PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
+            PeerState::Ready(_) | PeerState::Starting { .. } => {}
+            PeerState::Stopped => contents.stopped.push(entry.name.clone()),
+        }
+        if has_no_store_yet(network, index) {
+            continue;
+        }
+        sources.push((data.join(STORE), store_name(entry)));
+        let copies = log_paths(&folder.join(store_name(entry)));
+        logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
+        sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
+    }
+    while_suspended(network, &network.indices(), || {
+        for (source, name) in &sources {
+            copy_file(source, &folder.join(name))?;
+        }
+        logs.retain(|(log, _)| log.exists());
+        logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
+    })
+    .await?;
+    stores::close_stores(network, folder)?;
+    for (_, name) in sources {
+        let digest = digest_of(&folder.join(&name))?;
+        contents.files.insert(name, digest);
+    }
+    Ok(contents)
+}
+
+/// Runs `work` while none of these nodes writes to its disk.
+async fn while_suspended(
+    network: &Network,
+    indices: &[usize],
+    work: impl FnOnce() -> Result<(), LocalnetError>,
+) -> Result<(), LocalnetError> {
+    let mut indices = indices.to_vec();
+    indices.retain(|index| network.state(*index).is_active());
+    let suspended = Suspended { network: network, indices };
+    network.signal(&suspended.indices, Signal::SIGSTOP)?;
+    faults::wait_paused(network, &suspended.indices).await?;
+    work()
+}
+
+/// Suspended nodes, which go on when this is dropped, whatever happens.
+struct Suspended<'a> {
+    network: &'a Network,
+    indices: Vec<usize>,
+}
+
+impl Drop for Suspended<'_> {
+    fn drop(&mut self) {
+        // Nodes may have ended.
+        let _ = self.network.signal(&self.indices, Signal::SIGCONT);
+    }
+}
+
+/// How often the stores are copied until they have the last block.
+const ATTEMPTS_MAX: usize = 20;
+
+/// The last block of a node's main chain that is among `blocks`, or the genesis.
+async fn last_among(
+    peer: &ReachablePeer,
+    blocks: &BTreeSet<(BlockId, Height)>,
+) -> Result<(BlockId, Height), LocalnetError> {
+    let status = peer.status_now().await?;
+    let mut id = status.tip;
+    let mut height = status.height;
+    while height > Height::GENESIS && !blocks.contains(&(id, height)) {
+        let block = peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error))?;
+        id = block.summary.parent;
+        height = Height(height.0 - 1);
+    }
+    Ok((id, height))
+}

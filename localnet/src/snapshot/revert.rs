@@ -1,0 +1,168 @@
+//! Brings a network back to a snapshot.
+//!
+//! The snapshot is copied, checked and synced while the nodes still run. Once they are killed, the
+//! copy gets the name [`REVERTING`], and its stores move to the nodes. If that is interrupted, the
+//! next command that starts a node completes it, whatever has become of the snapshot.
+//! For another era, the copy gets that name by the change that also replaces the genesis.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use synod_ledger::TxId;
+
+use crate::control::restart::{self, start_by_command};
+use crate::control::{change, faults};
+use crate::error::LocalnetError;
+use crate::folder::change_lock::ChangeLock;
+use crate::folder::create::save_genesis;
+use crate::folder::snapshots::{self, Draft, REVERTING, SavedEra, Snapshot, complete_revert};
+use crate::folder::{configs, lock, stores};
+use crate::network::Network;
+use crate::process::PeerState;
+use crate::query::{connectivity, processes, side};
+
+/// The result of [`revert`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Returned {
+    /// The state to which the network has returned.
+    #[serde(flatten)]
+    pub snapshot: Snapshot,
+    /// The transactions that nodes had accepted since, and that no longer exist.
+    pub dropped: Vec<TxId>,
+    /// The names of the files that were shared since, and that no longer exist.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped_files: Vec<String>,
+    /// The nodes that were added since. They stay, and have the snapshot's chain.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub added_since: Vec<String>,
+    /// The nodes that were removed since. They do not come back.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub removed_since: Vec<String>,
+    /// The snapshot's era, if the network was in another.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entered_era: Option<ReturnedEra>,
+}
+
+/// An era that a snapshot has brought back.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ReturnedEra {
+    /// Its number.
+    pub number: u32,
+    /// The name of its engine.
+    pub engine: String,
+    /// Its validators whose nodes were removed since. They count as crashed.
+    pub missing_validators: Vec<String>,
+}
+
+/// Brings all nodes back to a saved state, with its era, its time and its faults. Accepted
+/// transactions may be lost, and are listed. A network that is stopped stays so.
+pub async fn revert(
+    network: &mut Network,
+    name: &str,
+    limit: Duration,
+) -> Result<Returned, LocalnetError> {
+    snapshots::check_play(network)?;
+    let lock = change::lock_changes(network).await?;
+    let folder = crate::snapshot::find_snapshot(network, name)?;
+    configs::check_files(network, &network.indices())?;
+    let draft = snapshots::draft(network)?;
+    let (about, era) = snapshots::copy_checked(network, &folder, draft.path())?;
+    synod_crash::point("revert/copied");
+    let mut running = network.indices();
+    running.retain(|index| network.state(*index) != PeerState::Stopped);
+    for &index in &running {
+        network.kill(index).await?;
+    }
+    synod_crash::point("revert/nodes-killed");
+    let dropped = match stores::record_dropped(network, draft.path()) {
+        Ok(dropped) => dropped,
+        Err(error) => {
+            // The nodes go on as they were. The first error is the one to report.
+            let _ = start_again(network, &running, &[], limit).await;
+            return Err(error);
+        }
+    };
+    let mut entered_era = None;
+    match era {
+        Some(era) => entered_era = Some(commit_era(network, &lock, era, draft).await?),
+        None => draft.rename(&network.dir().join(REVERTING))?,
+    }
+    synod_crash::point("revert/committed");
+    complete_revert(network)?;
+    let names = |indices: Vec<usize>| {
+        indices.into_iter().map(|index| network.nodes()[index].name.clone()).collect()
+    };
+    let mut returned = Returned {
+        added_since: names(snapshots::added_since(network, &about)),
+        removed_since: names(snapshots::removed_since(network, &about)),
+        snapshot: about.snapshot,
+        dropped: dropped.transactions,
+        dropped_files: dropped.files,
+        entered_era,
+    };
+    if running.is_empty() {
+        // In the foreground, a network goes on even if all its peers were killed.
+        if !processes::awaits_restart(network) || lock::supervisor(network.dir()).is_none() {
+            return Ok(returned);
+        }
+        running = network.indices();
+    }
+    let mut paused = Vec::new();
+    if let Some(contents) = &about.contents {
+        let is_among =
+            |names: &[String], index: usize| names.contains(&network.nodes()[index].name);
+        running = network.indices();
+        running.retain(|index| !is_among(&contents.stopped, *index));
+        (paused, running) = running.iter().partition(|index| is_among(&contents.paused, **index));
+    }
+    self::start_again(network, &running, &paused, limit).await?;
+    if running.is_empty() {
+        // All nodes that ran then have been removed.
+        return Ok(returned);
+    }
+    // A snapshot without faults, from an earlier release, may have had a better branch.
+    let side = side::acting(network).await?;
+    let status = side.first().status_now().await?;
+    returned.snapshot.height = status.height;
+    returned.snapshot.tip = status.tip;
+    Ok(returned)
+}
+
+/// Replaces the genesis and begins the return in one change, because stores fit only their era.
+async fn commit_era(
+    network: &mut Network,
+    lock: &ChangeLock,
+    SavedEra { genesis, description }: SavedEra,
+    state: Draft,
+) -> Result<ReturnedEra, LocalnetError> {
+    let staging = lock.staging()?;
+    save_genesis(&staging, &genesis)?;
+    state.rename(&staging.join(REVERTING))?;
+    change::commit(network, lock, description).await?;
+    Ok(ReturnedEra {
+        number: genesis.era_number(),
+        engine: genesis.engine.as_str().to_owned(),
+        missing_validators: network.validators().missing(genesis.engine.validators()),
+    })
+}
+
+/// Starts nodes with the faults of their snapshot.
+async fn start_again(
+    network: &mut Network,
+    running: &[usize],
+    paused: &[usize],
+    limit: Duration,
+) -> Result<(), LocalnetError> {
+    configs::wait_for_ports(network, &[running, paused].concat()).await;
+    // These start alone, so that they exchange no blocks before they are paused again.
+    for &index in paused {
+        start_by_command(network, index)?;
+        faults::pause(network, &[index]).await?;
+    }
+    for &index in running {
+        network.start(index, false)?;
+    }
+    restart::wait_ready(network, running, limit, |_| {}).await?;
+    connectivity::wait_connected(network, running, limit, |_| {}).await
+}
