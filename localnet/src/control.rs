@@ -6,7 +6,7 @@ pub mod collect;
 pub mod deploy;
 pub mod down;
 pub mod faults;
-pub mod handover;
+pub(crate) mod handover;
 pub mod journal;
 pub mod machines;
 pub mod miner;

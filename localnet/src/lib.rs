@@ -1,10 +1,22 @@
 //! Networks of real `synod` nodes: create them, supervise their processes, submit transactions,
 //! attack them, inject faults and measure them.
 //!
-//! The files of a network are in one directory (`setup`). [`Network`](crate::network::Network)
-//! opens this directory, starts and stops the nodes, and provides clients for their HTTP APIs. The
-//! other modules build on it. This crate neither prints nor asks questions: it reports progress to
-//! callbacks, and returns results and errors as values.
+//! The modules are layers, and each imports only those that are named before it:
+//!
+//! | Layer | Modules | Job |
+//! |---|---|---|
+//! | basics | `error`, `poll` | errors, and waiting for a state |
+//! | description | [`description`] | what a network consists of, as plain values |
+//! | folder | [`folder`] | the files in its directory |
+//! | processes | [`process`] | its nodes' processes, here or on other machines |
+//! | network | [`network`] | a folder together with its processes |
+//! | queries | [`query`] | what the nodes say; it changes nothing |
+//! | control | [`control`] | the steps that operations share |
+//! | operations | [`pay`], [`search`], [`mine`], [`explorer`], [`load`], [`switch`], [`membership`], [`snapshot`], [`reset`], [`join`] | one command or family of commands each |
+//! | runs | [`export`], [`scenario`], [`measure`], [`attack`], [`bench`](mod@bench), [`supervisor`] | many operations in a row |
+//!
+//! This crate neither prints nor asks questions: it reports progress to callbacks, and returns
+//! results and errors as values.
 //!
 //! It is built for size. Code that runs for each transaction of a load belongs in [`synod_load`].
 
@@ -25,7 +37,7 @@ pub mod membership;
 pub mod mine;
 pub mod network;
 pub mod pay;
-pub mod poll;
+mod poll;
 pub mod process;
 pub mod query;
 pub mod reset;

@@ -14,6 +14,7 @@ use synod_node::api::types::{
 };
 
 pub use self::reorg::{Reorganised, reorganise};
+use crate::control::handover;
 use crate::error::LocalnetError;
 use crate::folder::reservations::Reservations;
 use crate::folder::wallets::Wallets;
@@ -37,7 +38,7 @@ pub async fn mine(
     let mut refusal = None;
     for peer in side.peers() {
         if !has_validators {
-            side.gather(peer).await?;
+            handover::gather(&side, peer).await?;
         }
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
@@ -135,7 +136,7 @@ async fn pay_from_any(
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
     if network.validators().is_empty() {
-        side.gather(peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
+        handover::gather(&side, peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
     }
     let mut refusal = None;
     for payer in &network.description().chain.wallets {

@@ -7,7 +7,7 @@ pub mod watch;
 
 use std::ops::{Deref, DerefMut};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use serde::de::DeserializeOwned;
@@ -17,7 +17,7 @@ use crate::description::settings::Settings;
 use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
 use crate::folder::{Folder, create};
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::machines::{Machines, Placement, Request};
 use crate::process::{PeerState, Processes};
 
@@ -242,15 +242,14 @@ impl Network {
     /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices
     /// of the nodes that still run.
     async fn wait_ended(&mut self, indices: &[usize], limit: Duration) -> Vec<usize> {
-        let deadline = Instant::now() + limit;
         let mut remaining = indices.to_vec();
-        loop {
-            remaining.retain(|index| !self.has_ended(*index));
-            if remaining.is_empty() || Instant::now() >= deadline {
-                return remaining;
-            }
-            tokio::time::sleep(POLL).await;
-        }
+        Poll::within(limit)
+            .until(|| {
+                remaining.retain(|index| !self.has_ended(*index));
+                remaining.is_empty()
+            })
+            .await;
+        remaining
     }
 }
 

@@ -9,6 +9,7 @@ pub mod fork;
 pub mod ids;
 pub mod liveness;
 pub mod machines;
+pub(crate) mod partition;
 pub mod processes;
 pub mod quorum;
 pub mod reach;

@@ -21,6 +21,7 @@ use synod_node::store::log_paths;
 pub use self::copy::create;
 pub(crate) use self::copy::{copy_peer, copy_running};
 pub use self::revert::{Returned, ReturnedEra, revert};
+use crate::control::handover;
 use crate::control::{change, faults};
 use crate::description::{self, GENESIS};
 use crate::error::LocalnetError;
@@ -101,7 +102,7 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
     for side in side::reach_sides(network).await? {
         side.wait_in_step().await?;
         if network.validators().is_empty() {
-            side.store_pending().await?;
+            handover::store_pending(&side).await?;
         }
     }
     let peer = side::acting(network).await?.first().clone();

@@ -19,6 +19,7 @@ use self::share::Share;
 pub(crate) use self::share::local_folder;
 use crate::error::LocalnetError;
 use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::machines::{self, Assignment, Channel, Greeting, Key, MARK, Request};
 use crate::process::system;
 
@@ -52,8 +53,9 @@ pub async fn run(
             && !supervisor.was_held.load(Ordering::SeqCst)
     };
     let watching = async {
+        let poll = Poll::endless().every(10 * POLL);
         while !is_forsaken() {
-            tokio::time::sleep(10 * POLL).await;
+            poll.again().await;
             supervisor.share.reap();
         }
     };

@@ -8,7 +8,7 @@ mod preconditions;
 
 use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_collections::Collect;
@@ -26,6 +26,7 @@ use crate::folder::change_lock::ATTACK_LOCK;
 use crate::folder::lock::NetworkLock;
 use crate::folder::wallets::UnlockedWallet;
 use crate::network::Network;
+use crate::poll::Poll;
 use crate::process::PeerState;
 
 /// The pause between two polls.
@@ -406,16 +407,11 @@ pub(super) async fn wait_until(
     limit: Duration,
     mut is_met: impl AsyncFnMut() -> Result<bool, LocalnetError>,
 ) -> Result<(), LocalnetError> {
-    let started_at = Instant::now();
+    let poll = Poll::within(limit).every(POLL);
     while !is_met().await? {
-        if started_at.elapsed() > limit {
-            return Err(LocalnetError::TimedOut {
-                what: format!("waiting for {what}"),
-                limit,
-                log: Vec::new(),
-            });
+        if !poll.again().await {
+            return Err(poll.timed_out(format!("waiting for {what}"), Vec::new()));
         }
-        tokio::time::sleep(POLL).await;
     }
     Ok(())
 }

@@ -30,6 +30,7 @@ use crate::attack::attacked_network::{AttackedNetwork, Roles};
 use crate::error::LocalnetError;
 use crate::folder::wallets::{UnlockedWallet, new_key, random};
 use crate::network::Network;
+use crate::poll::Poll;
 use crate::query::reach::{self, ReachablePeer};
 use crate::search::overlays;
 
@@ -359,9 +360,10 @@ impl<'a> Censorship<'a> {
     ) -> Result<(), LocalnetError> {
         let mut last = "the nodes do not answer".to_owned();
         let polling = async {
+            let poll = Poll::endless().every(self.overlays.round() / POLLS_PER_ROUND);
             while let Some(found) = obstacle().await? {
                 last = found;
-                tokio::time::sleep(self.overlays.round() / POLLS_PER_ROUND).await;
+                poll.again().await;
             }
             Ok(())
         };

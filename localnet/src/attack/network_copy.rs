@@ -1,6 +1,6 @@
 //! A running copy of a network, which an attack may ruin.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 
@@ -9,7 +9,7 @@ use crate::attack::attacker_node::NodeFolder;
 use crate::control::restart;
 use crate::error::LocalnetError;
 use crate::network::Network;
-use crate::query::connectivity;
+use crate::poll::Poll;
 use crate::snapshot;
 
 /// The time limit for the copy's nodes to start, and again to connect.
@@ -35,7 +35,7 @@ impl NetworkCopy {
         let peers = &original.indices(&original.full_peers);
         peers.iter().try_for_each(|index| network.start(*index, true))?;
         restart::wait_ready(network, peers, START_TIMEOUT, |_| {}).await?;
-        connectivity::wait_connected(network, peers, START_TIMEOUT, |_| {}).await?;
+        restart::connect(network, peers, START_TIMEOUT, |_| {}).await?;
         Ok(copy)
     }
 }
@@ -46,9 +46,8 @@ impl Drop for NetworkCopy {
         let network = &mut self.attacked.network;
         // A node that cannot be killed ends with this process.
         let _ = network.signal(full_peers, Signal::SIGKILL);
-        let deadline = Instant::now() + KILL_TIMEOUT;
-        while !full_peers.iter().all(|it| network.has_ended(*it)) && Instant::now() < deadline {
-            std::thread::sleep(POLL / 10);
-        }
+        Poll::within(KILL_TIMEOUT)
+            .every(POLL / 10)
+            .until_blocking(|| full_peers.iter().all(|it| network.has_ended(*it)));
     }
 }

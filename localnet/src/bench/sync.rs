@@ -20,6 +20,7 @@ use crate::bench::BenchReport;
 use crate::bench::chain_builder::ChainBuilder;
 use crate::error::LocalnetError;
 use crate::folder::files::ScratchDir;
+use crate::poll::Poll;
 use crate::process::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 
 /// The length of the chain to synchronise.
@@ -83,6 +84,7 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
     let client = Client::new(&new_node.ready().await?.api.to_string());
     let started_at = Instant::now();
     let goal = blocks_total as u64;
+    let poll = Poll::within(TIMEOUT).every(Duration::from_millis(20));
     loop {
         let status = client
             .status()
@@ -91,14 +93,13 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
         if status.height.0 >= goal {
             break;
         }
-        if started_at.elapsed() > TIMEOUT {
+        if !poll.again().await {
             let what = format!(
                 "the new node has synchronised only {} of {goal} blocks in time",
                 status.height.0
             );
             return Err(LocalnetError::Check { what });
         }
-        tokio::time::sleep(Duration::from_millis(20)).await;
     }
     let sync_time = started_at.elapsed();
     let payments = (size.full * size.payments) as f64;

@@ -17,7 +17,6 @@ mod tests;
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
-use std::time::Instant;
 use std::{fs, io};
 
 use nix::sys::signal::Signal;
@@ -39,7 +38,7 @@ use crate::folder::names::{CONFIG, JOURNAL, PENDING, STAGING, attack_log_path};
 use crate::folder::reservations::Reservations;
 use crate::folder::snapshots;
 use crate::network::{KILL_TIMEOUT, Network};
-use crate::poll::POLL;
+use crate::poll::Poll;
 
 /// Waits until no other command changes or starts the network, and keeps them out until the
 /// lock is dropped. Then reads the description again, and completes what an interrupted command
@@ -217,10 +216,7 @@ fn delete_node(network: &mut Network, index: usize) -> Result<(), LocalnetError>
 pub(crate) fn kill_own(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
     for own in network.own(&[index]) {
         network.signal(&[own], Signal::SIGKILL)?;
-        let deadline = Instant::now() + KILL_TIMEOUT;
-        while !network.has_ended(own) && Instant::now() < deadline {
-            std::thread::sleep(POLL);
-        }
+        Poll::within(KILL_TIMEOUT).until_blocking(|| network.has_ended(own));
     }
     Ok(())
 }

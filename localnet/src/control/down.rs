@@ -1,7 +1,6 @@
 //! Stops a network as a whole.
 
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use crate::description::is_peer_name;
 use crate::error::LocalnetError;
 use crate::folder::{change_lock, fault_files};
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::machines::Keep;
 use crate::process::system::{self, PeerProcess, stop_processes};
 use crate::process::{PeerState, STOP_GRACE};
@@ -141,11 +140,7 @@ impl Drop for TemporaryNetwork {
         killed.retain(|index| self.0.state(*index).pid().is_some());
         // A node that cannot be killed ends soon after this process, to which it is attached.
         let _ = self.0.signal(&killed, Signal::SIGKILL);
-        let deadline = Instant::now() + STOP_GRACE;
-        while !killed.is_empty() && Instant::now() < deadline {
-            std::thread::sleep(POLL);
-            killed.retain(|index| !self.0.has_ended(*index));
-        }
+        Poll::within(STOP_GRACE).until_blocking(|| killed.iter().all(|it| self.0.has_ended(*it)));
     }
 }
 

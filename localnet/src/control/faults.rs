@@ -6,8 +6,8 @@
 mod effects;
 mod processes;
 
-use std::fs::{File, TryLockError};
-use std::time::{Duration, Instant};
+use std::fs::File;
+use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use serde::Serialize;
@@ -24,7 +24,7 @@ use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::fault_files::{self, read, write};
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::PeerState;
 use crate::process::machines::Request;
 
@@ -181,10 +181,9 @@ async fn send_faults(network: &Network, indices: &[usize]) -> Result<(), Localne
 
 /// A node that is starting reads its file at some unknown moment, and has no API yet.
 async fn wait_started(network: &Network, index: usize) {
-    let deadline = Instant::now() + START_TIME_MAX;
-    while matches!(network.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
-        tokio::time::sleep(POLL).await;
-    }
+    Poll::within(START_TIME_MAX)
+        .until(|| !matches!(network.state(index), PeerState::Starting { .. }))
+        .await;
 }
 
 /// Keeps other commands from executing actions until the returned file is closed.
@@ -192,13 +191,8 @@ pub(crate) async fn lock_faults(network: &Network) -> Result<File, LocalnetError
     let path = network.dir().join(".faults.lock");
     let failed = |error| LocalnetError::io(&path, error);
     let file = File::create(&path).map_err(failed)?;
-    loop {
-        match file.try_lock() {
-            Ok(()) => return Ok(file),
-            Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
-            Err(TryLockError::Error(error)) => return Err(failed(error)),
-        }
-    }
+    crate::poll::lock(&file).await.map_err(failed)?;
+    Ok(file)
 }
 /// How long a fault waits for a node that is starting.
 const START_TIME_MAX: Duration = Duration::from_secs(60);
@@ -207,27 +201,6 @@ const START_TIME_MAX: Duration = Duration::from_secs(60);
 mod tests {
     use super::*;
     use crate::description::settings::Settings;
-    use crate::query::side::sides;
-
-    #[test]
-    fn a_side_ends_where_either_end_has_cut_every_way() {
-        let base = tempfile::tempdir().expect("a directory");
-        let settings = Settings { nodes: 3, ..Settings::default() };
-        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
-            .expect("the directory is new");
-        let peers = network.nodes();
-        let sides_with = |cuts: &[(usize, &[usize])]| {
-            let faults = cuts.iter().map(|(index, cut)| {
-                let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();
-                (*index, Faults { cut, ..Faults::default() })
-            });
-            sides(peers, &faults.collect())
-        };
-        assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
-        assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
-        let one_sided = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
-        assert_eq!(one_sided, [vec![0], vec![1, 2]], "one end is enough");
-    }
 
     #[test]
     fn links_over_quic_cannot_be_shaped() {

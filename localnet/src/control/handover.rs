@@ -1,13 +1,105 @@
-//! Carries transactions from one node to another, through their APIs.
+//! Hands transactions from one node to another: lists, fetches and submits them through the APIs.
+//!
+//! A node stores what is submitted to it, so submitting a node's own mempool to it saves that. The
+//! operations decide when to hand over, and to whom.
 
 use std::collections::BTreeSet;
 
+use futures::future::{join_all, try_join_all};
+use synod_collections::Collect;
 use synod_ledger::{BlockId, Tx, TxId};
-use synod_node::api::client::ApiError;
-use synod_node::api::types::BlockRef;
+use synod_node::api::client::{ApiError, ClientError, ErrorCode};
+use synod_node::api::types::{BlockRef, MempoolEntry, MempoolPage, TransactionStatus};
 
 use crate::error::LocalnetError;
 use crate::query::reach::ReachablePeer;
+use crate::query::side::Side;
+
+/// The entries of a node's mempool, from all its pages.
+pub(crate) struct Mempool {
+    entries: Vec<MempoolEntry>,
+    /// Whether the mempool changed between two pages, so that entries may be missing.
+    pub(crate) has_shifted: bool,
+}
+
+impl Mempool {
+    pub(crate) async fn of(peer: &ReachablePeer) -> Result<Self, LocalnetError> {
+        let mut entries = Vec::new();
+        let mut sizes = BTreeSet::new();
+        loop {
+            let skip = Some(entries.len() as u32);
+            let query = MempoolPage { limit: Some(u32::MAX), skip, ..MempoolPage::default() };
+            let page = peer.client.mempool_page(query).await.map_err(|error| peer.error(error))?;
+            sizes.insert(page.payments);
+            let is_empty = page.entries.is_empty();
+            entries.extend(page.entries);
+            if is_empty || entries.len() as u64 >= page.payments {
+                return Ok(Self { entries, has_shifted: sizes.len() > 1 });
+            }
+        }
+    }
+
+    pub(crate) fn ids(&self) -> impl Iterator<Item = TxId> {
+        self.entries.iter().map(|entry| entry.id)
+    }
+
+    /// The transactions that the node also has on its disk.
+    pub(crate) fn stored_ids(&self) -> impl Iterator<Item = TxId> {
+        self.entries.iter().filter(|entry| entry.pinned).map(|entry| entry.id)
+    }
+}
+
+/// Submits to `target` the transactions that it lacks: those that are pending at other nodes of its
+/// side, and those in blocks that tie with its own. Of two that conflict, it keeps the one it has.
+pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), LocalnetError> {
+    let mut known = Mempool::of(target).await?.ids().collect_set();
+    let mut seen_blocks = [target.status_now().await?.tip].collect_set();
+    let mut missing = Vec::new();
+    for peer in side.peers().iter().filter(|peer| peer.name != target.name) {
+        let ids = Vec::from_iter(Mempool::of(peer).await?.ids().filter(|id| known.insert(*id)));
+        fetch(peer, &ids, &mut missing).await?;
+        missing.extend(branch_payments(peer, target, &mut seen_blocks).await?);
+    }
+    submit_unless_contradicted(target, missing).await
+}
+
+/// Makes a node of the side store each pending transaction that none of them has on its disk,
+/// because the node that acknowledged it is no longer on this side.
+pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
+    let mempools = try_join_all(side.peers().iter().map(Mempool::of)).await?;
+    let mut stored = mempools.iter().flat_map(Mempool::stored_ids).collect_set();
+    for (peer, mempool) in side.peers().iter().zip(&mempools) {
+        let ids = Vec::from_iter(mempool.ids().filter(|id| stored.insert(*id)));
+        let mut unstored = Vec::new();
+        fetch(peer, &ids, &mut unstored).await?;
+        submit_unless_contradicted(peer, unstored).await?;
+    }
+    Ok(())
+}
+
+/// Appends the transactions with these ids to `fetched`, as far as the node can still confirm them.
+/// After an error, `fetched` has those that were read before.
+pub(crate) async fn fetch(
+    peer: &ReachablePeer,
+    ids: &[TxId],
+    fetched: &mut Vec<Tx>,
+) -> Result<(), LocalnetError> {
+    for ids in ids.chunks(OPEN_REQUESTS_MAX) {
+        for answer in join_all(ids.iter().map(|id| peer.client.transaction(*id))).await {
+            match answer {
+                Ok(info) if info.status == TransactionStatus::Conflicted => {}
+                Ok(info) => fetched.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
+                // It has left the mempool meanwhile.
+                Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}
+                Err(error) => return Err(peer.error(error)),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The number of transactions that a node is asked for at the same time.
+const OPEN_REQUESTS_MAX: usize = 16;
 
 /// The transactions in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
 pub(crate) async fn branch_payments(
@@ -48,3 +140,18 @@ pub(crate) async fn submit(
 
 /// So many of the largest transactions fit into a request.
 const BATCH_MAX: usize = (4 << 20) / synod_ledger::TX_BYTES_MAX - 1;
+
+/// Submits transactions, and leaves out those that contradict the node's chain or mempool.
+async fn submit_unless_contradicted(
+    peer: &ReachablePeer,
+    payments: Vec<Tx>,
+) -> Result<(), LocalnetError> {
+    let contradictions = [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
+    for (_, error) in submit(peer, payments).await? {
+        // A transaction with too many unconfirmed ancestors has to wait for a later block.
+        if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
+            return Err(peer.error(error.into()));
+        }
+    }
+    Ok(())
+}

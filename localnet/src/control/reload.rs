@@ -1,13 +1,13 @@
 //! Tells the running nodes that their files have changed.
 
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_node::api::client::ClientError;
 
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::PeerState;
 
 /// A running node that has not taken over a change of its files.
@@ -40,7 +40,7 @@ pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
 }
 
 async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
-    let deadline = Instant::now() + RELOAD_TIME_MAX;
+    let poll = Poll::within(RELOAD_TIME_MAX);
     let client = network.client_with_timeout(index, RELOAD_TIME_MAX);
     while network.state(index).is_active() {
         let result = tokio::select! {
@@ -56,10 +56,10 @@ async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
                 "it runs an earlier release".to_owned()
             }
             Err(ClientError::Api(error)) if error.status != UNAVAILABLE => error.to_string(),
-            Err(error) if Instant::now() >= deadline => error.to_string(),
+            Err(error) if poll.is_overdue() => error.to_string(),
             // It is stopping, or it is starting and may have read the old files.
             Err(_) => {
-                tokio::time::sleep(POLL).await;
+                poll.again().await;
                 continue;
             }
         };
@@ -69,12 +69,10 @@ async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
 }
 
 async fn until_paused(network: &Network, index: usize) {
-    loop {
-        tokio::time::sleep(PAUSE_POLL).await;
-        if matches!(network.state(index), PeerState::Paused { .. }) {
-            return;
-        }
-    }
+    let poll = Poll::endless().every(PAUSE_POLL);
+    // Most nodes answer before the first look.
+    poll.again().await;
+    poll.until(|| matches!(network.state(index), PeerState::Paused { .. })).await;
 }
 
 /// The time limit for one node, which may have to open its store first.

@@ -1,7 +1,7 @@
 //! Restarts nodes, and waits until they are ready.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_experiment::protocols;
 use synod_scenario::config::{Action, Tail};
@@ -13,8 +13,9 @@ use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::configs::{self, check_files};
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::{PeerState, STOP_GRACE};
+use crate::query::connectivity::{self, Connectivity};
 use crate::query::processes;
 
 /// Waits until the nodes are ready. `on_ready` is called at each check with the number of ready
@@ -25,7 +26,7 @@ pub async fn wait_ready(
     limit: Duration,
     mut on_ready: impl FnMut(usize),
 ) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + limit;
+    let poll = Poll::within(limit);
     let mut unready = indices.to_vec();
     loop {
         unready.retain(|index| !matches!(network.state(*index), PeerState::Ready(_)));
@@ -36,15 +37,10 @@ pub async fn wait_ready(
                 return Err(processes::stopped_error(network, index));
             }
         }
-        if Instant::now() >= deadline {
+        if !poll.again().await {
             let what = format!("starting {}", network.nodes()[first].name);
-            return Err(LocalnetError::TimedOut {
-                what,
-                limit,
-                log: processes::log_tail(network, first),
-            });
+            return Err(poll.timed_out(what, processes::log_tail(network, first)));
         }
-        tokio::time::sleep(POLL).await;
     }
 }
 
@@ -103,4 +99,16 @@ pub(crate) fn start_by_command(network: &Network, index: usize) -> Result<(), Lo
         return Ok(());
     }
     Err(LocalnetError::PeerStopped { peer, log: processes::log_tail(network, index) })
+}
+
+/// Waits until nodes that have just started are connected. Those that have started from a snapshot
+/// then get its delays, under which they might not have connected.
+pub(crate) async fn connect(
+    network: &Network,
+    indices: &[usize],
+    limit: Duration,
+    on_change: impl FnMut(Connectivity),
+) -> Result<(), LocalnetError> {
+    connectivity::wait_connected(network, indices, limit, on_change).await?;
+    faults::restore(network, indices).await
 }

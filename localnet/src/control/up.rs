@@ -1,7 +1,7 @@
 //! Creates or opens a network, and starts it as a whole.
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::control::down::{self, stop_all, stop_unrecorded};
 use crate::control::{change, journal, reconfigure, restart};
@@ -13,7 +13,7 @@ use crate::folder::lock::NetworkLock;
 use crate::folder::scenario::RealScenario;
 use crate::folder::{actual_settings, configs, fault_files, snapshots};
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::machines::{self, Placement};
 use crate::process::{PeerState, system};
 use crate::query::connectivity::{self, Connectivity};
@@ -146,13 +146,11 @@ fn open_created(
 /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
 /// about to end.
 async fn lock_soon(network: &Network) -> Result<NetworkLock, LocalnetError> {
-    let deadline = Instant::now() + LOCK_GRACE;
+    let poll = Poll::within(LOCK_GRACE);
     loop {
-        match network.lock() {
-            Err(LocalnetError::Busy { .. }) if Instant::now() < deadline => {
-                tokio::time::sleep(POLL).await
-            }
-            locked => return locked,
+        let locked = network.lock();
+        if !matches!(locked, Err(LocalnetError::Busy { .. })) || !poll.again().await {
+            return locked;
         }
     }
 }
@@ -242,7 +240,7 @@ async fn wait_ready_and_connected(
     .await?;
     let on_connecting = |now| on_progress(StartProgress::Connecting(now));
     tokio::select! {
-        connected = connectivity::wait_connected(network, indices, limit, on_connecting) => connected?,
+        connected = restart::connect(network, indices, limit, on_connecting) => connected?,
         stopped = wait_any_stopped(network, indices) => return Err(processes::stopped_error(network, stopped)),
     }
     journal::note_connected(network, indices)
@@ -250,8 +248,9 @@ async fn wait_ready_and_connected(
 
 /// Waits until one of these nodes has no process, and returns its index.
 pub(crate) async fn wait_any_stopped(network: &Network, indices: &[usize]) -> usize {
+    let poll = Poll::endless().every(STOPPED_CHECK_INTERVAL);
     loop {
-        tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
+        poll.again().await;
         if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped) {
             return *index;
         }

@@ -7,13 +7,14 @@
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::STAGING;
 use crate::poll::POLL;
+use crate::poll::Poll;
 
 /// The file that a running attack locks, so that no other attack or change begins.
 pub(crate) const ATTACK_LOCK: &str = "attack.lock";
@@ -35,13 +36,13 @@ pub struct ChangeLock {
 /// ones out. A network can always be stopped, so this gives up if the files are damaged, if the
 /// change takes long, or if the network is still starting.
 pub async fn hold_off_changes(dir: &Path) -> Option<ChangeLock> {
-    let deadline = Instant::now() + HOLD_OFF_TIME_MAX;
-    while dir.join(MANIFEST).exists() && Instant::now() < deadline {
+    let poll = Poll::within(HOLD_OFF_TIME_MAX);
+    while dir.join(MANIFEST).exists() && !poll.is_overdue() {
         let lock = ChangeLock::try_acquire(dir).ok()?;
         if lock.is_some() || fs::read(dir.join(LOCK)).ok()? == STARTING {
             return lock;
         }
-        tokio::time::sleep(POLL).await;
+        poll.again().await;
     }
     None
 }
@@ -76,13 +77,14 @@ impl ChangeLock {
 
     /// Waits for the lock, but not for an attack, which can take hours.
     pub(crate) async fn for_change(dir: &Path) -> Result<Self, LocalnetError> {
+        let poll = Poll::endless().every(POLL / 10);
         loop {
             if let Some(lock) = Self::try_acquire(dir)? {
                 return lock.without_attacks()?.ok_or_else(|| LocalnetError::InvalidRequest {
                     message: "an attack is running on this network; wait until it ends".to_owned(),
                 });
             }
-            tokio::time::sleep(POLL / 10).await;
+            poll.again().await;
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::engine::params_of;
@@ -15,7 +15,7 @@ use crate::description::{DATA, Description};
 use crate::error::LocalnetError;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::{Folder, files, ports};
-use crate::poll::POLL;
+use crate::poll::Poll;
 
 /// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
@@ -41,10 +41,7 @@ pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[usize]) {
             .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
             .is_ok()
     };
-    let deadline = Instant::now() + PORTS_GRACE;
-    while !folder.own(indices).iter().all(is_free) && Instant::now() < deadline {
-        tokio::time::sleep(POLL).await;
-    }
+    Poll::within(PORTS_GRACE).until(|| folder.own(indices).iter().all(is_free)).await;
 }
 
 /// The configurations of all nodes, which people may have edited.

@@ -6,7 +6,7 @@ mod fit;
 mod install;
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -26,7 +26,6 @@ use crate::description::{GENESIS, Node};
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::files::{self, remove, sync};
-use crate::poll::POLL;
 
 /// The file of a snapshot that describes it.
 pub(crate) const ABOUT: &str = "snapshot.json";
@@ -256,11 +255,6 @@ pub async fn lock_play(folder: &Folder) -> Result<File, LocalnetError> {
         .write(true)
         .open(dir.join(".lock"))
         .map_err(failed)?;
-    loop {
-        match file.try_lock() {
-            Ok(()) => return Ok(file),
-            Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
-            Err(TryLockError::Error(error)) => return Err(failed(error)),
-        }
-    }
+    crate::poll::lock(&file).await.map_err(failed)?;
+    Ok(file)
 }

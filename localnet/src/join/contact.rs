@@ -1,17 +1,18 @@
 //! Watches whether a node that has just started reaches its network, and finds out why not.
 
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_node::api::client::Client;
 use synod_node::api::types::RefusedPeer;
 use synod_node::net::Multiaddr;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::description::settings::Transport;
 use crate::folder::create::ip_of;
+use crate::poll::Poll;
 
 /// How long a node may be alone before that is reported. It dials four times meanwhile.
 pub const CONTACT_TIME: Duration = Duration::from_secs(10);
@@ -23,12 +24,13 @@ pub async fn wait_for_contact(
     bootstrap: &[Multiaddr],
     on_alone: impl FnOnce(Vec<String>),
 ) {
-    let deadline = Instant::now() + CONTACT_TIME;
+    let patience = Poll::within(CONTACT_TIME);
+    let poll = Poll::endless().every(POLL);
     let mut on_alone = Some(on_alone);
     loop {
         match client.status().await {
             Ok(status) if status.peers > 0 => return,
-            Ok(status) if Instant::now() >= deadline => {
+            Ok(status) if patience.is_overdue() => {
                 if let Some(on_alone) = on_alone.take() {
                     let lines = bootstrap.iter().map(|it| explain(it, &status.refused));
                     on_alone(join_all(lines).await);
@@ -36,7 +38,7 @@ pub async fn wait_for_contact(
             }
             Ok(_) | Err(_) => {}
         }
-        sleep(POLL).await;
+        poll.again().await;
     }
 }
 

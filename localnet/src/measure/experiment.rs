@@ -19,6 +19,7 @@ use crate::folder::names::LOG;
 use crate::folder::scenario::RealScenario;
 use crate::measure::figures::Measured;
 use crate::measure::{MACHINES, Options, comparison, metrics, window};
+use crate::poll::Poll;
 use crate::process::machines::Placement;
 
 /// Runs cells with real processes, one at a time.
@@ -185,7 +186,5 @@ fn keep_logs(network: &Path, logs: &Path) -> io::Result<()> {
 
 /// Waits until `stop` becomes true.
 async fn stopped(stop: &AtomicBool) {
-    while !stop.load(Ordering::Relaxed) {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    Poll::endless().every(Duration::from_millis(100)).until(|| stop.load(Ordering::Relaxed)).await;
 }

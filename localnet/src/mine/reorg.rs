@@ -5,6 +5,7 @@ use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, T
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, IdBeginning, MineRequest, MinedBlock, TransactionInfo};
 
+use crate::control::handover;
 use crate::description::settings::Consensus;
 use crate::error::LocalnetError;
 use crate::folder::wallets::Wallets;
@@ -41,7 +42,7 @@ pub async fn reorganise(
         return Err(LocalnetError::Check { what });
     }
     if replaced.is_some() {
-        side.gather(first).await?;
+        handover::gather(&side, first).await?;
     }
     let height = first.status_now().await?.height;
     if let Some(era) = &first.status.era

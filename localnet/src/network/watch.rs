@@ -9,6 +9,7 @@ use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::manifest::Version;
 use crate::network::Network;
+use crate::poll::Poll;
 use crate::process::PeerState;
 
 /// Watches a network for changes that other commands make.
@@ -56,11 +57,12 @@ impl ChangeWatch {
 
     /// Waits for the next change. Fails if the network then has another chain.
     pub(crate) async fn next(&mut self) -> Result<Network, LocalnetError> {
+        let poll = Poll::endless().every(Self::INTERVAL);
         loop {
             if let Some(network) = self.poll()? {
                 return Ok(network);
             }
-            tokio::time::sleep(Self::INTERVAL).await;
+            poll.again().await;
         }
     }
 

@@ -3,7 +3,7 @@
 //! [`sign`] and [`submit`] are the two halves of [`pay`], which also reserves the UTXOs in between.
 
 use std::pin::{Pin, pin};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
 use synod_ledger::{Address, Amount, BlockId, ChainId, Height, Output, PaymentBuilder, Tx, TxId};
@@ -20,6 +20,7 @@ use crate::pay::spending::{
     self, Spender, Spending, inputs_max, is_spendable, take_until, to_coin,
 };
 use crate::pay::sweep::{Quantity, Remainder};
+use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 use crate::query::utxos::{UtxoName, find_named};
 use crate::query::witness::CATCH_UP_TIME;
@@ -328,10 +329,10 @@ async fn wait_confirmed(
     wait: ConfirmationWait,
     mut on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<TransactionInfo, LocalnetError> {
-    let deadline = Instant::now() + wait.timeout;
+    let poll = Poll::within(wait.timeout).every(POLL);
     let mut has_moved = false;
     loop {
-        let waiting = wait_at(peer, tx, has_moved, wait, deadline, &mut on_confirmations);
+        let waiting = wait_at(peer, tx, has_moved, wait, poll, &mut on_confirmations);
         *peer = tokio::select! {
             result = waiting => return result,
             successor = peer.successor(CATCH_UP_TIME) => successor?,
@@ -345,7 +346,7 @@ async fn wait_at(
     tx: &Tx,
     has_moved: bool,
     wait: ConfirmationWait,
-    deadline: Instant,
+    poll: Poll,
     on_confirmations: &mut impl FnMut(&ReachablePeer, u64),
 ) -> Result<TransactionInfo, LocalnetError> {
     let id = tx.id();
@@ -392,13 +393,12 @@ async fn wait_at(
             // The node may be restarting, or not have heard of the transaction yet.
             Err(error) => peer.error(error).to_string(),
         };
-        if Instant::now() >= deadline {
+        if !poll.again().await {
             let waiting = peer.client.status().await.ok().and_then(|status| status.waiting);
             let obstacle =
                 waiting.map_or_else(String::new, |info| format!("; {}", waiting::describe(&info)));
             return Err(LocalnetError::UnknownResult { id, reason: reason + &obstacle });
         }
-        tokio::time::sleep(POLL).await;
     }
 }
 

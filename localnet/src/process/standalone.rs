@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Child;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -18,7 +18,7 @@ use crate::description::settings::Transport;
 use crate::description::{LOOPBACK, listen_addresses};
 use crate::error::LocalnetError;
 use crate::folder::{configs, files};
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::{LOG_TAIL_LINES, logs, system};
 
 /// The time limit for a node to be ready.
@@ -118,20 +118,17 @@ impl StandaloneNode {
 
     /// Lets the node write what it knows, and kills it if that takes longer than `grace`.
     pub(crate) async fn stop(mut self, grace: Duration) {
-        let deadline = Instant::now() + grace;
         let pid = Pid::from_raw(self.child.id().cast_signed());
         let mut is_running = || matches!(self.child.try_wait(), Ok(None));
         if is_running() && kill(pid, Signal::SIGTERM).is_ok() {
-            while is_running() && Instant::now() < deadline {
-                tokio::time::sleep(POLL).await;
-            }
+            Poll::within(grace).until(|| !is_running()).await;
         }
     }
 
     /// Waits until the node is ready and returns its run file. Fails as soon as the process has
     /// ended.
     pub(crate) async fn ready(&mut self) -> Result<RunFile, LocalnetError> {
-        let started_at = Instant::now();
+        let poll = Poll::within(READY_TIMEOUT).every(Duration::from_millis(20));
         loop {
             if let Ok(Some(run)) = RunFile::read(&self.data)
                 && run.pid == self.child.id()
@@ -145,11 +142,10 @@ impl StandaloneNode {
                     log,
                 });
             }
-            if started_at.elapsed() > READY_TIMEOUT {
+            if !poll.again().await {
                 let what = format!("the node in {} was not ready in time", self.data.display());
                 return Err(LocalnetError::Check { what });
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 }

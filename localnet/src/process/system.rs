@@ -24,7 +24,7 @@ use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::names::{PLAYER_PID, SCENARIO};
 use crate::folder::wallets::PASSPHRASE_VARIABLE;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::STOP_GRACE;
 
 /// The state of a process.
@@ -92,9 +92,7 @@ pub fn check_visible() -> Result<(), LocalnetError> {
 /// Sends SIGTERM to this process as soon as the process `pid` has ended.
 pub fn end_with(pid: u32) -> io::Result<()> {
     let watch = move || {
-        while !has_ended(pid) {
-            thread::sleep(SUPERVISOR_CHECK_INTERVAL);
-        }
+        Poll::endless().every(SUPERVISOR_CHECK_INTERVAL).until_blocking(|| has_ended(pid));
         signal::kill(Pid::this(), Signal::SIGTERM).expect("a process can signal itself");
     };
     thread::Builder::new().name("synod-attached".into()).spawn(watch).map(|_| ())
@@ -312,14 +310,13 @@ async fn signal_until_ended(
             send(*pid, config, signal).map_err(|error| LocalnetError::io(config, error))?;
         }
     }
-    let deadline = Instant::now() + STOP_GRACE;
-    loop {
-        processes.retain(|process| activity(process.pid, &process.config).is_some());
-        if processes.is_empty() || Instant::now() >= deadline {
-            return Ok(processes);
-        }
-        tokio::time::sleep(POLL).await;
-    }
+    Poll::within(STOP_GRACE)
+        .until(|| {
+            processes.retain(|process| activity(process.pid, &process.config).is_some());
+            processes.is_empty()
+        })
+        .await;
+    Ok(processes)
 }
 
 /// That process, if it runs.

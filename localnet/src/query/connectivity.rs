@@ -1,19 +1,19 @@
 //! Waits until nodes are connected to each other and have the same tip.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status};
 
-use crate::control::faults;
 use crate::error::LocalnetError;
 use crate::folder::fault_files;
 use crate::network::Network;
-use crate::poll::POLL_PER_PEER;
-use crate::query::{conflicts, processes, side};
+use crate::poll::Poll;
+use crate::query::partition;
+use crate::query::{conflicts, processes};
 
 /// How well nodes are connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,24 +27,22 @@ pub struct Connectivity {
 
 /// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
 /// at least three connections (or as many as there are other nodes, or all of a scenario). In a
-/// partition, this holds for each side. After a safety violation, the tips may differ. Nodes
-/// that have started from a snapshot then get its delays, under which they might not have
-/// connected.
+/// partition, this holds for each side. After a safety violation, the tips may differ.
 pub async fn wait_connected(
     network: &Network,
     indices: &[usize],
     limit: Duration,
     mut on_change: impl FnMut(Connectivity),
 ) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + limit;
+    let poll = Poll::within(limit).every(POLL).for_nodes(indices.len());
     let cuts = self::cuts(network, indices).await;
-    let sides = side::sides(network.nodes(), &cuts);
+    let sides = partition::sides(network.nodes(), &cuts);
     let needed = |index: usize| match network.nodes()[index].neighbours {
         Some(_) => usize::MAX,
         None => CONNECTIONS_MIN,
     };
     let connections_min =
-        |index| side::linked(network.nodes(), &cuts, index).take(needed(index)).count();
+        |index| partition::linked(network.nodes(), &cuts, index).take(needed(index)).count();
     // Only the next block breaks a tie, and in a devnet nobody makes one unasked.
     let description = network.description();
     let allows_ties = description.is_play() && description.validators.is_empty();
@@ -84,9 +82,9 @@ pub async fn wait_connected(
         on_change(Connectivity { connected, agree: agree && !is_forked });
         let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
         if connected == indices.len() && (agree || is_forked) && are_sides_whole() {
-            return faults::restore(network, indices).await;
+            return Ok(());
         }
-        if Instant::now() >= deadline {
+        if !poll.again().await {
             let isolated = peers.iter().position(|peer| !is_connected(&peer));
             let index = indices[isolated.unwrap_or(0)];
             let connections_min = connections_min(index);
@@ -101,13 +99,8 @@ pub async fn wait_connected(
                 }
                 None => "connecting all nodes to one network with the same tip".to_owned(),
             };
-            return Err(LocalnetError::TimedOut {
-                what,
-                limit,
-                log: processes::log_tail(network, index),
-            });
+            return Err(poll.timed_out(what, processes::log_tail(network, index)));
         }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;
     }
 }
 
@@ -115,22 +108,21 @@ pub async fn wait_connected(
 /// from them. Returns those that are not in time. Nodes with other faults are left out, because
 /// a delay or a loss may keep them from connecting for any time.
 pub async fn wait_reconnected(network: &Network, indices: &[usize], limit: Duration) -> Vec<usize> {
-    let deadline = Instant::now() + limit.min(RECONNECT_TIME_MAX);
+    let poll = Poll::within(limit.min(RECONNECT_TIME_MAX)).every(POLL);
     loop {
         let mut cuts = self::cuts(network, &network.ready(&network.indices())).await;
         cuts.retain(|_, faults| !fault_files::are_more_than_cuts(faults));
         let restarted = indices.iter().filter(|index| cuts.contains_key(index));
         let mut isolated = Vec::new();
         for peer in join_all(restarted.map(|index| connections(network, *index))).await {
-            let linked = side::linked(network.nodes(), &cuts, peer.index);
+            let linked = partition::linked(network.nodes(), &cuts, peer.index);
             if peer.others.len() < linked.take(CONNECTIONS_MIN).count() {
                 isolated.push(peer.index);
             }
         }
-        if isolated.is_empty() || Instant::now() >= deadline {
+        if isolated.is_empty() || !poll.for_nodes(cuts.len()).again().await {
             return isolated;
         }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * cuts.len() as u32)).await;
     }
 }
 
@@ -141,19 +133,14 @@ pub(crate) async fn wait_linked(
     others: &[usize],
     limit: Duration,
 ) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + limit;
+    let poll = Poll::within(limit);
     let expected = others.iter().filter(|other| are_neighbours(network, index, **other)).count();
     let client = network.client(index);
     while client.status().await.map_or(true, |status| status.peers < expected as u64) {
-        if Instant::now() >= deadline {
+        if !poll.again().await {
             let what = format!("connecting {}", network.nodes()[index].name);
-            return Err(LocalnetError::TimedOut {
-                what,
-                limit,
-                log: processes::log_tail(network, index),
-            });
+            return Err(poll.timed_out(what, processes::log_tail(network, index)));
         }
-        tokio::time::sleep(crate::poll::POLL).await;
     }
     Ok(())
 }

@@ -4,7 +4,7 @@
 //! leaders take turns always name one, so nobody waits for them.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_consensus::Chain;
@@ -13,8 +13,8 @@ use synod_node::api::types::{EngineInfo, Faults};
 
 use crate::error::LocalnetError;
 use crate::network::Network;
-use crate::poll::{POLL, POLL_PER_PEER};
-use crate::query::side;
+use crate::poll::Poll;
+use crate::query::partition;
 
 /// Waits until a quorum of validators knows its leader. Returns at once if no election is under
 /// way, or if too few honest validators without faults reach each other to be sure of one.
@@ -24,13 +24,12 @@ pub async fn wait_for_leader(network: &Network, limit: Duration) -> Result<(), L
         return Ok(());
     }
     let chain = network.chain()?;
-    let deadline = Instant::now() + limit;
+    let poll = Poll::within(limit).for_nodes(validators.len());
     while is_electing(network, &chain, &validators).await {
-        if Instant::now() >= deadline {
+        if !poll.again().await {
             let what = "electing a leader".to_owned();
-            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+            return Err(poll.timed_out(what, Vec::new()));
         }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * validators.len() as u32)).await;
     }
     Ok(())
 }
@@ -57,7 +56,7 @@ async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> 
         let leader = engine.leader.as_ref().and_then(|name| engines.get(&network.find(name).ok()?));
         !lacks_leader(engine) && !leader.is_some_and(lacks_leader)
     };
-    side::sides(network.nodes(), &cuts).iter().any(|side| {
+    partition::sides(network.nodes(), &cuts).iter().any(|side| {
         is_quorum(side) && !is_quorum(&Vec::from_iter(side.iter().copied().filter(has_leader)))
     })
 }

@@ -20,9 +20,10 @@ use crate::description::{Description, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
+use crate::query::partition;
 use crate::query::quorum::{self, NextBlock};
 use crate::query::stores::{self, NodeState};
-use crate::query::{reach, side, witness};
+use crate::query::{reach, witness};
 
 /// What a network has, or will have after a change.
 pub(crate) struct Outlook<'a> {
@@ -172,7 +173,7 @@ pub(crate) fn sides(
 ) -> Vec<Vec<usize>> {
     let full = running.iter().filter(|index| !description.nodes[**index].light);
     let faults = full.map(|index| (*index, states[index].faults().clone()));
-    side::sides(&description.nodes, &faults.collect_map())
+    partition::sides(&description.nodes, &faults.collect_map())
 }
 
 /// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would

@@ -1,23 +1,21 @@
-//! The sides of a partition: the groups of nodes that can reach each other.
+//! Reaches the nodes on each side of a partition, and waits until they are in step.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
-use futures::future::{join_all, try_join_all};
-use synod_collections::{Collect, SharedSort};
+use futures::future::try_join_all;
+use synod_collections::Collect;
 use synod_consensus::engine::ValidatorId;
-use synod_ledger::{Tx, TxId};
-use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus};
+use synod_node::api::types::{Faults, Shape, Status};
 
-use crate::control::handover::{self, branch_payments};
-use crate::description::Nodes;
 use crate::error::LocalnetError;
 use crate::folder::snapshots;
 use crate::network::Network;
 use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::PeerState;
 use crate::query::fork::Fork;
+use crate::query::partition;
 use crate::query::reach::{self, ReachablePeer, UnreachablePeer};
 
 /// Nodes that answer, and that no partition separates.
@@ -80,7 +78,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
             peers,
         }
     };
-    Ok(self::sides(network.nodes(), &faults).into_iter().map(side).collect())
+    Ok(partition::sides(network.nodes(), &faults).into_iter().map(side).collect())
 }
 
 impl Side {
@@ -151,43 +149,6 @@ impl Side {
         self.wait_all("the last blocks of the other nodes", is_in_step).await
     }
 
-    /// Submits to `target` the transactions that it lacks: those that wait at other nodes, and
-    /// those in blocks that tie with its own. Of two that conflict, it keeps the one that it has.
-    pub(crate) async fn gather(&self, target: &ReachablePeer) -> Result<(), LocalnetError> {
-        let own = mempool(target).await?;
-        let mut known: BTreeSet<TxId> = own.entries.iter().map(|entry| entry.id).collect();
-        let mut seen_blocks = [target.status_now().await?.tip].collect_set();
-        let mut missing = Vec::new();
-        let mut count_max = 0;
-        for peer in self.peers.iter().filter(|peer| peer.name != target.name) {
-            let pending = mempool(peer).await?;
-            if pending.payments > pending.entries.len() as u64 {
-                count_max = count_max.max(pending.payments);
-            }
-            let ids = pending.entries.iter().map(|entry| entry.id);
-            missing.extend(fetch(peer, ids.filter(|id| known.insert(*id))).await?);
-            missing.extend(branch_payments(peer, target, &mut seen_blocks).await?);
-        }
-        submit(target, missing).await?;
-        // What the API does not list has to come by gossip.
-        let has_all = async || Ok(target.status_now().await?.mempool.payments >= count_max);
-        self.wait(target, "the pending transactions of the other nodes", has_all).await
-    }
-
-    /// Has a node store each pending transaction that none has on its disk: one whose first node is
-    /// no longer on this side.
-    pub(crate) async fn store_pending(&self) -> Result<(), LocalnetError> {
-        let mempools = try_join_all(self.peers.iter().map(mempool)).await?;
-        let entries = mempools.iter().flat_map(|mempool| &mempool.entries);
-        let mut stored: BTreeSet<TxId> =
-            entries.filter(|entry| entry.pinned).map(|entry| entry.id).collect();
-        for (peer, mempool) in self.peers.iter().zip(&mempools) {
-            let ids = mempool.entries.iter().map(|entry| entry.id);
-            submit(peer, fetch(peer, ids.filter(|id| stored.insert(*id))).await?).await?;
-        }
-        Ok(())
-    }
-
     /// Waits until `has` holds for all nodes.
     pub(crate) async fn wait_all(
         &self,
@@ -205,9 +166,9 @@ impl Side {
         what: &str,
         has: impl AsyncFn() -> Result<bool, LocalnetError>,
     ) -> Result<(), LocalnetError> {
-        let deadline = Instant::now() + FOLLOW_TIME_MAX;
+        let poll = Poll::within(FOLLOW_TIME_MAX).every(POLL / 10);
         while !has().await? {
-            if Instant::now() > deadline {
+            if !poll.again().await {
                 let mut what = format!("waiting until {} has {what}", peer.name);
                 if !self.slow.is_empty() {
                     what = format!(
@@ -215,10 +176,8 @@ impl Side {
                         self.slow.join(", ")
                     );
                 }
-                let limit = FOLLOW_TIME_MAX;
-                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+                return Err(poll.timed_out(what, Vec::new()));
             }
-            tokio::time::sleep(POLL / 10).await;
         }
         Ok(())
     }
@@ -229,85 +188,4 @@ const FOLLOW_TIME_MAX: Duration = Duration::from_secs(30);
 
 fn is_slow(faults: &Faults) -> bool {
     faults.links.values().chain([&faults.default]).any(|shape| *shape != Shape::default())
-}
-
-async fn mempool(peer: &ReachablePeer) -> Result<MempoolInfo, LocalnetError> {
-    let query = MempoolQuery { limit: Some(u32::MAX) };
-    peer.client.mempool(query).await.map_err(|error| peer.error(error))
-}
-
-/// Those of the transactions that a node still has.
-async fn fetch(
-    peer: &ReachablePeer,
-    ids: impl Iterator<Item = TxId>,
-) -> Result<Vec<Tx>, LocalnetError> {
-    let mut payments = Vec::new();
-    for ids in Vec::from_iter(ids).chunks(REQUESTS_MAX) {
-        for answer in join_all(ids.iter().map(|id| peer.client.transaction(*id))).await {
-            match answer {
-                Ok(info) if info.status == TransactionStatus::Conflicted => {}
-                Ok(info) => payments.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
-                Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}
-                Err(error) => return Err(peer.error(error)),
-            }
-        }
-    }
-    Ok(payments)
-}
-
-/// The number of requests that a node gets at once.
-const REQUESTS_MAX: usize = 8;
-
-/// Submits transactions. Those that contradict the node's chain or mempool are left out.
-async fn submit(peer: &ReachablePeer, payments: Vec<Tx>) -> Result<(), LocalnetError> {
-    let contradictions = [ErrorCode::TxConflict, ErrorCode::TxImmature, ErrorCode::TxMissingCoin];
-    for (_, error) in handover::submit(peer, payments).await? {
-        // A transaction with too many unconfirmed ancestors has to wait for a later block.
-        if !error.is(ErrorCode::TooMany) && !contradictions.iter().any(|it| error.is(*it)) {
-            return Err(peer.error(error.into()));
-        }
-    }
-    Ok(())
-}
-
-/// Those nodes in `faults` whose link to the node at `index` neither end has cut. `faults` has
-/// nodes by their indices in `peers`.
-pub(crate) fn linked<'a>(
-    peers: &'a Nodes,
-    faults: &'a BTreeMap<usize, Faults>,
-    index: usize,
-) -> impl Iterator<Item = usize> + 'a {
-    let cuts = move |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
-    let others = faults.keys().copied();
-    others.filter(move |&other| other != index && !cuts(index, other) && !cuts(other, index))
-}
-
-/// Groups the nodes in `faults` by who can reach whom, directly or over others of them. The sides
-/// and their nodes are in the order of `peers`.
-pub(crate) fn sides(peers: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
-    let cuts = |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
-    groups(faults.keys().copied(), |one, other| !cuts(one, other) && !cuts(other, one))
-}
-
-/// The connected components of a graph, in ascending order.
-pub(crate) fn groups(
-    members: impl Iterator<Item = usize>,
-    are_linked: impl Fn(usize, usize) -> bool,
-) -> Vec<Vec<usize>> {
-    let mut rest: BTreeSet<usize> = members.collect_set();
-    let mut groups = Vec::new();
-    while let Some(first) = rest.pop_first() {
-        let mut group = vec![first];
-        let mut visited = 0;
-        while let Some(&index) = group.get(visited) {
-            let (linked, others): (BTreeSet<usize>, _) =
-                rest.into_iter().partition(|other| are_linked(index, *other));
-            group.extend(linked);
-            rest = others;
-            visited += 1;
-        }
-        group.shared_sort();
-        groups.push(group);
-    }
-    groups
 }

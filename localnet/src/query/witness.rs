@@ -16,15 +16,18 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use synod_collections::{Collect, SharedSort};
+use synod_collections::SharedSort;
 use synod_consensus::engine::{self, About};
 use synod_load::ChainRank;
 use synod_node::api::client::Client;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use synod_node::api::types::Faults;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use crate::error::LocalnetError;
 use crate::network::Network;
+use crate::poll::Poll;
 use crate::query::fork::Fork;
+use crate::query::partition::{self, End, Separator};
 use crate::query::reach::{NO_PEERS, ReachablePeer};
 use crate::query::side;
 
@@ -153,8 +156,7 @@ pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<Reacha
 struct Answer {
     peer: ReachablePeer,
     weight: u64,
-    /// The ids of the nodes to or from which a fault stops all messages.
-    cut: BTreeSet<String>,
+    faults: Faults,
 }
 
 /// The answers in the order of the candidates, at least one. A node that hangs is left out.
@@ -193,14 +195,18 @@ async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), Loc
     let peer = ReachablePeer::reach(name, client).await?;
     // A node that takes no faults has none.
     let faults = peer.client.faults().await.unwrap_or_default();
-    let cut = [faults.cut, faults.lost_to, faults.lost_from].into_iter().flatten().collect_set();
-    Ok((index, Answer { peer, weight, cut }))
+    Ok((index, Answer { peer, weight, faults }))
 }
 
+/// The sides, as positions in `answers`. A node that hears nothing cannot keep up with its side, so
+/// lost messages separate nodes, too.
 fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
-    let cuts =
-        |one: usize, other: usize| answers[one].cut.contains(&answers[other].peer.status.peer_id);
-    side::groups(0..answers.len(), |one, other| !cuts(one, other) && !cuts(other, one))
+    let end = |position: usize| {
+        let Answer { peer, faults, .. } = &answers[position];
+        End { peer_id: &peer.status.peer_id, faults }
+    };
+    let are_linked = |one, other| !Separator::CutOrLoss.separates(end(one), end(other));
+    partition::groups(0..answers.len(), are_linked)
 }
 
 /// What speaks for a node as the witness.
@@ -239,13 +245,14 @@ fn shortlist(standings: &[Standing]) -> Shortlist {
 
 /// Whether a node's chain is as good as `bar` within `grace`. Updates the node's status.
 async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) -> bool {
+    let poll = Poll::endless().every(CATCH_UP_POLL);
     let catching_up = async {
         while ChainRank::of(&peer.status) < *bar {
             if let Ok(status) = peer.client.status().await {
                 peer.status = status;
             }
             if ChainRank::of(&peer.status) < *bar {
-                sleep(CATCH_UP_POLL).await;
+                poll.again().await;
             }
         }
     };

@@ -17,7 +17,7 @@ use synod_node::config::SABOTEUR;
 pub use self::forming::{wait_formed, wait_rejoined};
 pub use self::settling::settle_overlays;
 use crate::network::Network;
-use crate::poll::POLL_PER_PEER;
+use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 use crate::query::witness::{self, connected_groups};
 
@@ -47,7 +47,7 @@ async fn members(peers: &[ReachablePeer]) -> Vec<OverlaysInfo> {
 /// and need the processor to form the overlays.
 async fn pause(count: usize, asked_at: Instant) {
     let for_busy_nodes = POLL_MAX.min(4 * asked_at.elapsed());
-    tokio::time::sleep(POLL.max(POLL_PER_PEER * count as u32).max(for_busy_nodes)).await;
+    Poll::endless().every(POLL.max(for_busy_nodes)).for_nodes(count).again().await;
 }
 
 /// The longest interval between requests that slow answers cause.

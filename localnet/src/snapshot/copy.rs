@@ -23,7 +23,7 @@ use crate::folder::{fault_files, ports, stores};
 use crate::network::Network;
 use crate::process::machines::Placement;
 use crate::query::connectivity::CONNECTIONS_MIN;
-use crate::query::side;
+use crate::query::partition;
 
 /// Creates a network in `dir` from the state of another one, with the same keys and link faults
 /// and other ports. `from` is the directory of a network, or that of one of its snapshots.
@@ -176,7 +176,7 @@ fn fill_copy(
     for (index, entry) in description.nodes.iter() {
         let mut config = description.node_config(index);
         // The usual first nodes may all be on other sides of a partition.
-        let linked = side::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
+        let linked = partition::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
         for other in linked.take(CONNECTIONS_MIN) {
             let mut addresses =
                 description.nodes[other].addresses(description.deployment.transport);

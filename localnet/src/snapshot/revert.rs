@@ -19,7 +19,7 @@ use crate::folder::snapshots::{self, Draft, REVERTING, SavedEra, Snapshot, compl
 use crate::folder::{configs, lock, stores};
 use crate::network::Network;
 use crate::process::PeerState;
-use crate::query::{connectivity, processes, side};
+use crate::query::{processes, side};
 
 /// The result of [`revert`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -164,5 +164,5 @@ async fn start_again(
         network.start(index, false)?;
     }
     restart::wait_ready(network, running, limit, |_| {}).await?;
-    connectivity::wait_connected(network, running, limit, |_| {}).await
+    restart::connect(network, running, limit, |_| {}).await
 }

@@ -6,7 +6,6 @@ use std::net::IpAddr;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 use std::{fs, io};
 
 use nix::sys::signal::Signal;
@@ -22,7 +21,7 @@ use crate::folder::lock::NetworkLock;
 use crate::folder::{configs, files, ports, store_task};
 use crate::load;
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::machines::{self, Assignment, Channel, Keep, Request, Roster, lock};
 use crate::process::system::{find_peers, stop_processes};
 use crate::process::{PeerState, STOP_GRACE};
@@ -55,12 +54,12 @@ impl Share {
         let dir = local_folder()?.join(format!("{network}-{machine}"));
         let failed = |error| LocalnetError::io(&dir, error);
         // The last supervisor may be about to end, and to remove the folder.
-        let deadline = Instant::now() + STOP_GRACE;
+        let poll = Poll::within(STOP_GRACE);
         let mut lock = loop {
             files::create_dir(&dir)?;
             match NetworkLock::acquire(&dir).map_err(failed)? {
                 Some(lock) => break lock,
-                None if Instant::now() < deadline => tokio::time::sleep(POLL).await,
+                None if !poll.is_overdue() => _ = poll.again().await,
                 None => {
                     return Err(LocalnetError::machine(machine, "its last supervisor still runs"));
                 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::mem;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use synod_ledger::{Height, VersionedGenesis};
@@ -16,10 +16,10 @@ use crate::folder::configs;
 use crate::folder::create::save_genesis;
 use crate::folder::lock::NetworkLock;
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::{PeerState, STOP_GRACE};
+use crate::query::processes;
 use crate::query::stores::NodeState;
-use crate::query::{connectivity, processes};
 use crate::switch::Switched;
 use crate::switch::plan::Plan;
 
@@ -126,13 +126,7 @@ impl<'a> Pause<'a> {
             }
             // A light client gets no headers from the stores, so it stays behind if it is cut off.
             let has_cuts = states().any(|node| !node.folder.faults.cut.is_empty());
-            connectivity::wait_connected(
-                network,
-                if has_cuts { &full } else { &started },
-                limit,
-                |_| {},
-            )
-            .await
+            restart::connect(network, if has_cuts { &full } else { &started }, limit, |_| {}).await
         };
         tokio::select! {
             entered = entering => Ok(entered.err().map(|error| error.to_string())),
@@ -177,11 +171,9 @@ impl<'a> Pause<'a> {
 impl Drop for Pause<'_> {
     /// Errors are ignored, because `synod status` shows a node that is down.
     fn drop(&mut self) {
-        let deadline = Instant::now() + STOP_GRACE;
+        let poll = Poll::within(STOP_GRACE);
         for index in mem::take(&mut self.stopping) {
-            while !self.network.has_ended(index) && Instant::now() < deadline {
-                std::thread::sleep(POLL);
-            }
+            poll.until_blocking(|| self.network.has_ended(index));
             let _ = change::kill_own(&mut self.network, index);
         }
         let _ = self.start();
@@ -201,7 +193,7 @@ async fn wait_above(
     terminal: Height,
     limit: Duration,
 ) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + limit;
+    let poll = Poll::within(limit);
     for &index in indices {
         let client = network.client(index);
         while !client
@@ -209,12 +201,11 @@ async fn wait_above(
             .await
             .is_ok_and(|it| it.last_final.is_some_and(|it| it.height > terminal))
         {
-            if Instant::now() >= deadline {
+            if !poll.again().await {
                 let name = &network.nodes()[index].name;
                 let what = format!("waiting until {name} has reached the new era");
-                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+                return Err(poll.timed_out(what, Vec::new()));
             }
-            tokio::time::sleep(POLL).await;
         }
     }
     Ok(())

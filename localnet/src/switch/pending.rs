@@ -13,18 +13,19 @@ use std::time::Duration;
 use futures::future::join_all;
 use synod_ledger::{Tx, TxId};
 use synod_machine::wire;
-use synod_node::api::client::{ApiError, ClientError, ErrorCode};
+use synod_node::api::client::{ApiError, ErrorCode};
 use synod_node::api::submit::decode;
-use synod_node::api::types::{MempoolEntry, MempoolPage, hex};
+use synod_node::api::types::hex;
 use synod_text::counted;
 
-use crate::control::handover::submit;
+use crate::control::handover::{self, Mempool, submit};
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
+use crate::query::partition;
 use crate::query::reach::{self, ReachablePeer};
-use crate::query::{side, stores};
+use crate::query::stores;
 use crate::switch::plan::Plan;
 
 /// What is left to do for pending transactions once the new era runs.
@@ -50,8 +51,8 @@ impl Pending {
             side.retain(|index| plan.nodes[index].is_honest && answers(index));
             let lists = side.iter().map(|index| within(limit, list_mempool(network, *index)));
             let lists = join_all(lists).await;
-            let entries = lists.iter().flatten().flat_map(|(_, mempool)| &mempool.entries);
-            let mut saved = BTreeSet::from_iter(entries.filter(|it| it.pinned).map(|it| it.id));
+            let stored = lists.iter().flatten().flat_map(|(_, mempool)| mempool.stored_ids());
+            let mut saved = BTreeSet::from_iter(stored);
             for (&index, list) in side.iter().zip(lists) {
                 let unstored = pending.unstored.entry(index).or_default();
                 let saving = async {
@@ -144,53 +145,25 @@ fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<usize, Vec<Tx>> {
     unstored
 }
 
-/// The entries of a node's mempool, from all its pages.
-struct Listing {
-    entries: Vec<MempoolEntry>,
-    /// Whether the mempool changed between two pages, so that entries may be missing.
-    has_shifted: bool,
-}
-
 async fn list_mempool(
     network: &Network,
     index: usize,
-) -> Result<(ReachablePeer, Listing), LocalnetError> {
+) -> Result<(ReachablePeer, Mempool), LocalnetError> {
     let peer = reach::reach(network, index).await?;
-    let mut entries = Vec::new();
-    let mut sizes = BTreeSet::new();
-    loop {
-        let skip = Some(entries.len() as u32);
-        let page = MempoolPage { limit: Some(u32::MAX), skip, ..MempoolPage::default() };
-        let mempool = peer.client.mempool_page(page).await.map_err(|error| peer.error(error))?;
-        sizes.insert(mempool.payments);
-        let is_empty = mempool.entries.is_empty();
-        entries.extend(mempool.entries);
-        if is_empty || entries.len() as u64 >= mempool.payments {
-            return Ok((peer, Listing { entries, has_shifted: sizes.len() > 1 }));
-        }
-    }
+    let mempool = Mempool::of(&peer).await?;
+    Ok((peer, mempool))
 }
 
 /// Submits a node's transactions to itself, but for those that are `saved`. However this ends,
 /// `unstored` has those that were read and may not be on its disk.
 async fn save_mempool(
     peer: &ReachablePeer,
-    mempool: &Listing,
+    mempool: &Mempool,
     saved: &mut BTreeSet<TxId>,
     unstored: &mut Vec<Tx>,
 ) -> Result<(), LocalnetError> {
-    let ids = mempool.entries.iter().map(|entry| entry.id);
-    let ids = Vec::from_iter(ids.filter(|id| !saved.contains(id)));
-    for ids in ids.chunks(OPEN_REQUESTS_MAX) {
-        for answer in join_all(ids.iter().map(|id| peer.client.transaction(*id))).await {
-            match answer {
-                Ok(info) => unstored.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
-                // It has left the mempool meanwhile.
-                Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}
-                Err(error) => return Err(peer.error(error)),
-            }
-        }
-    }
+    let ids = Vec::from_iter(mempool.ids().filter(|id| !saved.contains(id)));
+    handover::fetch(peer, &ids, unstored).await?;
     saved.extend(unstored.iter().map(Tx::id));
     if let Ok(refused) = submit(peer, unstored.clone()).await {
         *unstored = refused.into_iter().map(|(tx, _)| tx).collect();
@@ -202,14 +175,11 @@ async fn save_mempool(
     Ok(())
 }
 
-/// So many transactions are asked of a node at the same time.
-const OPEN_REQUESTS_MAX: usize = 16;
-
 /// An honest full node that runs, on the largest side that a node would join if it started.
 fn find_heir(plan: &Plan, index: usize) -> Option<usize> {
     let is_linked = |other: &usize| {
         let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
-        side::sides(&plan.new.nodes, &pair.into()).len() == 1
+        partition::sides(&plan.new.nodes, &pair.into()).len() == 1
     };
     let side = plan.sides().into_iter().filter(|it| it.iter().any(is_linked)).max_by_key(Vec::len);
     let honest = side?.into_iter().filter(|it| plan.nodes[it].is_honest);

@@ -1,6 +1,6 @@
 //! Makes pairs of payments that spend the same UTXOs.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_ledger::{Amount, PaymentBuilder, Tx};
 use synod_node::api::types::AddressQuery;
@@ -10,6 +10,7 @@ use crate::error::LocalnetError;
 use crate::folder::reservations::{Reservations, Reserved, outpoint};
 use crate::load::is_usable;
 use crate::pay::spending::{take_until, to_coin};
+use crate::poll::Poll;
 use crate::query::utxos::COINS_MAX;
 
 /// The amount that the merchant is paid in an attack.
@@ -36,7 +37,7 @@ impl AttackedNetwork {
         let wallet = &self.roles.attacker;
         let owner = wallet.secret.address();
         let expected = PRICE.checked_add(chain.fee_min).unwrap_or(Amount::MAX);
-        let started_at = Instant::now();
+        let poll = Poll::within(limit).every(POLL);
         loop {
             let info = self
                 .client(self.merchant_peer)
@@ -74,13 +75,12 @@ impl AttackedNetwork {
                 }
                 Err(error @ LocalnetError::Funds { .. }) => {
                     let unspent = listed.iter().filter(|coin| !coin.spent_by_pending);
-                    if take_until(unspent, expected).is_err() || started_at.elapsed() > limit {
+                    if take_until(unspent, expected).is_err() || !poll.again().await {
                         return Err(error);
                     }
                 }
                 Err(error) => return Err(error),
             }
-            tokio::time::sleep(POLL).await;
         }
     }
 }

@@ -2,7 +2,7 @@
 //! preconditions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_node::config::Config;
@@ -10,6 +10,7 @@ use synod_node::config::Config;
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;
 use crate::folder::create::ip_of;
+use crate::poll::Poll;
 
 /// The time limit for peers to notice that a node has ended.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -38,7 +39,7 @@ impl AttackedNetwork {
     /// spread. It takes an index in the network, because light clients have no number.
     pub(crate) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.network.nodes()[index].name.as_str();
-        let started_at = Instant::now();
+        let poll = Poll::within(DISCONNECT_TIMEOUT).every(POLL);
         loop {
             let links = self
                 .network
@@ -64,14 +65,13 @@ impl AttackedNetwork {
                 return Ok(());
             };
             // The attacker's node of a previous attack may still be listed although it has ended.
-            if started_at.elapsed() > DISCONNECT_TIMEOUT {
+            if !poll.again().await {
                 let message = format!(
                     "{peer} is connected to {unknown_peer}, which is not part of this network; \
                      stop that node first"
                 );
                 return Err(LocalnetError::InvalidRequest { message });
             }
-            tokio::time::sleep(POLL).await;
         }
     }
 
@@ -124,9 +124,9 @@ impl AttackedNetwork {
     /// Checks that these nodes are still connected to each other when all other nodes are cut off.
     /// Waits for connections that are still being made.
     pub async fn check_connected(&self, numbers: &[usize]) -> Result<(), LocalnetError> {
-        let started_at = Instant::now();
+        let poll = Poll::within(CONNECT_TIMEOUT).every(POLL);
         while !self.are_connected(numbers).await? {
-            if started_at.elapsed() > CONNECT_TIMEOUT {
+            if !poll.again().await {
                 let names: Vec<&str> = numbers.iter().map(|&number| self.name(number)).collect();
                 let message = format!(
                     "{} are connected to each other only through other nodes; attack a smaller \
@@ -135,7 +135,6 @@ impl AttackedNetwork {
                 );
                 return Err(LocalnetError::InvalidRequest { message });
             }
-            tokio::time::sleep(POLL).await;
         }
         Ok(())
     }

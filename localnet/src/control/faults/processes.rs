@@ -1,6 +1,6 @@
 //! The faults that hit a node's process: pausing, resuming, starting and wiping it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use synod_node::api::HISTORY_FILE;
@@ -13,6 +13,7 @@ use crate::folder::configs;
 use crate::folder::names::STORE;
 use crate::network::Network;
 use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::PeerState;
 
 /// Suspends the processes of those of these nodes that run.
@@ -23,14 +24,9 @@ pub(crate) async fn pause(network: &Network, indices: &[usize]) -> Result<(), Lo
 
 /// Waits until the system has suspended the processes that were sent SIGSTOP.
 pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
-    let deadline = Instant::now() + SUSPEND_TIME_MAX;
-    while indices.iter().any(|index| network.state(*index).is_active()) {
-        if Instant::now() > deadline {
-            let what = "suspending the nodes".to_owned();
-            let limit = SUSPEND_TIME_MAX;
-            return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
-        }
-        tokio::time::sleep(POLL / 10).await;
+    let poll = Poll::within(SUSPEND_TIME_MAX).every(POLL / 10);
+    if !poll.until(|| !indices.iter().any(|index| network.state(*index).is_active())).await {
+        return Err(poll.timed_out("suspending the nodes".to_owned(), Vec::new()));
     }
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! Waits until new nodes have the chain of their side.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::future::join_all;
 use synod_ledger::Height;
@@ -9,7 +9,7 @@ use synod_node::api::types::Status;
 use super::Addition;
 use crate::error::LocalnetError;
 use crate::network::Network;
-use crate::poll::{POLL, POLL_PER_PEER};
+use crate::poll::Poll;
 use crate::query::{processes, reach};
 
 /// How far new nodes have caught up.
@@ -33,7 +33,8 @@ pub async fn wait_caught_up(
     let Some(mut goal) = addition.goal else { return Ok(Vec::new()) };
     let indices = &addition.indices;
     let mut progress = 0;
-    let mut progressed_at = Instant::now();
+    let renewed = || Poll::within(limit).for_nodes(indices.len());
+    let mut poll = renewed();
     loop {
         // A revert or a reset makes the chain shorter.
         if let Some(status) = status_of(network, goal.node).await.filter(|it| it.settled) {
@@ -56,17 +57,13 @@ pub async fn wait_caught_up(
         let fetched: u64 = fetched.map(|height| height.min(goal.height).0).sum();
         if fetched > progress {
             progress = fetched;
-            progressed_at = Instant::now();
-        } else if progressed_at.elapsed() >= limit {
+            poll = renewed();
+        }
+        if !poll.again().await {
             let name = &network.nodes()[late].name;
             let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
-            return Err(LocalnetError::TimedOut {
-                what,
-                limit,
-                log: processes::log_tail(network, late),
-            });
+            return Err(poll.timed_out(what, processes::log_tail(network, late)));
         }
-        tokio::time::sleep(POLL.max(POLL_PER_PEER * indices.len() as u32)).await;
     }
 }
 

@@ -1,7 +1,7 @@
 //! Runs nodes that are stopped or paused, for as long as a handover needs their APIs.
 
 use std::fs;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
@@ -11,7 +11,7 @@ use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
 use crate::folder::{configs, create};
 use crate::network::Network;
-use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::{PeerState, STOP_GRACE};
 
 /// A network whose nodes return to their earlier states when this is dropped.
@@ -96,11 +96,9 @@ impl<'a> Awake<'a> {
             let signal = if node.had_crashed { Signal::SIGKILL } else { Signal::SIGTERM };
             let _ = self.network.signal(&[node.index], signal);
         }
-        let deadline = Instant::now() + STOP_GRACE;
+        let poll = Poll::within(STOP_GRACE);
         for node in self.started.drain(..) {
-            while !self.network.has_ended(node.index) && Instant::now() < deadline {
-                std::thread::sleep(POLL);
-            }
+            poll.until_blocking(|| self.network.has_ended(node.index));
             let _ = self.network.signal(&[node.index], Signal::SIGKILL);
             let data = self.network.data_path(node.index);
             if node.was_reverted && !data.join(RESTORED_FILE).exists() {

@@ -10,7 +10,7 @@ use crate::description::Description;
 use crate::error::{LocalnetError, Refusal};
 use crate::network::Network;
 use crate::query::liveness::{self, Stall};
-use crate::query::side::groups;
+use crate::query::partition::groups;
 use crate::query::witness;
 use crate::switch;
 

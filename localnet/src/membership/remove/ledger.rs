@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use synod_collections::SharedSort;
 use synod_ledger::{BlockId, Height, Tx};
@@ -20,7 +20,7 @@ use super::{Plan, RemovedNode};
 use crate::control::handover::{branch_payments, submit};
 use crate::error::{LocalnetError, Refusal};
 use crate::network::Network;
-use crate::poll::POLL_PER_PEER;
+use crate::poll::Poll;
 use crate::query::reach::{self, ReachablePeer};
 use crate::query::witness::{self, connected_groups};
 
@@ -31,10 +31,10 @@ pub(super) async fn hand_on(
     index: usize,
     report: &mut RemovedNode,
 ) -> Result<(), Refusal> {
-    let deadline = Instant::now() + plan.limit;
+    let poll = Poll::within(plan.limit).every(RETRY_INTERVAL).for_nodes(plan.staying.len());
     loop {
         let heirs = Heirs::find(network, plan, index).await;
-        let is_overdue = Instant::now() >= deadline;
+        let is_overdue = poll.is_overdue();
         let is_last = heirs.are_cut_off || is_overdue;
         let is_forced = plan.force && is_last;
         let attempt = Attempt { network, heirs: &heirs.nodes, is_forced, is_overdue };
@@ -48,7 +48,7 @@ pub(super) async fn hand_on(
         {
             return refusals.into_iter().try_for_each(|refusal| plan.give_up(refusal, report));
         }
-        tokio::time::sleep(RETRY_INTERVAL.max(POLL_PER_PEER * plan.staying.len() as u32)).await;
+        poll.again().await;
     }
 }
 

@@ -19,6 +19,7 @@ use super::roster::{self, Roster};
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::poll::POLL;
+use crate::poll::Poll;
 use crate::process::logs;
 
 /// Submits a job, notes it in the roster, and waits for its supervisors. They end with the
@@ -85,10 +86,9 @@ pub(crate) fn cancel(roster: &Roster, job: &SlurmJob) -> Result<(), LocalnetErro
     arguments.extend(job.cluster.iter().map(|cluster| format!("--clusters={cluster}")));
     arguments.push(job.id.clone());
     cluster.output_of("scancel", &arguments).map_err(failure)?;
-    let deadline = Instant::now() + END_TIME_MAX;
-    while cluster.task_states(job).is_ok_and(|it| !it.is_empty()) && Instant::now() < deadline {
-        sleep(10 * POLL);
-    }
+    Poll::within(END_TIME_MAX)
+        .every(10 * POLL)
+        .until_blocking(|| !cluster.task_states(job).is_ok_and(|it| !it.is_empty()));
     Ok(())
 }
 

@@ -7,12 +7,11 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use synod_load::ChainRank;
 use synod_node::api::types::Status;
-use tokio::time::sleep;
 
 use super::{Candidate, catches_up, choose};
 use crate::error::LocalnetError;
 use crate::network::Network;
-use crate::poll::POLL_PER_PEER;
+use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 
 impl ReachablePeer {
@@ -53,14 +52,14 @@ impl ReachablePeer {
     async fn overtaker(&self, grace: Duration) -> Self {
         let others = self.choice.iter().flat_map(|choice| &choice.candidates);
         let others: Vec<&Candidate> = others.filter(|other| other.name != self.name).collect();
-        let interval = REVIEW_INTERVAL.max(POLL_PER_PEER * others.len() as u32);
+        let poll = Poll::endless().every(REVIEW_INTERVAL).for_nodes(others.len());
         let mut asked = FuturesUnordered::new();
         for other in others {
-            asked.push(status_after(interval, other));
+            asked.push(status_after(poll, other));
         }
         let mut own = self.clone();
         while let Some((other, status)) = asked.next().await {
-            asked.push(status_after(interval, other));
+            asked.push(status_after(poll, other));
             let Some(status) = status else { continue };
             if catches_up(&mut own, &ChainRank::of(&status), grace).await {
                 continue;
@@ -85,8 +84,9 @@ impl ReachablePeer {
             return changes.until_reset().await;
         }
         // Without its network's directory, only the node itself can tell.
+        let poll = Poll::endless().every(REVIEW_INTERVAL);
         loop {
-            sleep(REVIEW_INTERVAL).await;
+            poll.again().await;
             if self.client.status().await.is_ok_and(|now| now.chain.id != self.status.chain.id) {
                 return;
             }
@@ -96,17 +96,18 @@ impl ReachablePeer {
 
 /// Waits until a node answers, and returns the witness.
 async fn next_witness(mut network: Network) -> Result<ReachablePeer, LocalnetError> {
+    let poll = Poll::endless().every(REVIEW_INTERVAL);
     loop {
         if let Ok(witness) = super::witness(&network).await {
             return Ok(witness);
         }
-        sleep(REVIEW_INTERVAL).await;
+        poll.again().await;
         network = network.watch().poll()?.unwrap_or(network);
     }
 }
 
-async fn status_after(wait: Duration, candidate: &Candidate) -> (&Candidate, Option<Status>) {
-    sleep(wait).await;
+async fn status_after(poll: Poll, candidate: &Candidate) -> (&Candidate, Option<Status>) {
+    poll.again().await;
     (candidate, candidate.client.status().await.ok())
 }
 

@@ -12,8 +12,8 @@ use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 use super::records::{Scope, wait_found};
 use super::{members, pause, table_entries};
 use crate::network::Network;
+use crate::query::partition;
 use crate::query::reach::ReachablePeer;
-use crate::query::side;
 use crate::search::content::search_modes;
 
 /// Waits until the nodes that run have formed their overlays and published their records, on
@@ -199,7 +199,7 @@ fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
             links.extend([(index, other), (other, index)]);
         }
     }
-    side::groups(0..routers.len(), |one, other| links.contains(&(one, other))).len() <= 1
+    partition::groups(0..routers.len(), |one, other| links.contains(&(one, other))).len() <= 1
 }
 
 #[cfg(test)]

@@ -1,0 +1,110 @@
+//! Divides nodes into the sides of a partition, by the faults of their links.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_collections::{Collect, SharedSort};
+use synod_node::api::types::Faults;
+
+use crate::description::Nodes;
+
+/// The faults that separate two nodes. It is enough if one of them has such a fault.
+#[derive(Clone, Copy)]
+pub(crate) enum Separator {
+    /// The link is cut, so the nodes cannot connect.
+    Cut,
+    /// The link is cut, or loses all messages in one direction while the nodes stay connected.
+    CutOrLoss,
+}
+
+/// One end of a link.
+#[derive(Clone, Copy)]
+pub(crate) struct End<'a> {
+    pub(crate) peer_id: &'a str,
+    pub(crate) faults: &'a Faults,
+}
+
+impl Separator {
+    pub(crate) fn separates(self, one: End<'_>, other: End<'_>) -> bool {
+        self.blocks(one, other) || self.blocks(other, one)
+    }
+
+    fn blocks(self, end: End<'_>, other: End<'_>) -> bool {
+        let Faults { cut, lost_to, lost_from, .. } = end.faults;
+        let has_other = |list: &[String]| list.iter().any(|id| id == other.peer_id);
+        match self {
+            Self::Cut => has_other(cut),
+            Self::CutOrLoss => has_other(cut) || has_other(lost_to) || has_other(lost_from),
+        }
+    }
+}
+
+/// The nodes in `faults` whose link to the node at `index` is not cut.
+pub(crate) fn linked<'a>(
+    nodes: &'a Nodes,
+    faults: &'a BTreeMap<usize, Faults>,
+    index: usize,
+) -> impl Iterator<Item = usize> + 'a {
+    let others = faults.keys().copied();
+    others.filter(move |&other| other != index && are_linked(nodes, faults, index, other))
+}
+
+/// Groups the nodes in `faults` by who can connect to whom, directly or over others of them. The
+/// sides and their nodes are in the network's order.
+pub(crate) fn sides(nodes: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+    groups(faults.keys().copied(), |one, other| are_linked(nodes, faults, one, other))
+}
+
+/// The connected components of a graph, in ascending order.
+pub(crate) fn groups<T: Copy + Ord>(
+    members: impl Iterator<Item = T>,
+    are_linked: impl Fn(T, T) -> bool,
+) -> Vec<Vec<T>> {
+    let mut rest: BTreeSet<T> = members.collect_set();
+    let mut groups = Vec::new();
+    while let Some(first) = rest.pop_first() {
+        let mut group = vec![first];
+        let mut visited = 0;
+        while let Some(&member) = group.get(visited) {
+            let (linked, others): (BTreeSet<T>, _) =
+                rest.into_iter().partition(|other| are_linked(member, *other));
+            group.extend(linked);
+            rest = others;
+            visited += 1;
+        }
+        group.shared_sort();
+        groups.push(group);
+    }
+    groups
+}
+
+fn are_linked(nodes: &Nodes, faults: &BTreeMap<usize, Faults>, one: usize, other: usize) -> bool {
+    let end = |index: usize| End { peer_id: &nodes[index].peer_id, faults: &faults[&index] };
+    !Separator::Cut.separates(end(one), end(other))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::description::settings::Settings;
+    use crate::network::Network;
+
+    #[test]
+    fn a_side_ends_where_either_end_has_cut_every_way() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { nodes: 3, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
+            .expect("the directory is new");
+        let peers = network.nodes();
+        let sides_with = |cuts: &[(usize, &[usize])]| {
+            let faults = cuts.iter().map(|(index, cut)| {
+                let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();
+                (*index, Faults { cut, ..Faults::default() })
+            });
+            sides(peers, &faults.collect())
+        };
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
+        let one_sided = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
+        assert_eq!(one_sided, [vec![0], vec![1, 2]], "one end is enough");
+    }
+}
