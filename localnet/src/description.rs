@@ -26,7 +26,9 @@ pub(crate) use self::chain::STAKES;
 pub(crate) use self::check::{check_block_time, check_name};
 pub(crate) use self::from_scenario::wallet_name;
 pub(crate) use self::node_config::{DATA, GENESIS};
-pub use self::nodes::{LOOPBACK, Node, Nodes, Place, is_peer_name, miner_wallet, peer_name};
+pub use self::nodes::{
+    LOOPBACK, Node, NodeId, Nodes, Place, is_peer_name, miner_wallet, peer_name,
+};
 pub(crate) use self::nodes::{MINER_PREFIX, listen_addresses};
 pub use self::overlay_params::{OverlayFields, check_overlay_param};
 use self::settings::{PlaySettings, Transport};
@@ -90,7 +92,7 @@ pub struct Deployment {
 
 impl Description {
     /// The hashes per second with which a node mines under proof of work.
-    pub fn hash_rate(&self, index: usize) -> u64 {
+    pub fn hash_rate(&self, index: NodeId) -> u64 {
         let node = &self.nodes[index];
         if node.light { 0 } else { node.own_hash_rate.unwrap_or(self.deployment.hash_rate) }
     }
@@ -106,18 +108,18 @@ impl Description {
     }
 
     /// The nodes that may make blocks: the validators, or else all full nodes.
-    pub fn makers(&self) -> Vec<usize> {
+    pub fn makers(&self) -> Vec<NodeId> {
         if self.validators.is_empty() { self.nodes.full() } else { self.validators.nodes() }
     }
 
     /// The first of the [`index_servers`](Self::index_servers).
-    pub fn index_server(&self) -> usize {
+    pub fn index_server(&self) -> NodeId {
         self.index_servers()[0]
     }
 
     /// The nodes that serve the central index, if the network has that overlay. By default, the
     /// first node does.
-    pub fn index_servers(&self) -> Vec<usize> {
+    pub fn index_servers(&self) -> Vec<NodeId> {
         let mut servers = self.overlays.listed_servers();
         servers.retain(|index| self.nodes.contains(*index));
         let named = self.overlays.index_server.as_ref().and_then(|name| self.nodes.find(name));
@@ -139,7 +141,7 @@ impl Description {
     }
 
     /// The addresses at which other nodes connect to a node, with its peer id.
-    pub fn addresses(&self, index: usize) -> Vec<Multiaddr> {
+    pub fn addresses(&self, index: NodeId) -> Vec<Multiaddr> {
         self.nodes[index].addresses(self.deployment.transport)
     }
 
@@ -150,7 +152,8 @@ impl Description {
             let node = self.nodes.get(index).or_else(|| self.nodes.values().next())?;
             node.place.as_ref()?.region.clone()
         };
-        let of_machines: Option<_> = (0..self.nodes.index_end()).map(region).collect();
+        let of_machines: Option<_> =
+            NodeId::all().take(self.nodes.index_end()).map(region).collect();
         links_between(of_machines.unwrap_or_else(|| self.deployment.regions.clone()))
     }
 }
@@ -162,8 +165,8 @@ impl Deployment {
     }
 
     /// The port of the API of the node with this index, unless the system chooses it.
-    pub(crate) fn api_port(&self, index: usize) -> Option<u16> {
-        self.play.as_ref()?.api_port?.checked_add(index.try_into().ok()?)
+    pub(crate) fn api_port(&self, index: NodeId) -> Option<u16> {
+        self.play.as_ref()?.api_port?.checked_add(index.0.try_into().ok()?)
     }
 }
 

@@ -21,8 +21,8 @@ use synod_text::escape;
 use self::switches::Eras;
 use self::timeline::Timeline;
 use crate::control::journal::{self, Entry, EraNote, Roster, Traces, read_lines};
-use crate::description::peer_name;
 use crate::description::selection::{indices_in, selection};
+use crate::description::{NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
@@ -48,9 +48,9 @@ struct History {
     first: Roster,
     eras: Eras,
     /// Those of the first nodes that did not start with the others.
-    never_started: Vec<usize>,
+    never_started: Vec<NodeId>,
     /// For an added node, the node whose cuts it has copied.
-    sides: BTreeMap<usize, usize>,
+    sides: BTreeMap<NodeId, NodeId>,
     /// In the order of their times.
     events: Vec<(u64, Event)>,
 }
@@ -244,7 +244,7 @@ fn membership_caveats(network: &Network, rosters: &[&Roster]) -> Vec<String> {
         );
     }
     let peers = network.nodes().index_end();
-    let unused = (0..peers).filter(|index| rosters.iter().all(|it| !it.has(*index)));
+    let unused = NodeId::all().take(peers).filter(|index| rosters.iter().all(|it| !it.has(*index)));
     let unused = Vec::from_iter(unused.map(peer_name)).join(", ");
     if !unused.is_empty() {
         caveats.push(format!(
@@ -291,10 +291,11 @@ impl History {
 
     /// Gives the scenario its absent nodes, its actions and its end. `pausing` are the miners
     /// whose hash rate is zero at times, and `switches` begin the eras.
-    fn set_actions(&self, export: &mut Export, pausing: Vec<usize>, switches: &[Option<Switch>]) {
+    fn set_actions(&self, export: &mut Export, pausing: Vec<NodeId>, switches: &[Option<Switch>]) {
         let is_absent =
-            |index: &usize| !self.first.has(*index) || self.never_started.contains(index);
-        let absent = Vec::from_iter((0..export.scenario.peers as usize).filter(is_absent));
+            |index: &NodeId| !self.first.has(*index) || self.never_started.contains(index);
+        let absent =
+            Vec::from_iter(NodeId::all().take(export.scenario.peers as usize).filter(is_absent));
         if self.origin_unix_ms.is_some() || !absent.is_empty() {
             export.scenario.absent = selection(&absent);
         }
@@ -320,7 +321,7 @@ impl History {
 }
 
 /// The nodes that are dead or paused after these events, if the `absent` ones were before.
-fn halted_by(events: &[(u64, Event)], absent: &[usize]) -> BTreeSet<usize> {
+fn halted_by(events: &[(u64, Event)], absent: &[NodeId]) -> BTreeSet<NodeId> {
     let mut halted = absent.iter().copied().collect_set();
     let mut wiped = BTreeSet::new();
     for (_, event) in events {

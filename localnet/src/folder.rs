@@ -38,7 +38,7 @@ use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
 use self::change_lock::ChangeLock;
 use self::manifest::{MANIFEST, Version};
 use self::names::{CONFIG, IDENTITY_FILE, LOG, PENDING};
-use crate::description::{DATA, Description, GENESIS, Nodes, Validators};
+use crate::description::{DATA, Description, GENESIS, NodeId, Nodes, Validators};
 use crate::error::LocalnetError;
 
 /// A network's directory: its description, the paths of its files, and clients of its nodes.
@@ -129,7 +129,7 @@ impl Folder {
     }
 
     /// The indices of its nodes. Those of removed nodes are missing.
-    pub fn indices(&self) -> Vec<usize> {
+    pub fn indices(&self) -> Vec<NodeId> {
         self.nodes().indices()
     }
 
@@ -139,7 +139,7 @@ impl Folder {
     }
 
     /// The index of the node called `name`.
-    pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
+    pub fn find(&self, name: &str) -> Result<NodeId, LocalnetError> {
         self.nodes().find(name).ok_or_else(|| {
             let peer = name.to_owned();
             let known = self.names().join(", ");
@@ -152,8 +152,8 @@ impl Folder {
     }
 
     /// Those of these nodes whose processes and files this process manages itself.
-    pub(crate) fn own(&self, indices: &[usize]) -> Vec<usize> {
-        let is_own = |&index: &usize| match self.nodes().get(index).map(|entry| &entry.place) {
+    pub(crate) fn own(&self, indices: &[NodeId]) -> Vec<NodeId> {
+        let is_own = |&index: &NodeId| match self.nodes().get(index).map(|entry| &entry.place) {
             // A node whose key the machine has lost would make a new one.
             Some(Some(place)) => {
                 Some(&place.machine) == self.share_of.as_ref()
@@ -171,14 +171,14 @@ impl Folder {
     }
 
     /// The machine of a node, unless this process runs it itself.
-    pub fn machine_of(&self, index: usize) -> Option<&str> {
+    pub fn machine_of(&self, index: NodeId) -> Option<&str> {
         let place = self.nodes().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
 
     /// These nodes by their machines. It is empty unless the network spans machines.
-    pub(crate) fn by_machine(&self, indices: &[usize]) -> BTreeMap<&str, Vec<usize>> {
-        let mut shares: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    pub(crate) fn by_machine(&self, indices: &[NodeId]) -> BTreeMap<&str, Vec<NodeId>> {
+        let mut shares: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
         for &index in indices {
             if let Some(machine) = self.machine_of(index) {
                 shares.entry(machine).or_default().push(index);
@@ -194,32 +194,32 @@ impl Folder {
     }
 
     /// A client of a node's API, whether the node runs or not.
-    pub fn client(&self, index: usize) -> Client {
+    pub fn client(&self, index: NodeId) -> Client {
         self.authorize(Client::new(&self.nodes()[index].api_address()))
     }
 
     /// Like [`client`](Self::client), with another time limit for its requests.
-    pub(crate) fn client_with_timeout(&self, index: usize, timeout: Duration) -> Client {
+    pub(crate) fn client_with_timeout(&self, index: NodeId, timeout: Duration) -> Client {
         self.authorize(Client::with_timeout(&self.nodes()[index].api_address(), timeout))
     }
 
     /// A node's configuration file.
-    pub fn config_path(&self, index: usize) -> PathBuf {
+    pub fn config_path(&self, index: NodeId) -> PathBuf {
         self.peer_dir(index).join(CONFIG)
     }
 
     /// A node's log.
-    pub fn log_path(&self, index: usize) -> PathBuf {
+    pub fn log_path(&self, index: NodeId) -> PathBuf {
         self.peer_dir(index).join(LOG)
     }
 
     /// A node's data folder.
-    pub fn data_path(&self, index: usize) -> PathBuf {
+    pub fn data_path(&self, index: NodeId) -> PathBuf {
         self.peer_dir(index).join(DATA)
     }
 
     /// The file with the faults that a node has, or with which it will start.
-    pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
+    pub(crate) fn faults_path(&self, index: NodeId) -> PathBuf {
         let restored = self.data_path(index).join(RESTORED_FILE);
         if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
     }
@@ -257,17 +257,17 @@ impl Folder {
     }
 
     /// Keeps other commands from starting a node, until the returned folder is closed.
-    pub(crate) fn lock_node(&self, index: usize) -> Result<File, LocalnetError> {
+    pub(crate) fn lock_node(&self, index: NodeId) -> Result<File, LocalnetError> {
         let folder = self.peer_dir(index);
         let locked = File::open(&folder).and_then(|file| file.lock().map(|()| file));
         locked.map_err(|error| LocalnetError::io(&folder, error))
     }
 
-    pub(crate) fn peer_dir(&self, index: usize) -> PathBuf {
+    pub(crate) fn peer_dir(&self, index: NodeId) -> PathBuf {
         self.dir.join(&self.nodes()[index].name)
     }
 
-    pub(crate) fn pid_path(&self, index: usize) -> PathBuf {
+    pub(crate) fn pid_path(&self, index: NodeId) -> PathBuf {
         self.peer_dir(index).join("node.pid")
     }
 

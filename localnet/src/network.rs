@@ -13,6 +13,7 @@ use nix::sys::signal::Signal;
 use serde::de::DeserializeOwned;
 
 pub use self::watch::{ChangeWatch, is_down};
+use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
@@ -78,7 +79,7 @@ impl Network {
     }
 
     /// The state of a node's process.
-    pub fn state(&self, index: usize) -> PeerState {
+    pub fn state(&self, index: NodeId) -> PeerState {
         self.processes.state(&self.folder, index)
     }
 
@@ -88,14 +89,14 @@ impl Network {
     }
 
     /// The nodes in `indices` whose API is ready.
-    pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
-        let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
+    pub fn ready(&self, indices: &[NodeId]) -> Vec<NodeId> {
+        let is_ready = |index: &NodeId| matches!(self.state(*index), PeerState::Ready(_));
         indices.iter().copied().filter(is_ready).collect()
     }
 
     /// Returns an error if the node is paused. The operating system still accepts connections for a
     /// paused node, so a request would wait until it times out.
-    pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
+    pub fn check_not_paused(&self, index: NodeId) -> Result<(), LocalnetError> {
         match self.state(index) {
             PeerState::Paused { .. } => {
                 Err(LocalnetError::Paused { peer: self.nodes()[index].name.clone() })
@@ -117,14 +118,14 @@ impl Network {
 
     /// Starts a node's process. It ends with this process if `attached`, and otherwise with the
     /// `synod up` in the foreground that supervises the network, if there is one.
-    pub fn start(&mut self, index: usize, attached: bool) -> Result<(), LocalnetError> {
+    pub fn start(&mut self, index: NodeId, attached: bool) -> Result<(), LocalnetError> {
         self.processes.start(&self.folder, index, attached)
     }
 
     /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
     pub(crate) async fn start_each(
         &mut self,
-        indices: &[usize],
+        indices: &[NodeId],
         attached: bool,
     ) -> Result<(), LocalnetError> {
         self.ask_each::<()>(indices, Request::Start)?;
@@ -143,12 +144,12 @@ impl Network {
     }
 
     /// Reaps ended child processes. Returns whether the node with index `index` has ended.
-    pub fn has_ended(&mut self, index: usize) -> bool {
+    pub fn has_ended(&mut self, index: NodeId) -> bool {
         self.processes.has_ended(&self.folder, index)
     }
 
     /// Sends a signal to those of these nodes that have a process, even if it fails for one.
-    pub fn signal(&self, indices: &[usize], signal: Signal) -> Result<(), LocalnetError> {
+    pub fn signal(&self, indices: &[NodeId], signal: Signal) -> Result<(), LocalnetError> {
         self.processes.signal(&self.folder, indices, signal)
     }
 
@@ -156,9 +157,9 @@ impl Network {
     /// returns their indices.
     pub async fn stop(
         &mut self,
-        indices: &[usize],
+        indices: &[NodeId],
         grace: Duration,
-    ) -> Result<Vec<usize>, LocalnetError> {
+    ) -> Result<Vec<NodeId>, LocalnetError> {
         self.signal(indices, Signal::SIGTERM)?;
         // A paused process handles SIGTERM only after it is resumed.
         self.signal(indices, Signal::SIGCONT)?;
@@ -167,7 +168,7 @@ impl Network {
     }
 
     /// Kills a node with SIGKILL and waits until it is gone.
-    pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
+    pub async fn kill(&mut self, index: NodeId) -> Result<(), LocalnetError> {
         if self.state(index) == PeerState::Stopped {
             return Err(LocalnetError::NotRunning { peer: self.nodes()[index].name.clone() });
         }
@@ -175,7 +176,7 @@ impl Network {
     }
 
     /// Kills those of these nodes that run, all at once, and waits until they are gone.
-    pub(crate) async fn kill_all(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+    pub(crate) async fn kill_all(&mut self, indices: &[NodeId]) -> Result<(), LocalnetError> {
         self.signal(indices, Signal::SIGKILL)?;
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
             None => Ok(()),
@@ -189,19 +190,19 @@ impl Network {
     /// Sends a request about its share of these nodes to each machine, to all at once.
     pub(crate) fn ask_each<T: DeserializeOwned + Send>(
         &self,
-        indices: &[usize],
-        request: impl Fn(Vec<usize>) -> Request + Sync,
+        indices: &[NodeId],
+        request: impl Fn(Vec<NodeId>) -> Request + Sync,
     ) -> Result<Vec<T>, LocalnetError> {
         self.processes.ask_each(&self.folder, indices, request)
     }
 
     /// Those of these nodes whose machine has not failed or stopped.
-    pub(crate) fn within_reach(&self, indices: &[usize]) -> Vec<usize> {
+    pub(crate) fn within_reach(&self, indices: &[NodeId]) -> Vec<NodeId> {
         self.processes.within_reach(&self.folder, indices)
     }
 
     /// Fails with the reason if the machine of a node does not answer.
-    pub fn check_machine(&self, index: usize) -> Result<(), LocalnetError> {
+    pub fn check_machine(&self, index: NodeId) -> Result<(), LocalnetError> {
         match self.machine_of(index) {
             Some(machine) if !self.machines().answers(machine) => {
                 self.machines().session(machine).map(drop)
@@ -241,7 +242,7 @@ impl Network {
 
     /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices
     /// of the nodes that still run.
-    async fn wait_ended(&mut self, indices: &[usize], limit: Duration) -> Vec<usize> {
+    async fn wait_ended(&mut self, indices: &[NodeId], limit: Duration) -> Vec<NodeId> {
         let mut remaining = indices.to_vec();
         Poll::within(limit)
             .until(|| {
@@ -289,20 +290,22 @@ mod tests {
     #[test]
     fn damaged_files_are_detected_before_any_peer_starts() {
         let (_base, network) = network("unused");
-        check_files(&network, &[0, 1]).expect("the files are unchanged");
-        let config = fs::read_to_string(network.config_path(1)).expect("the file exists");
+        check_files(&network, &[NodeId(0), NodeId(1)]).expect("the files are unchanged");
+        let config = fs::read_to_string(network.config_path(NodeId(1))).expect("the file exists");
         let moved = config.replace("data = \"data\"", "data = \"other\"");
-        fs::write(network.config_path(1), moved).expect("the file can be written");
-        let error =
-            configs::check_files(&network, &[1]).expect_err("no command would find the peer");
+        fs::write(network.config_path(NodeId(1)), moved).expect("the file can be written");
+        let error = configs::check_files(&network, &[NodeId(1)])
+            .expect_err("no command would find the peer");
         assert!(error.to_string().contains("`data` must be \"data\""), "{error}");
-        fs::write(network.config_path(1), "x = 1").expect("the file can be written");
-        configs::check_files(&network, &[0]).expect("only the other peer's file is damaged");
-        let error =
-            configs::check_files(&network, &[0, 1]).expect_err("a configuration is damaged");
+        fs::write(network.config_path(NodeId(1)), "x = 1").expect("the file can be written");
+        configs::check_files(&network, &[NodeId(0)])
+            .expect("only the other peer's file is damaged");
+        let error = configs::check_files(&network, &[NodeId(0), NodeId(1)])
+            .expect_err("a configuration is damaged");
         assert_eq!(error.code(), "config_invalid", "{error}");
         fs::write(network.genesis_path(), "x = 1").expect("the file can be written");
-        let error = configs::check_files(&network, &[0]).expect_err("the genesis is damaged");
+        let error =
+            configs::check_files(&network, &[NodeId(0)]).expect_err("the genesis is damaged");
         assert_eq!(error.code(), "config_invalid", "{error}");
     }
 
@@ -310,29 +313,29 @@ mod tests {
     async fn another_command_can_find_and_pause_a_started_peer() {
         let (base, mut network) = network("unused");
         network.processes.program = waiting_program(base.path());
-        network.start(0, false).expect("the peer is stopped");
+        network.start(NodeId(0), false).expect("the peer is stopped");
         let other = Network::open(&base.path().join("net"), Path::new("unused"))
             .expect("the network exists");
-        let state = other.state(0);
+        let state = other.state(NodeId(0));
         assert!(matches!(state, PeerState::Starting { .. }), "{state:?}");
-        assert_eq!(other.state(1), PeerState::Stopped);
-        assert!(matches!(network.start(0, false), Err(LocalnetError::Running { .. })));
-        other.signal(&[0], Signal::SIGSTOP).expect("the peer can be signalled");
-        while !matches!(other.state(0), PeerState::Paused { .. }) {
+        assert_eq!(other.state(NodeId(1)), PeerState::Stopped);
+        assert!(matches!(network.start(NodeId(0), false), Err(LocalnetError::Running { .. })));
+        other.signal(&[NodeId(0)], Signal::SIGSTOP).expect("the peer can be signalled");
+        while !matches!(other.state(NodeId(0)), PeerState::Paused { .. }) {
             tokio::task::yield_now().await;
         }
-        other.signal(&[1], Signal::SIGSTOP).expect("a missing process is not an error");
-        network.kill(0).await.expect("the peer runs");
-        assert_eq!(other.state(0), PeerState::Stopped);
-        assert!(matches!(network.kill(0).await, Err(LocalnetError::NotRunning { .. })));
+        other.signal(&[NodeId(1)], Signal::SIGSTOP).expect("a missing process is not an error");
+        network.kill(NodeId(0)).await.expect("the peer runs");
+        assert_eq!(other.state(NodeId(0)), PeerState::Stopped);
+        assert!(matches!(network.kill(NodeId(0)).await, Err(LocalnetError::NotRunning { .. })));
     }
 
     #[tokio::test]
     async fn the_error_for_a_peer_that_ends_at_once_contains_its_log() {
         let (_base, mut network) = network("/usr/bin/false");
-        network.start(1, false).expect("the peer is stopped");
-        fs::write(network.log_path(1), "port in use\n").expect("the file can be written");
-        let error = wait_ready(&mut network, &[1], Duration::from_secs(60), |_| {})
+        network.start(NodeId(1), false).expect("the peer is stopped");
+        fs::write(network.log_path(NodeId(1)), "port in use\n").expect("the file can be written");
+        let error = wait_ready(&mut network, &[NodeId(1)], Duration::from_secs(60), |_| {})
             .await
             .expect_err("the peer ended");
         assert_eq!(error.to_string(), "peer2 stopped; its log ends with:\n  port in use");
@@ -342,14 +345,17 @@ mod tests {
     async fn waiting_for_a_peer_that_is_never_ready_times_out() {
         let (base, mut network) = network("unused");
         network.processes.program = waiting_program(base.path());
-        network.start(0, false).expect("the peer is stopped");
-        let error = wait_ready(&mut network, &[0], Duration::ZERO, |_| {})
+        network.start(NodeId(0), false).expect("the peer is stopped");
+        let error = wait_ready(&mut network, &[NodeId(0)], Duration::ZERO, |_| {})
             .await
             .expect_err("the peer is never ready");
         assert!(matches!(error, LocalnetError::TimedOut { .. }), "{error}");
         assert_eq!(
-            network.stop(&[0, 1], STOP_GRACE).await.expect("the peers can be stopped"),
-            Vec::<usize>::new()
+            network
+                .stop(&[NodeId(0), NodeId(1)], STOP_GRACE)
+                .await
+                .expect("the peers can be stopped"),
+            Vec::<NodeId>::new()
         );
     }
 

@@ -22,6 +22,7 @@ use synod_node::config::RunFile;
 
 use self::machines::{Machines, Request, in_parallel};
 use self::system::Activity;
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::{Folder, create, discard, files, lock, snapshots};
 
@@ -31,9 +32,9 @@ pub(crate) struct Processes {
     /// The `synod` program that runs the nodes.
     pub(crate) program: PathBuf,
     /// The child processes by node. They must be waited for when they end.
-    children: BTreeMap<usize, Child>,
+    children: BTreeMap<NodeId, Child>,
     /// The size of each node's log when this process started the node.
-    log_starts: BTreeMap<usize, u64>,
+    log_starts: BTreeMap<NodeId, u64>,
     /// Whether this process has started nodes that end with it. Nodes that actions start then end
     /// with it, too.
     pub(crate) is_attached: bool,
@@ -53,12 +54,12 @@ impl Processes {
     }
 
     /// The offset in a node's log at which this process started the node, or 0.
-    pub(crate) fn log_start(&self, index: usize) -> u64 {
+    pub(crate) fn log_start(&self, index: NodeId) -> u64 {
         self.log_starts.get(&index).copied().unwrap_or(0)
     }
 
     /// The state of a node's process.
-    pub(crate) fn state(&self, folder: &Folder, index: usize) -> PeerState {
+    pub(crate) fn state(&self, folder: &Folder, index: NodeId) -> PeerState {
         if let Some(machine) = folder.machine_of(index) {
             return self.machines.state_of(machine, index);
         }
@@ -90,7 +91,7 @@ impl Processes {
     pub(crate) fn start(
         &mut self,
         folder: &Folder,
-        index: usize,
+        index: NodeId,
         attached: bool,
     ) -> Result<(), LocalnetError> {
         if let Some(machine) = folder.machine_of(index) {
@@ -127,7 +128,7 @@ impl Processes {
     }
 
     /// Reaps ended child processes. Returns whether the node with index `index` has ended.
-    pub(crate) fn has_ended(&mut self, folder: &Folder, index: usize) -> bool {
+    pub(crate) fn has_ended(&mut self, folder: &Folder, index: NodeId) -> bool {
         self.reap();
         !self.children.contains_key(&index) && self.state(folder, index) == PeerState::Stopped
     }
@@ -136,7 +137,7 @@ impl Processes {
     pub(crate) fn signal(
         &self,
         folder: &Folder,
-        indices: &[usize],
+        indices: &[NodeId],
         signal: Signal,
     ) -> Result<(), LocalnetError> {
         let request = |peers| Request::Signal(peers, signal as i32);
@@ -155,17 +156,17 @@ impl Processes {
     pub(crate) fn ask_each<T: DeserializeOwned + Send>(
         &self,
         folder: &Folder,
-        indices: &[usize],
-        request: impl Fn(Vec<usize>) -> Request + Sync,
+        indices: &[NodeId],
+        request: impl Fn(Vec<NodeId>) -> Request + Sync,
     ) -> Result<Vec<T>, LocalnetError> {
         let ask = |(machine, peers)| self.machines.ask(machine, &request(peers));
         in_parallel(folder.by_machine(indices), ask).into_iter().collect()
     }
 
     /// Those of these nodes whose machine has not failed or stopped.
-    pub(crate) fn within_reach(&self, folder: &Folder, indices: &[usize]) -> Vec<usize> {
+    pub(crate) fn within_reach(&self, folder: &Folder, indices: &[NodeId]) -> Vec<NodeId> {
         let is_reached =
-            |index: &usize| folder.machine_of(*index).is_none_or(|it| self.machines.answers(it));
+            |index: &NodeId| folder.machine_of(*index).is_none_or(|it| self.machines.answers(it));
         indices.iter().copied().filter(is_reached).collect()
     }
 }

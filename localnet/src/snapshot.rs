@@ -23,7 +23,7 @@ pub(crate) use self::copy::{copy_peer, copy_running};
 pub use self::revert::{Returned, ReturnedEra, revert};
 use crate::control::handover;
 use crate::control::{change, faults};
-use crate::description::{self, GENESIS};
+use crate::description::{self, GENESIS, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::files::remove;
 use crate::folder::names::{IDENTITY_FILE, STORE};
@@ -152,7 +152,7 @@ fn find_snapshot(network: &Network, name: &str) -> Result<PathBuf, LocalnetError
 }
 
 /// Whether a node lacks a store only because it has not run since it was added or reset.
-fn has_no_store_yet(network: &Network, index: usize) -> bool {
+fn has_no_store_yet(network: &Network, index: NodeId) -> bool {
     let data = network.data_path(index);
     !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
 }
@@ -200,7 +200,7 @@ async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, Localn
 /// Runs `work` while none of these nodes writes to its disk.
 async fn while_suspended(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     work: impl FnOnce() -> Result<(), LocalnetError>,
 ) -> Result<(), LocalnetError> {
     let mut indices = indices.to_vec();
@@ -214,7 +214,7 @@ async fn while_suspended(
 /// Suspended nodes, which go on when this is dropped, whatever happens.
 struct Suspended<'a> {
     network: &'a Network,
-    indices: Vec<usize>,
+    indices: Vec<NodeId>,
 }
 
 impl Drop for Suspended<'_> {

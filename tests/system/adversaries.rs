@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use futures::future::try_join_all;
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_node::api::client::Client;
 
@@ -235,7 +236,10 @@ async fn a_validator_that_lost_its_store_votes_again_only_after_the_heights_of_i
         !data.join("identity.unused").exists(),
         "the validator must have marked its key as used"
     );
-    net.network.stop(&[2], std::time::Duration::from_secs(10)).await.expect("the peer stops");
+    net.network
+        .stop(&[NodeId(2)], std::time::Duration::from_secs(10))
+        .await
+        .expect("the peer stops");
     std::fs::remove_file(data.join("store.redb")).expect("the peer has a store");
     net.start(&[2]).await;
     pay_and_wait(&net, "alice", 1).await;

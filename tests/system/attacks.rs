@@ -5,6 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 
 use crate::support::{Net, Running, synod_in, wait};
@@ -83,7 +84,7 @@ async fn an_attack_reports_the_share_that_it_had_and_warns_if_that_is_not_the_wi
     let mut net = Net::create(2, configure_fast_blocks);
     let setting = format!("hash_rate = {}", net.network.description().deployment.hash_rate);
     for index in [0, 1] {
-        let path = net.network.config_path(index);
+        let path = net.network.config_path(NodeId(index));
         let own = format!("hash_rate = {index}");
         let text = std::fs::read_to_string(&path).expect("a readable file");
         std::fs::write(&path, text.replace(&setting, &own)).expect("a writable file");
@@ -364,7 +365,7 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     check_refused(&net, &[], "synod fault heal", 2);
 
     // Only networks on loopback may be attacked; this peer's configuration has another address.
-    let path = net.network.config_path(1);
+    let path = net.network.config_path(NodeId(1));
     let text = std::fs::read_to_string(&path).expect("a readable file");
     std::fs::write(&path, text.replacen("/ip4/127.0.0.1/", "/ip4/0.0.0.0/", 1))
         .expect("a writable folder");

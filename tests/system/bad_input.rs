@@ -7,6 +7,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint,
     Output, Payment, PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
 };
+use synod_localnet::description::NodeId;
 use synod_localnet::folder::configs::save_config;
 use synod_localnet::folder::wallets::Wallets;
 use synod_machine::{Bytes, Rng, Time, wire};
@@ -35,8 +36,8 @@ impl Victim {
     /// block.
     async fn without_miner() -> Self {
         let net = Net::create(1, |_| {});
-        let config = Config { mining: None, ..net.network.description().node_config(0) };
-        save_config(&net.network.config_path(0), &config).expect("a writable folder");
+        let config = Config { mining: None, ..net.network.description().node_config(NodeId(0)) };
+        save_config(&net.network.config_path(NodeId(0)), &config).expect("a writable folder");
         Self::start(net, &[0]).await
     }
 

@@ -5,6 +5,7 @@ use synod_consensus::PosRule;
 use synod_ledger::{
     Amount, Block, BlockTree, Coinbase, Engine, Header, Output, Seal, SecretKey, State, U256,
 };
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_machine::{Time, wire};
 use synod_node::net::{Identity, Topic};
@@ -28,7 +29,7 @@ struct Chain {
 impl Chain {
     async fn new() -> Self {
         let net = Net::create(1, configure);
-        let config = net.network.config_path(0);
+        let config = net.network.config_path(NodeId(0));
         let key = config.parent().expect("a parent folder").join("data/identity.key");
         let minter = SecretKey::from_bytes(
             *Identity::load_or_create(&key).expect("the peer's key").secret(),

@@ -10,6 +10,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, Certificate, Coinbase, Engine, Header, Height, PaymentBuilder,
     Seal, SecretKey, Signature, Tx, commit_digest,
 };
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Consensus;
 use synod_machine::{Bytes, Time, wire};
 use synod_node::net::Topic;
@@ -33,7 +34,7 @@ struct Chain {
 impl Chain {
     async fn new() -> Self {
         let net = Net::create(VALIDATORS, |settings| settings.consensus = Consensus::Pbft);
-        let config = net.network.config_path(usize::from(FAULTY));
+        let config = net.network.config_path(NodeId(usize::from(FAULTY)));
         let key = config.parent().expect("a parent folder").join("data/identity.key");
         let key = synod_node::net::Identity::load_or_create(&key).expect("the peer's key");
         let victim = Victim::start(net, &[0, 1, 2]).await;

@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Settings;
 use synod_node::config::{Config, Defence, DhtKind, SearchKind};
 
@@ -69,7 +70,7 @@ async fn regions_find_a_censored_item_among_twelve_nodes_and_detection_raises_al
     assert!(["one", "two", "three", "four"].into_iter().any(raises_alarm));
     wait("a node to log the alarm", async || {
         let log = |index| fs::read_to_string(net.network.log_path(index)).expect("a log");
-        (0..12).any(|index| log(index).contains("they may be Sybils"))
+        (0..12).any(|index| log(NodeId(index)).contains("they may be Sybils"))
     })
     .await;
 }
@@ -83,7 +84,7 @@ async fn sybils_keep_to_synods_own_dhts_and_leave_on_ctrl_c() {
         settings.replicas = Some(2);
     })
     .await;
-    assert!(Config::load(&net.network.config_path(0)).expect("a file").network.kad_public);
+    assert!(Config::load(&net.network.config_path(NodeId(0))).expect("a file").network.kad_public);
     let mut command = Command::new(program());
     command.args(["attack", "censor", "notes.txt", "--for", "1h"]).stdout(Stdio::piped());
     let mut attack = Running(command.env("SYNOD_DIR", net.network.dir()).spawn().expect("it runs"));
@@ -125,7 +126,7 @@ async fn only_synods_own_dhts_in_a_local_network_of_up_are_attacked() {
 
     // This network is never started.
     let net = Net::create(2, with_overlays);
-    let path = net.network.config_path(1);
+    let path = net.network.config_path(NodeId(1));
     let config = fs::read_to_string(&path).expect("a configuration");
     let public = config.replacen("listen = [\"/ip4/127.0.0.1", "listen = [\"/ip4/0.0.0.0", 1);
     fs::write(&path, public).expect("the folder is writable");

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_ledger::TxId;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_machine::Rng;
 
@@ -56,10 +57,10 @@ async fn check_no_payment_is_lost(consensus: Consensus) {
         let before = acknowledged_ids(&out).len();
         // The kill comes at a random time, in any state of the peer.
         tokio::time::sleep(Duration::from_millis(rng.below(1_500))).await;
-        net.network.kill(index).await.expect("the peer was running");
+        net.network.kill(NodeId(index)).await.expect("the peer was running");
         net.start(&[index]).await;
         wait("payments to continue", async || acknowledged_ids(&out).len() > before + 5).await;
-        println!("kill {} of {kills}: {}", kill + 1, net.network.nodes()[index].name);
+        println!("kill {} of {kills}: {}", kill + 1, net.network.nodes()[NodeId(index)].name);
     }
     let pid = nix::unistd::Pid::from_raw(
         i32::try_from(load.id().expect("the load runs")).expect("a pid"),

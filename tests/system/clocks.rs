@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::{Chain, Command, Event, Limits, Params, Replica, Solution};
 use synod_ledger::{Address, Height};
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Consensus;
 use synod_localnet::query::processes;
 use synod_machine::{Bytes, Effect, Host, Input, Protocol, Time, wire};
@@ -34,7 +35,7 @@ async fn a_peer_whose_newest_block_is_a_day_ahead_says_until_when_it_waits() {
         text.contains("ahead of this machine's clock; the next one is possible in 23 h"),
         "{text}"
     );
-    let log = processes::log_tail(&net.network, 0).join("\n");
+    let log = processes::log_tail(&net.network, NodeId(0)).join("\n");
     assert!(log.contains("ahead of this machine's clock. No block can follow it until "), "{log}");
 }
 
@@ -56,7 +57,7 @@ async fn a_peer_whose_clock_is_before_the_genesis_makes_blocks() {
 /// Fills the first peer's store with blocks, as the peer does while its clock is a day ahead.
 fn mine_a_day_ahead(net: &Net, height: Height) {
     let genesis = load_genesis(&net.network.genesis_path()).expect("the network's genesis");
-    let data = net.network.data_path(0);
+    let data = net.network.data_path(NodeId(0));
     let peer = Identity::load_or_create(&data.join("identity.key")).expect("the peer's key").peer();
     let peer = Bytes(public_key_of(&peer).expect("an ed25519 key"));
     let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };

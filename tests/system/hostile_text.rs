@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::json;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{PlaySettings, Settings};
 use synod_localnet::network::Network;
 use synod_node::config::{MineWhen, SearchKind};
@@ -280,10 +281,10 @@ async fn the_names_of_peers_items_wallets_and_snapshots_stay_text() {
     };
     let network = Network::create(dir.as_ref(), &settings, program());
     let network = network.expect("the settings are valid");
-    let config = fs::read_to_string(network.config_path(0)).expect("the file can be read");
+    let config = fs::read_to_string(network.config_path(NodeId(0))).expect("the file can be read");
     let renamed = config.replace("name = \"peer1\"", &format!("name = {}", json!(NAME)));
     assert_ne!(config, renamed);
-    fs::write(network.config_path(0), renamed).expect("the file can be written");
+    fs::write(network.config_path(NodeId(0)), renamed).expect("the file can be written");
     // Dropping it ends the peers, also if the test fails.
     let _net = Net { network, folder: tempfile::tempdir().expect("the folder can be created") };
     folder.run(&["up", "--detach"]);

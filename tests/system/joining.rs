@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use synod_ledger::TxId;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 
 use crate::support::{Net, wait};
@@ -59,7 +60,7 @@ async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
     net.start(&[3]).await;
     wait("the late validator to catch up", async || net.status(3).await.height >= height).await;
 
-    net.network.kill(0).await.expect("a running peer");
+    net.network.kill(NodeId(0)).await.expect("a running peer");
     let id = pay(&net, "peer2");
     wait("a quorum with the late validator's votes", async || is_confirmed(&net, 3, id).await)
         .await;
@@ -87,7 +88,7 @@ async fn nodes_with_different_genesis_blocks_refuse_each_other() {
     ours.start(&[0]).await;
     let address = ours.status(0).await.listen[0].clone();
     let mut theirs = Net::create(1, |settings| settings.name = "theirs".into());
-    let path = theirs.network.config_path(0);
+    let path = theirs.network.config_path(NodeId(0));
     let text = std::fs::read_to_string(&path).expect("a readable file");
     let mut table: toml::Table = text.parse().expect("valid TOML");
     table.insert("bootstrap".into(), toml::Value::Array(vec![address.into()]));
@@ -113,14 +114,14 @@ async fn nodes_with_different_genesis_blocks_refuse_each_other() {
 async fn a_node_refuses_a_locked_or_foreign_data_folder_and_a_port_in_use() {
     let mut net = Net::create(2, |_| {});
     net.start(&[0]).await;
-    let config = net.network.config_path(0);
+    let config = net.network.config_path(NodeId(0));
     let config = config.to_str().expect("a UTF-8 path");
     // A second process with the first peer's configuration, and therefore its data folder.
     let second = net.synod(&["node", "--config", config, "--json"]);
     assert_eq!(second.status.code(), Some(4), "{second:?}");
 
     // The second peer with the API port of the first.
-    let other = net.network.config_path(1);
+    let other = net.network.config_path(NodeId(1));
     let mut table: toml::Table =
         std::fs::read_to_string(&other).expect("a readable file").parse().expect("valid TOML");
     let api = net.api_address(0);
@@ -133,10 +134,10 @@ async fn a_node_refuses_a_locked_or_foreign_data_folder_and_a_port_in_use() {
 
     // A peer of another network with the first peer's data folder.
     let foreign = Net::create(1, |settings| settings.name = "foreign".into());
-    net.network.kill(0).await.expect("a running peer");
-    let ours = std::path::absolute(net.network.config_path(0)).expect("an absolute path");
+    net.network.kill(NodeId(0)).await.expect("a running peer");
+    let ours = std::path::absolute(net.network.config_path(NodeId(0))).expect("an absolute path");
     let data = ours.parent().expect("a parent folder").join("data");
-    let path = foreign.network.config_path(0);
+    let path = foreign.network.config_path(NodeId(0));
     let mut table: toml::Table =
         std::fs::read_to_string(&path).expect("a readable file").parse().expect("valid TOML");
     table.insert("data".into(), toml::Value::String(data.to_string_lossy().into_owned()));

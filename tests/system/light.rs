@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use synod_ledger::{Amount, BlockId, Height, PaymentBuilder, State, Tx};
 use synod_localnet::control::reconfigure;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_localnet::process::STOP_GRACE;
 use synod_node::api::client::Client;
@@ -156,7 +157,7 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
         "the light peer must return the same payment and proof"
     );
 
-    net.network.kill(LIGHT).await.expect("a running peer");
+    net.network.kill(NodeId(LIGHT)).await.expect("a running peer");
     net.start(&[LIGHT]).await;
     let restarted = net.status(LIGHT).await;
     assert!(
@@ -168,7 +169,8 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     // The light peer restarts as a full peer. It still has the headers, and fetches the blocks'
     // bodies.
     let all_peers: Vec<usize> = (0..=LIGHT).collect();
-    let _ = net.network.stop(&all_peers, STOP_GRACE).await;
+    let _ =
+        net.network.stop(&Vec::from_iter(all_peers.iter().copied().map(NodeId)), STOP_GRACE).await;
     let settings = Settings { light: 0, ..net.network.description().settings() };
     let full = net.network.description().with_settings(&settings).expect("valid settings");
     reconfigure::reconfigure(&mut net.network, full).expect("a stopped network");
@@ -221,7 +223,7 @@ async fn light_mode_is_refused_where_it_cannot_work() {
         settings.consensus = Consensus::Pos;
         settings.block_time = Duration::from_secs(2);
     });
-    let config = net.network.config_path(0);
+    let config = net.network.config_path(NodeId(0));
     let config = config.to_str().expect("a UTF-8 path");
     let output = net.synod(&["node", "--config", config, "--light"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -232,7 +234,7 @@ async fn light_mode_is_refused_where_it_cannot_work() {
     assert_eq!(output.status.code(), Some(3));
 
     let net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
-    let config = net.network.config_path(0);
+    let config = net.network.config_path(NodeId(0));
     let output =
         net.synod(&["node", "--config", config.to_str().expect("a UTF-8 path"), "--light"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Settings;
 use synod_node::api::types::{
     FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, LookupRequest,
@@ -159,7 +160,7 @@ async fn check_items_are_found(peers: usize, item_count: usize, killed: &[usize]
     }
 
     for &index in killed {
-        net.network.kill(index).await.expect("a running peer");
+        net.network.kill(NodeId(index)).await.expect("a running peer");
     }
     let alive: Vec<usize> = all_peers.into_iter().filter(|index| !killed.contains(index)).collect();
     for mode in DHTS {
@@ -197,7 +198,7 @@ async fn shared_items_survive_a_kill_and_removed_items_disappear() {
     let mut net = Net::up(5, enable_all_overlays).await;
     wait_settled(&net, &[0, 1, 2, 3, 4]).await;
     let item = share(&net, 0, &[3]).await;
-    net.network.kill(3).await.expect("a running peer");
+    net.network.kill(NodeId(3)).await.expect("a running peer");
     net.start(&[3]).await;
     assert_eq!(net.client(3).item(&item.hash).await.expect("the shared item"), content(0));
     for mode in FindMode::ALL {

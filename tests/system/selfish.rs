@@ -24,7 +24,7 @@ fn u64_field(report: &Value, name: &str) -> u64 {
 async fn check_healthy(net: &Net, height: u64) {
     net.wait_same_tip(height + 1).await;
     for index in net.network.indices() {
-        let status = net.status(index).await;
+        let status = net.status(index.0).await;
         assert_eq!(
             status.supply,
             Some(status.supply_scheduled),

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::network::Network;
 use synod_localnet::process::system::{PeerProcess, find_peers};
 use synod_localnet::query::processes;
@@ -134,8 +135,9 @@ async fn peers_end_when_their_directory_is_gone() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_starts_again_after_another_program_took_a_port() {
     let net = Net::create(2, |_| {});
-    let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.nodes()[0].api_port))
-        .expect("the port is free");
+    let _program =
+        TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.nodes()[NodeId(0)].api_port))
+            .expect("the port is free");
     let started = net.synod_json(&["up", "--detach"]);
     assert_eq!(started["new_ports"], serde_json::json!(["peer1"]), "{started}");
     wait("the peers to agree", async || net.synod_json(&["status"])["agree"] == true).await;

@@ -13,6 +13,7 @@ use nix::sys::signal::Signal;
 use serde_json::Value;
 use synod_ledger::{BlockId, TxId};
 use synod_localnet::control::restart;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Settings;
 use synod_localnet::network::Network;
 use synod_localnet::query::processes;
@@ -82,6 +83,7 @@ impl Net {
     }
 
     pub(crate) async fn start(&mut self, indices: &[usize]) {
+        let indices = &Vec::from_iter(indices.iter().copied().map(NodeId));
         for &index in indices {
             self.network.start(index, true).expect("the process can be started");
         }
@@ -91,11 +93,11 @@ impl Net {
     }
 
     pub(crate) fn client(&self, index: usize) -> Client {
-        self.network.client(index)
+        self.network.client(NodeId(index))
     }
 
     pub(crate) fn clients(&self) -> Vec<Client> {
-        self.network.indices().into_iter().map(|index| self.client(index)).collect()
+        self.network.indices().into_iter().map(|index| self.network.client(index)).collect()
     }
 
     /// Returns the status of each peer, `None` for those that do not answer.
@@ -212,7 +214,7 @@ pub(crate) fn metric_on(page: &str, name: &str, label: &str) -> f64 {
 impl Net {
     /// Returns the address of a peer's HTTP API.
     pub(crate) fn api_address(&self, index: usize) -> String {
-        format!("127.0.0.1:{}", self.network.nodes()[index].api_port)
+        format!("127.0.0.1:{}", self.network.nodes()[NodeId(index)].api_port)
     }
 }
 

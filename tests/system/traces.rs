@@ -68,7 +68,7 @@ async fn network_with_a_song(nodes: usize) -> Net {
 async fn tables(net: &Net) -> Tables {
     let mut tables = Tables::new();
     for (index, node) in net.network.nodes().iter() {
-        tables.insert(node.name.clone(), net.client(index).overlays().await.expect("overlays"));
+        tables.insert(node.name.clone(), net.client(index.0).overlays().await.expect("overlays"));
     }
     tables
 }

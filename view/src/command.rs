@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use synod_collections::Collect;
 use synod_consensus::engine;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::selection::selection;
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
@@ -195,7 +196,7 @@ impl Command {
 
     /// The actions that the command is another way to write, at this time.
     pub(crate) fn actions(&self, at: Span) -> Vec<Action> {
-        let peers = selection(self.nodes());
+        let peers = selection(&Vec::from_iter(self.nodes().iter().copied().map(NodeId)));
         let millis = |delay_ms: u32| Span::from_millis(delay_ms.into());
         let crash = |peers| Action::Crash { at, peers, tail: Tail::Kept };
         match *self {

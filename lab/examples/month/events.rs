@@ -7,6 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
 use synod_ledger::{Address, Amount};
+use synod_localnet::description::NodeId;
 use synod_localnet::process::system::ResourceUsage;
 use synod_node::api::client::Client;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
@@ -44,7 +45,7 @@ pub(crate) async fn happen(
 ) -> Result<Outcome, String> {
     let all = network.open()?;
     let names: Vec<&str> =
-        event.peers.iter().map(|&index| all.nodes()[index].name.as_str()).collect();
+        event.peers.iter().map(|&index| all.nodes()[NodeId(index)].name.as_str()).collect();
     let names = names.join(",");
     let fault =
         async |arguments: &[&str]| network.program.run(&[&["fault"], arguments].concat()).await;
@@ -125,8 +126,8 @@ async fn step_clock(
     let file = journal.path("clock");
     let index = event.peers[0];
     let all = network.open()?;
-    let name = all.nodes()[index].name.as_str();
-    let client = all.client(index);
+    let name = all.nodes()[NodeId(index)].name.as_str();
+    let client = all.client(NodeId(index));
     set_clock(&file, 0)?;
     let start = Instant::now();
     network.program.run_by(&fake_time.runner(&file), &["fault", "restart", name]).await?;
@@ -160,16 +161,19 @@ async fn fill_disk(
 ) -> Result<Outcome, String> {
     let index = event.peers[0];
     let all = network.open()?;
-    let name = all.nodes()[index].name.as_str();
+    let name = all.nodes()[NodeId(index)].name.as_str();
     network.program.run(&["fault", "kill", name]).await?;
-    let disk =
-        SmallDisk::mount(&all.data_path(index), &journal.path("small-disk"), DISK_BYTES_FREE)
-            .await?;
+    let disk = SmallDisk::mount(
+        &all.data_path(NodeId(index)),
+        &journal.path("small-disk"),
+        DISK_BYTES_FREE,
+    )
+    .await?;
     journal.set_small_disk(Some(&disk))?;
     network.program.run_by(&disk.runner(), &["fault", "restart", name]).await?;
     disk.fill().await?;
     network.wait_blocks(BLOCKS).await?;
-    let text = match all.state(index).pid() {
+    let text = match all.state(NodeId(index)).pid() {
         Some(_) => format!("{name}: runs on with a full disk for {BLOCKS} blocks"),
         None => format!("{name}: has stopped on a full disk"),
     };
@@ -258,7 +262,7 @@ pub(crate) async fn finish(network: &mut LoadedNetwork<'_>) -> Result<Outcome, S
     for (index, name) in all.names().into_iter().enumerate() {
         let seconds = network.timed(&["fault", "restart", name]).await?;
         let usage = all
-            .state(index)
+            .state(NodeId(index))
             .pid()
             .and_then(ResourceUsage::of)
             .ok_or(format!("{name} has stopped"))?;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_consensus::engine::{self, About};
-use synod_localnet::description::peer_name;
+use synod_localnet::description::{NodeId, peer_name};
 use synod_node::api::types::{BlockSummary, EngineInfo, WaitingFor};
 
 use super::network::Network;
@@ -85,7 +85,7 @@ pub fn conformance(program: &Path, engine: &str, options: &[&str]) -> Conformanc
     let validators = engine::find(engine).map_or(4, About::small_committee);
     let count = validators.to_string();
     let options = [&["--consensus", engine, "--validators", &count], options].concat();
-    let names: Vec<String> = (0..validators + 2).map(peer_name).collect();
+    let names: Vec<String> = NodeId::all().take(validators + 2).map(peer_name).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let mut suite = Suite {
         net: Network::new(program),

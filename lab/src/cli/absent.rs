@@ -1,5 +1,6 @@
 //! Names the nodes that are paused or stopped, and the command that brings them back.
 
+use synod_localnet::description::NodeId;
 use synod_localnet::network::Network;
 use synod_localnet::process::PeerState;
 use synod_text::list;
@@ -15,7 +16,7 @@ pub(super) fn note_left_out(context: &Context) {
 }
 
 /// Notes which of these nodes are paused or stopped. `effect` continues that sentence.
-pub(super) fn note(network: &Network, indices: &[usize], effect: &str) {
+pub(super) fn note(network: &Network, indices: &[NodeId], effect: &str) {
     let mut paused = Vec::new();
     let mut stopped = Vec::new();
     for &index in indices {

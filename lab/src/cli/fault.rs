@@ -8,6 +8,7 @@ use serde_json::json;
 use synod_localnet::LocalnetError;
 use synod_localnet::control::faults::{self, PeerFaults};
 use synod_localnet::control::restart;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::behaviours::{self, ALL};
 use synod_localnet::description::selection::{indices_in, selection};
 use synod_localnet::description::settings::Gossip;
@@ -286,7 +287,7 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
 }
 
 /// Warns of those of these nodes that do not vote, because they have lost their disks.
-async fn warn_of_lost_disks(network: &Network, indices: &[usize]) {
+async fn warn_of_lost_disks(network: &Network, indices: &[NodeId]) {
     let ready = network.ready(indices);
     let answers = join_all(ready.into_iter().map(|index| reach::reach(network, index))).await;
     let mut names = Vec::new();
@@ -301,7 +302,7 @@ async fn warn_of_lost_disks(network: &Network, indices: &[usize]) {
 }
 
 /// Warns of those of these nodes whose time has not followed their clock backwards.
-async fn warn_of_clock_leads(network: &Network, indices: &[usize]) {
+async fn warn_of_clock_leads(network: &Network, indices: &[NodeId]) {
     let ready = network.ready(indices);
     let answers = join_all(ready.into_iter().map(|index| reach::reach(network, index))).await;
     let mut names = Vec::new();
@@ -441,7 +442,7 @@ async fn partition(
     if !status::joined(network, &network.ready(&network.indices())).await.is_empty() {
         write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
     }
-    let name = |index: &usize| network.nodes()[*index].name.as_str();
+    let name = |index: &NodeId| network.nodes()[*index].name.as_str();
     let sides: Vec<Vec<&str>> =
         members.iter().map(|side| side.iter().map(name).collect()).collect();
     context.shell.result(&json!({ "fault": "partition", "sides": sides }), || {
@@ -506,7 +507,7 @@ fn other_faults(faults: &Faults, clock_lead_ms: Option<u64>) -> String {
     if others.is_empty() { "-".to_owned() } else { others.join(", ") }
 }
 
-fn report(context: &Context, network: &Network, fault: &str, indices: &[usize], message: &str) {
+fn report(context: &Context, network: &Network, fault: &str, indices: &[NodeId], message: &str) {
     let names: Vec<&str> =
         indices.iter().map(|index| network.nodes()[*index].name.as_str()).collect();
     context.shell.result(&json!({ "fault": fault, "peers": names }), || {

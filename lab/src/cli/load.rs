@@ -238,7 +238,7 @@ impl<'a> MeasuredLoad<'a> {
 
     fn compare_nodes(&mut self, before: &Nodes, after: &Nodes) {
         for (index, node) in after.ever() {
-            let is_new = index >= before.index_end();
+            let is_new = index.0 >= before.index_end();
             if is_new {
                 self.added.push(node.name.clone());
             }

@@ -20,7 +20,7 @@ use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
 use crate::control::{change, reconfigure, restart};
-use crate::description::{Description, Node};
+use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ATTACK_LOCK;
 use crate::folder::lock::NetworkLock;
@@ -52,7 +52,7 @@ pub struct AttackedNetwork {
     /// Its peers.
     pub network: Network,
     /// The index of each full node, by its number.
-    members: Vec<usize>,
+    members: Vec<NodeId>,
     /// The numbers of the full nodes that do not belong to the attacker. All of them run.
     pub full_peers: Vec<usize>,
     /// The number of the merchant's node.
@@ -144,17 +144,17 @@ impl AttackedNetwork {
     }
 
     /// The index in the network of the node with this number.
-    pub fn index(&self, number: usize) -> usize {
+    pub fn index(&self, number: usize) -> NodeId {
         self.members[number]
     }
 
     /// Like [`index`](Self::index), for several nodes.
-    pub(super) fn indices(&self, numbers: &[usize]) -> Vec<usize> {
+    pub(super) fn indices(&self, numbers: &[usize]) -> Vec<NodeId> {
         numbers.iter().map(|number| self.index(*number)).collect()
     }
 
     /// The index of each full node, by its number.
-    pub(super) fn members(&self) -> &[usize] {
+    pub(super) fn members(&self) -> &[NodeId] {
         &self.members
     }
 

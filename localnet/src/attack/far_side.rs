@@ -11,7 +11,7 @@ use synod_node::config::{Config, NetworkConfig, OverlaysConfig};
 
 use crate::attack::attacker_node::NodeFolder;
 use crate::control::restart;
-use crate::description::{self, DATA, Node};
+use crate::description::{self, DATA, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::names::{CONFIG, STORE};
 use crate::folder::{configs, files, ports, stores};
@@ -27,7 +27,7 @@ const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Default)]
 pub(super) struct FarSide {
     /// The honest nodes that have left their places.
-    moved: Vec<usize>,
+    moved: Vec<NodeId>,
     /// They are dropped before their folder.
     nodes: Vec<StandaloneNode>,
     folder: Option<NodeFolder>,
@@ -39,15 +39,16 @@ impl FarSide {
     pub(super) async fn split(
         &mut self,
         network: &mut Network,
-        honest: Vec<usize>,
-        colluders: &[usize],
+        honest: Vec<NodeId>,
+        colluders: &[NodeId],
     ) -> Result<(), LocalnetError> {
         let folder = self.folder.insert(NodeFolder::of(network, "far")).path().to_owned();
         self.moved = honest;
         network.stop(&self.moved, STOP_GRACE).await?;
         let members = [&self.moved[..], colluders].concat();
         let ports = ports::free(members.len(), &network.nodes().ports().collect())?;
-        let entry = |(index, port): (&usize, u16)| Node { port, ..network.nodes()[*index].clone() };
+        let entry =
+            |(index, port): (&NodeId, u16)| Node { port, ..network.nodes()[*index].clone() };
         let entries: Vec<Node> = members.iter().zip(ports).map(entry).collect();
         let transport = network.description().deployment.transport;
         configs::wait_for_ports(network, &self.moved).await;

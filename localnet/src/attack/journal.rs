@@ -11,6 +11,7 @@ use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
 use crate::attack::attacked_network::AttackedNetwork;
+use crate::description::NodeId;
 use crate::folder::names::attack_log_path;
 
 /// A step of a double spend.
@@ -98,7 +99,7 @@ impl AttackStep {
 pub(super) struct Journal {
     path: PathBuf,
     /// The index in the network of each node that the script numbers.
-    indices: Vec<usize>,
+    indices: Vec<NodeId>,
     pub(super) step: AttackStep,
 }
 
@@ -136,7 +137,7 @@ impl Journal {
             lists.extend(split.sides.iter_mut().map(|side| &mut side.honest));
         }
         for node in lists.into_iter().flatten().chain([&mut step.merchant]) {
-            *node = self.indices[*node];
+            *node = self.indices[*node].0;
         }
         step
     }

@@ -8,6 +8,7 @@ use synod_ledger::Amount;
 
 use crate::bench::signature_limit::{NODES, SignatureLimit};
 use crate::bench::{BenchReport, Figure, load, with_network};
+use crate::description::NodeId;
 use crate::description::settings::{Consensus, LedgerSettings, Settings, WalletSettings};
 use crate::error::LocalnetError;
 use crate::load::{Latencies, LoadPlan, LoadReport, Targets};
@@ -119,7 +120,7 @@ async fn throughput(network: &Network, duration: Duration) -> Result<f64, Localn
 /// Runs a load at the primary of view 0. It is an error unless all that it sends is confirmed.
 async fn send_to_primary(network: &Network, plan: LoadPlan) -> Result<LoadReport, LocalnetError> {
     let plan = LoadPlan { settle: TIMEOUT, ..plan };
-    let report = load::send(network, plan, Targets::one(network, 0)).await?;
+    let report = load::send(network, plan, Targets::one(network, NodeId(0))).await?;
     if let Some(code) = report.refused.keys().next() {
         return Err(LocalnetError::Check { what: format!("a transaction was refused: {code}") });
     }

@@ -27,7 +27,7 @@ use synod_node::config::load_genesis;
 
 use crate::control::reload::{self, StaleNode};
 use crate::control::{journal, machines};
-use crate::description::{Description, GENESIS};
+use crate::description::{Description, GENESIS, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::configs::{self, save_config};
@@ -207,13 +207,13 @@ async fn announce_change(network: &Network) -> Result<Vec<StaleNode>, LocalnetEr
 
 /// Deletes the folder of a removed node. It was stopped, but another command may have started
 /// it again.
-fn delete_node(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
+fn delete_node(network: &mut Network, index: NodeId) -> Result<(), LocalnetError> {
     kill_own(network, index)?;
     remove(&network.peer_dir(index))
 }
 
 /// Kills a node if it runs on this machine, and blocks until it has ended.
-pub(crate) fn kill_own(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
+pub(crate) fn kill_own(network: &mut Network, index: NodeId) -> Result<(), LocalnetError> {
     for own in network.own(&[index]) {
         network.signal(&[own], Signal::SIGKILL)?;
         Poll::within(KILL_TIMEOUT).until_blocking(|| network.has_ended(own));

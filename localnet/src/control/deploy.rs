@@ -13,7 +13,7 @@ use synod_node::api::TOKEN_FILE;
 
 use crate::control::collect::{self, LOST, Uncollected};
 use crate::control::{change, journal, miner, reconfigure};
-use crate::description::{DATA, GENESIS, Place};
+use crate::description::{DATA, GENESIS, NodeId, Place};
 use crate::error::LocalnetError;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::{CONFIG, INPUTS, SCENARIO};
@@ -93,7 +93,7 @@ pub fn note_placement(network: &Network, placement: &Placement) -> Result<(), Lo
 /// supervisor has ended gets a new one first.
 pub(crate) async fn renew_machines(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     if !network.spans_machines() {
@@ -107,7 +107,7 @@ pub(crate) async fn renew_machines(
     renewed.expect("renewing does not panic")
 }
 
-fn renew(network: &Network, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
+fn renew(network: &Network, indices: &[NodeId], limit: Duration) -> Result<(), LocalnetError> {
     for (name, peers) in network.by_machine(indices) {
         // After an interrupted `down`, a machine has copies that nobody would collect.
         let mut names = peers.iter().map(|index| &network.nodes()[*index].name);
@@ -230,7 +230,7 @@ fn distribute(
 }
 
 /// These nodes without those that failed machines hold.
-pub fn without(network: &Network, indices: &[usize], uncollected: &[Uncollected]) -> Vec<usize> {
+pub fn without(network: &Network, indices: &[NodeId], uncollected: &[Uncollected]) -> Vec<NodeId> {
     let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
     indices.iter().copied().filter(|index| !is_held(&network.nodes()[*index].name)).collect()
 }
@@ -238,14 +238,14 @@ pub fn without(network: &Network, indices: &[usize], uncollected: &[Uncollected]
 /// Writes the machine, address and ports of these nodes into the network's files.
 fn assign(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     division: &[usize],
     machines: &mut [Started],
 ) -> Result<(), LocalnetError> {
     let mut description = network.description().clone();
     for (number, Started { session, host }) in machines.iter_mut().enumerate() {
         let own = indices.iter().zip(division).filter(|(_, machine)| **machine == number);
-        let own: Vec<usize> = own.map(|(index, _)| *index).collect();
+        let own: Vec<NodeId> = own.map(|(index, _)| *index).collect();
         let entries = own.iter().map(|index| &description.nodes[*index]);
         let wanted = entries.flat_map(|entry| [entry.port, entry.api_port]).collect();
         let reserved = description.nodes.ports().collect();

@@ -9,7 +9,7 @@ use synod_node::config::RunFile;
 
 use crate::control::collect::{self, Uncollected};
 use crate::control::journal;
-use crate::description::is_peer_name;
+use crate::description::{NodeId, is_peer_name};
 use crate::error::LocalnetError;
 use crate::folder::{change_lock, fault_files};
 use crate::network::Network;
@@ -65,7 +65,7 @@ async fn stop_keeping(network: &mut Network, keep: Keep) -> Result<StoppedPeers,
         }
     }
     fault_files::forget(network);
-    let names = |indices: &[usize]| {
+    let names = |indices: &[NodeId]| {
         indices.iter().map(|index| network.nodes()[*index].name.clone()).collect()
     };
     stopped.add(StoppedPeers {

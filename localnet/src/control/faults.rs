@@ -18,6 +18,7 @@ use self::effects::Effect;
 pub(crate) use self::effects::apply;
 pub(crate) use self::processes::{pause, resume, wait_paused};
 use crate::control::{change, journal};
+use crate::description::NodeId;
 use crate::description::selection::indices_in;
 use crate::description::settings::Transport;
 use crate::error::LocalnetError;
@@ -79,7 +80,7 @@ pub(crate) async fn apply_everywhere(
 }
 
 /// Checks that the links of these nodes can be delayed or limited now.
-pub fn check_shapeable(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub fn check_shapeable(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     // A node cannot delay or limit QUIC connections, so it closes them. In a network that uses
     // only QUIC, this would cut all links.
     if network.description().deployment.transport == Transport::Quic {
@@ -116,14 +117,14 @@ pub async fn active(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError>
 
 /// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
 /// have cut their links themselves, and should be connected by now.
-pub(crate) async fn restore(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) async fn restore(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let has_snapshots = network.description().is_play();
     send_faults(network, if has_snapshots { indices } else { &[] }).await
 }
 
 /// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
 /// are ignored, because such a fault has no effect.
-pub(crate) async fn forget_links(network: &Network, indices: &[usize], gone: &[usize]) {
+pub(crate) async fn forget_links(network: &Network, indices: &[NodeId], gone: &[NodeId]) {
     let stays = |id: &String| gone.iter().all(|index| network.nodes()[*index].peer_id != *id);
     let changed = |before: Faults| {
         let mut after = before.clone();
@@ -166,7 +167,7 @@ async fn change_faults(network: &Network, action: &Action) -> Result<(), Localne
 }
 
 /// Gives those of these nodes that run the faults in their files.
-async fn send_faults(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+async fn send_faults(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let sends = indices.iter().map(async |&index| {
         wait_started(network, index).await;
         let path = network.faults_path(index);
@@ -180,7 +181,7 @@ async fn send_faults(network: &Network, indices: &[usize]) -> Result<(), Localne
 }
 
 /// A node that is starting reads its file at some unknown moment, and has no API yet.
-async fn wait_started(network: &Network, index: usize) {
+async fn wait_started(network: &Network, index: NodeId) {
     Poll::within(START_TIME_MAX)
         .until(|| !matches!(network.state(index), PeerState::Starting { .. }))
         .await;
@@ -208,7 +209,8 @@ mod tests {
         let settings = Settings { transport: Transport::Quic, ..Settings::default() };
         let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
             .expect("the directory is new");
-        let error = check_shapeable(&network, &[0]).expect_err("the network uses only QUIC");
+        let error =
+            check_shapeable(&network, &[NodeId(0)]).expect_err("the network uses only QUIC");
         assert!(matches!(error, LocalnetError::FaultsNeedTcp), "{error}");
     }
 }

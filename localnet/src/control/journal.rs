@@ -23,6 +23,7 @@ use synod_sim::model::Span;
 pub(crate) use self::changes::actions;
 pub(crate) use self::era::{EraNote, EraState, note_chosen_terminal};
 pub(crate) use self::roster::{Roster, states_of};
+use crate::description::NodeId;
 use crate::description::selection::selection;
 use crate::error::LocalnetError;
 use crate::folder::clock::{now_unix_ms, unix_ms};
@@ -40,7 +41,7 @@ pub(crate) enum Entry {
     /// The user has chosen the block on which this era builds.
     Chosen { chosen_era: ChainId },
     /// All nodes but these were connected. In a scenario, that is so after `START_SPREAD`.
-    Connected { time_unix_ms: u64, absent: Vec<usize> },
+    Connected { time_unix_ms: u64, absent: Vec<NodeId> },
     /// The network is in this era from now on.
     Era { time_unix_ms: u64, era: EraNote },
     /// A node is about to be removed, and its folder with these traces.
@@ -50,13 +51,13 @@ pub(crate) enum Entry {
     /// The network has begun to run, or was stopped as a whole.
     Running { is_running: bool },
     /// The added node at `index` has copied the cuts of the node at `beside`.
-    Side { index: usize, beside: usize },
+    Side { index: NodeId, beside: NodeId },
 }
 
 /// What a node's files and process tell about faults that were no actions.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Traces {
-    pub(crate) index: usize,
+    pub(crate) index: NodeId,
     /// What clients of its API have set.
     pub(crate) changes: Vec<FaultChange>,
     /// If it is dead or paused: the time of its last write, and the action that does that.
@@ -114,14 +115,14 @@ pub(crate) fn note_nodes(network: &Network) -> Result<(), LocalnetError> {
 /// Notes that the added node at `index` has copied the cuts of the node at `beside`.
 pub(crate) fn note_side(
     network: &Network,
-    index: usize,
-    beside: usize,
+    index: NodeId,
+    beside: NodeId,
 ) -> Result<(), LocalnetError> {
     append(network, &Entry::Side { index, beside })
 }
 
 /// Keeps the faults that were set through the APIs of nodes whose folders are to be deleted.
-pub(crate) fn note_leaving(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) fn note_leaving(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     // A damaged folder must not keep its node from being removed.
     let traces =
         indices.iter().flat_map(|index| self::traces(network, &[*index]).unwrap_or_default());
@@ -132,7 +133,7 @@ pub(crate) fn note_leaving(network: &Network, indices: &[usize]) -> Result<(), L
 }
 
 /// Notes that the nodes at `indices` are connected.
-pub(crate) fn note_connected(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) fn note_connected(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let mut absent = network.indices();
     absent.retain(|index| !indices.contains(index));
     append(network, &Entry::Connected { time_unix_ms: now_unix_ms(), absent })?;
@@ -187,9 +188,9 @@ pub(crate) fn journal_file(network: &Network) -> PathBuf {
 }
 
 /// The traces of these nodes, but for those that a failed machine holds.
-pub(crate) fn traces(network: &Network, indices: &[usize]) -> Result<Vec<Traces>, LocalnetError> {
+pub(crate) fn traces(network: &Network, indices: &[NodeId]) -> Result<Vec<Traces>, LocalnetError> {
     indices.iter().try_for_each(|index| machines::unpack_returned(network, *index))?;
-    let (away, here): (Vec<usize>, Vec<usize>) =
+    let (away, here): (Vec<NodeId>, Vec<NodeId>) =
         indices.iter().partition(|index| machines::holder_of(network, **index).is_some());
     let others = network.ask_each::<Vec<Traces>>(&network.within_reach(&away), Request::Traces)?;
     let own = here.into_iter().map(|index| {
@@ -201,7 +202,7 @@ pub(crate) fn traces(network: &Network, indices: &[usize]) -> Result<Vec<Traces>
     own.chain(others.into_iter().flatten().map(Ok)).collect()
 }
 
-fn last_signal(network: &Network, index: usize) -> Option<(u64, Action)> {
+fn last_signal(network: &Network, index: NodeId) -> Option<(u64, Action)> {
     let at = Span::ZERO;
     let peers = selection(&[index]);
     let data = network.data_path(index);
@@ -238,10 +239,10 @@ mod tests {
         let base = tempfile::tempdir().expect("a directory");
         let network = Network::create(&base.path().join("net"), &Settings::default(), "-".as_ref())
             .expect("the directory is new");
-        let pause = Action::Pause { at: Span::ZERO, peers: selection(&[1]) };
+        let pause = Action::Pause { at: Span::ZERO, peers: selection(&[NodeId(1)]) };
         note(&network, 1, &pause).expect("written");
         begin(&network).expect("written");
-        append(&network, &Entry::Connected { time_unix_ms: 50_000, absent: vec![4] })
+        append(&network, &Entry::Connected { time_unix_ms: 50_000, absent: vec![NodeId(4)] })
             .expect("written");
         self::note(&network, 62_500, &pause).expect("written");
         self::note(&network, 40_000, &Action::Heal { at: Span::ZERO }).expect("written");
@@ -251,7 +252,7 @@ mod tests {
         let expected =
             [Action::Heal { at: Span::ZERO }, pause.with_time(Span::from_millis(13_500))];
         assert_eq!(scenario.actions, expected);
-        assert_eq!(scenario.absent, selection(&[4]));
+        assert_eq!(scenario.absent, selection(&[NodeId(4)]));
         assert_eq!(scenario.stop.time, Span::from_millis(43_500));
     }
 
@@ -261,7 +262,7 @@ mod tests {
         let settings = Settings { nodes: 2, ..Settings::default() };
         let mut network = Network::create(&base.path().join("net"), &settings, "-".as_ref())
             .expect("the directory is new");
-        let crashed = async |network: &Network| -> Vec<usize> {
+        let crashed = async |network: &Network| -> Vec<NodeId> {
             let actions = export::run(network).await.expect("a scenario").scenario.actions;
             actions
                 .iter()
@@ -269,10 +270,14 @@ mod tests {
                 .flat_map(indices_in)
                 .collect()
         };
-        assert_eq!(crashed(&network).await, [0; 0], "it has never run");
-        note_connected(&network, &[1]).expect("written");
-        assert_eq!(crashed(&network).await, [1], "the other peer was absent from the beginning");
+        assert_eq!(crashed(&network).await, [], "it has never run");
+        note_connected(&network, &[NodeId(1)]).expect("written");
+        assert_eq!(
+            crashed(&network).await,
+            [NodeId(1)],
+            "the other peer was absent from the beginning"
+        );
         down::stop_all(&mut network).await.expect("no peer runs");
-        assert_eq!(crashed(&network).await, [0; 0]);
+        assert_eq!(crashed(&network).await, []);
     }
 }

@@ -10,7 +10,7 @@ use synod_collections::Collect;
 
 use crate::control::deploy;
 use crate::control::reload::StaleNode;
-use crate::description::{DATA, LOOPBACK, Place};
+use crate::description::{DATA, LOOPBACK, NodeId, Place};
 use crate::error::LocalnetError;
 use crate::folder::{files, ports};
 use crate::network::Network;
@@ -142,7 +142,7 @@ fn note_untold(
 /// Writes a secret file to a node's data folder, wherever that is.
 pub(crate) fn write_data_file(
     network: &Network,
-    index: usize,
+    index: NodeId,
     name: &str,
     text: &str,
 ) -> Result<(), LocalnetError> {

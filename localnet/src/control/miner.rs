@@ -13,7 +13,7 @@ use synod_consensus::engine::Makers;
 use synod_ledger::{Address, Height, SecretKey};
 use synod_node::config::stake_key;
 
-use crate::description::Description;
+use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::wallets::{FOLDER, Named, UnlockedWallet, Wallets, is_test};
 use crate::folder::{files, stores};
@@ -73,7 +73,7 @@ impl Miner {
     }
 
     /// Checks that a node of the network may get the key: `for_node`, or else a new one.
-    pub fn check(&self, network: &Network, for_node: Option<usize>) -> Result<(), LocalnetError> {
+    pub fn check(&self, network: &Network, for_node: Option<NodeId>) -> Result<(), LocalnetError> {
         if self.has_private_key() && network.spans_machines() {
             return Err(refusal(format!(
                 "{} has its own passphrase, so its key is not sent to another machine; use a test \
@@ -122,7 +122,7 @@ impl Miner {
         self.install(&data)
     }
 
-    fn check_nodes(&self, network: &Description, own: Option<usize>) -> Result<(), LocalnetError> {
+    fn check_nodes(&self, network: &Description, own: Option<NodeId>) -> Result<(), LocalnetError> {
         let mut others = network.nodes.iter().filter(|(index, _)| Some(*index) != own);
         match others.find(|(_, node)| self.mints() && node.miner == self.address()) {
             Some((_, node)) => {
@@ -193,7 +193,7 @@ pub(crate) async fn stake_height_file(network: &Network) -> Result<String, Local
 /// files that replace those on an abandoned machine are older than a later `node set`.
 pub(crate) fn restore_stake_keys(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
 ) -> Result<(), LocalnetError> {
     for &index in indices {
         let node = &network.nodes()[index];
@@ -264,7 +264,7 @@ mod tests {
         let dir = base.path().join("net");
         let settings = Settings { nodes: 1, ..Settings::default() };
         let network = Network::create(&dir, &settings, Path::new("unused")).expect("it is new");
-        let data = network.data_path(0);
+        let data = network.data_path(NodeId(0));
         let wallets = Wallets::of(&dir);
         let alice = wallets.unlock_test("alice").expect("it exists").expect("a test wallet");
         let alice = Miner::staking(&dir, alice).expect("the wallet exists");

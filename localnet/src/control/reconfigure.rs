@@ -62,6 +62,7 @@ pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, L
 
 #[cfg(test)]
 mod tests {
+    use crate::description::NodeId;
     use std::net::{Ipv4Addr, TcpListener};
     use std::path::Path;
 
@@ -86,7 +87,7 @@ mod tests {
         new
     }
 
-    fn config(network: &Network, index: usize) -> Config {
+    fn config(network: &Network, index: NodeId) -> Config {
         Config::load(&network.config_path(index)).expect("the configuration is valid")
     }
 
@@ -111,13 +112,18 @@ mod tests {
         let new = with_mesh(&network);
         // The change is interrupted after the first of three nodes.
         new.save(&network.dir().join(PENDING)).expect("a writable directory");
-        save_config(&network.config_path(0), &new.node_config(0)).expect("a writable directory");
+        save_config(&network.config_path(NodeId(0)), &new.node_config(NodeId(0)))
+            .expect("a writable directory");
         let mut reopened =
             Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.description, network.description, "the change is not complete");
         change::complete_change(&mut reopened).expect("the change can be completed");
         assert_eq!(reopened.description, new);
-        assert!((0..3).all(|index| config(&reopened, index).network.gossip == GossipKind::Mesh));
+        assert!(
+            (0..3)
+                .map(NodeId)
+                .all(|index| config(&reopened, index).network.gossip == GossipKind::Mesh)
+        );
         assert!(!network.dir().join(PENDING).exists());
         change::complete_change(&mut network).expect("nothing is left to do");
     }
@@ -131,7 +137,7 @@ mod tests {
             tokio::task::yield_now().await;
             drop(ending);
         };
-        tokio::join!(wait_for_ports(&network, &[0, 1]), release);
+        tokio::join!(wait_for_ports(&network, &[NodeId(0), NodeId(1)]), release);
         assert_eq!(replace_used_ports(&mut network).expect("all ports are free"), [""; 0]);
     }
 
@@ -139,21 +145,22 @@ mod tests {
     fn ports_that_another_program_took_are_replaced() {
         let (_base, mut network) = network();
         let old = network.description.clone();
-        let taken = old.nodes[1].port;
+        let taken = old.nodes[NodeId(1)].port;
         let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, taken)).expect("the port is free");
         assert!(
             replace_used_ports(&mut network)
                 .expect("other ports are free")
                 .contains(&"peer2".to_owned())
         );
-        let new = network.description.nodes[1].port;
+        let new = network.description.nodes[NodeId(1)].port;
         assert!(old.nodes.ports().all(|port| port != new), "{new} belonged to a peer");
         assert_eq!(
-            network.description.nodes[1].api_port, old.nodes[1].api_port,
+            network.description.nodes[NodeId(1)].api_port,
+            old.nodes[NodeId(1)].api_port,
             "the API's port is free"
         );
-        assert!(config(&network, 1).listen[0].to_string().ends_with(&format!("/{new}")));
-        let known = config(&network, 0)
+        assert!(config(&network, NodeId(1)).listen[0].to_string().ends_with(&format!("/{new}")));
+        let known = config(&network, NodeId(0))
             .bootstrap
             .iter()
             .map(ToString::to_string)
@@ -168,39 +175,41 @@ mod tests {
     #[test]
     fn peers_use_the_ports_that_were_changed_in_the_manifest() {
         let (_base, network) = network();
-        let before = config(&network, 0);
+        let before = config(&network, NodeId(0));
         follow_ports(&network).expect("nothing has changed");
-        assert_eq!(config(&network, 0), before);
+        assert_eq!(config(&network, NodeId(0)), before);
         let mut description = network.description.clone();
-        description.nodes[1].port = 1_111;
-        description.nodes[1].api_port = 2_222;
+        description.nodes[NodeId(1)].port = 1_111;
+        description.nodes[NodeId(1)].api_port = 2_222;
         description.save(&network.dir().join(MANIFEST)).expect("a writable directory");
         let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
-        let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", description.nodes[1].peer_id);
-        let mut edited = config(&network, 0);
+        let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", description.nodes[NodeId(1)].peer_id);
+        let mut edited = config(&network, NodeId(0));
         edited.bootstrap.push(parse(&at_home));
         edited.overlays.index = before.bootstrap.iter().take(1).cloned().collect();
-        save_config(&network.config_path(0), &edited).expect("a writable directory");
-        let mut edited = config(&network, 1);
+        save_config(&network.config_path(NodeId(0)), &edited).expect("a writable directory");
+        let mut edited = config(&network, NodeId(1));
         edited.listen = vec![
             parse(&edited.listen[0].to_string().replace("127.0.0.1", "0.0.0.0")),
             parse("/ip4/127.0.0.1/tcp/7"),
         ];
-        save_config(&network.config_path(1), &edited).expect("a writable directory");
+        save_config(&network.config_path(NodeId(1)), &edited).expect("a writable directory");
 
         let network =
             Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         configs::follow_ports(&network).expect("a writable directory");
-        let first = config(&network, 0);
-        let second = config(&network, 1);
+        let first = config(&network, NodeId(0));
+        let second = config(&network, NodeId(1));
         let listen: Vec<String> = second.listen.iter().map(ToString::to_string).collect();
         assert_eq!((listen[0].as_str(), second.api.port()), ("/ip4/0.0.0.0/tcp/1111", 2_222));
         assert_eq!(listen[1..], ["/ip4/127.0.0.1/tcp/7"]);
         let of_second = |list: &[Multiaddr]| {
             let texts = list.iter().map(ToString::to_string);
-            texts.filter(|text| text.ends_with(&description.nodes[1].peer_id)).collect::<Vec<_>>()
+            texts
+                .filter(|text| text.ends_with(&description.nodes[NodeId(1)].peer_id))
+                .collect::<Vec<_>>()
         };
-        let present: Vec<String> = description.nodes[1]
+        let present: Vec<String> = description.nodes[NodeId(1)]
             .addresses(description.deployment.transport)
             .iter()
             .map(ToString::to_string)
@@ -213,16 +222,16 @@ mod tests {
     #[test]
     fn a_change_keeps_what_was_edited_by_hand() {
         let (_base, mut network) = network();
-        let mut edited = config(&network, 1);
+        let mut edited = config(&network, NodeId(1));
         edited.mining.as_mut().expect("the peer mines").hash_rate = 9;
-        save_config(&network.config_path(1), &edited).expect("a writable directory");
+        save_config(&network.config_path(NodeId(1)), &edited).expect("a writable directory");
         let new = with_mesh(&network);
         reconfigure(&mut network, new).expect("the gossip protocol can change");
-        assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(9));
+        assert_eq!(config(&network, NodeId(1)).mining.map(|mining| mining.hash_rate), Some(9));
         let mut faster = network.description.clone();
         faster.deployment.hash_rate = 7_000;
         self::reconfigure(&mut network, faster).expect("the hash rate can change");
-        assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(7_000));
+        assert_eq!(config(&network, NodeId(1)).mining.map(|mining| mining.hash_rate), Some(7_000));
         let reopened =
             Network::open(network.dir(), Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.description, network.description);

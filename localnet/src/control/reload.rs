@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use synod_node::api::client::ClientError;
 
+use crate::description::NodeId;
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::PeerState;
@@ -14,7 +15,7 @@ use crate::process::PeerState;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StaleNode {
     /// Its index.
-    pub index: usize,
+    pub index: NodeId,
     /// Its name.
     pub name: String,
     /// Why it has not.
@@ -39,7 +40,7 @@ pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
     first.into_iter().chain(others.into_iter().flatten()).collect()
 }
 
-async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
+async fn reload_node(network: &Network, index: NodeId) -> Option<StaleNode> {
     let poll = Poll::within(RELOAD_TIME_MAX);
     let client = network.client_with_timeout(index, RELOAD_TIME_MAX);
     while network.state(index).is_active() {
@@ -68,7 +69,7 @@ async fn reload_node(network: &Network, index: usize) -> Option<StaleNode> {
     None
 }
 
-async fn until_paused(network: &Network, index: usize) {
+async fn until_paused(network: &Network, index: NodeId) {
     let poll = Poll::endless().every(PAUSE_POLL);
     // Most nodes answer before the first look.
     poll.again().await;

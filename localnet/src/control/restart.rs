@@ -8,6 +8,7 @@ use synod_scenario::config::{Action, Tail};
 use synod_sim::model::Span;
 
 use crate::control::{change, deploy, faults, journal};
+use crate::description::NodeId;
 use crate::description::selection::selection;
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
@@ -22,7 +23,7 @@ use crate::query::processes;
 /// nodes.
 pub async fn wait_ready(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
     mut on_ready: impl FnMut(usize),
 ) -> Result<(), LocalnetError> {
@@ -47,7 +48,7 @@ pub async fn wait_ready(
 /// Restarts nodes and waits until they are ready. Nodes that are not running are started too.
 pub async fn restart(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     change::complete_abandoned_change(network).await?;
@@ -72,7 +73,7 @@ pub async fn restart(
 /// Notes in the episode that those of these nodes that run are about to be stopped.
 pub(crate) fn note_restart_begun(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
 ) -> Result<(), LocalnetError> {
     let mut running = indices.to_vec();
     running.retain(|index| network.state(*index) != PeerState::Stopped);
@@ -81,7 +82,7 @@ pub(crate) fn note_restart_begun(
 }
 
 /// Starts a node so that it can be paused.
-pub(crate) fn start_to_pause(network: &mut Network, index: usize) -> Result<(), LocalnetError> {
+pub(crate) fn start_to_pause(network: &mut Network, index: NodeId) -> Result<(), LocalnetError> {
     if network.is_attached() || network.machine_of(index).is_some() {
         return network.start(index, network.is_attached());
     }
@@ -90,7 +91,7 @@ pub(crate) fn start_to_pause(network: &mut Network, index: usize) -> Result<(), 
 
 /// Has another command start a node. A child of this process could not stay paused: when its
 /// parent ends, the system sends SIGHUP to a stopped process group.
-pub(crate) fn start_by_command(network: &Network, index: usize) -> Result<(), LocalnetError> {
+pub(crate) fn start_by_command(network: &Network, index: NodeId) -> Result<(), LocalnetError> {
     let peer = network.nodes()[index].name.clone();
     let mut command = Command::new(network.program());
     protocols::pass_to(&mut command).args(["fault", "restart", &peer, "--dir"]).arg(network.dir());
@@ -105,7 +106,7 @@ pub(crate) fn start_by_command(network: &Network, index: usize) -> Result<(), Lo
 /// then get its delays, under which they might not have connected.
 pub(crate) async fn connect(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
     on_change: impl FnMut(Connectivity),
 ) -> Result<(), LocalnetError> {

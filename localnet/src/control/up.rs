@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::control::down::{self, stop_all, stop_unrecorded};
 use crate::control::{change, journal, reconfigure, restart};
+use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
@@ -173,7 +174,7 @@ pub async fn start_all(
 /// because the first election is a part of a scenario, as it is in the simulator.
 pub async fn start_peers(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     attached: bool,
     limit: Duration,
     mut on_progress: impl FnMut(StartProgress),
@@ -208,7 +209,7 @@ pub async fn start_peers(
 /// The mesh of a scenario's gossip grows node by node, as it does in the simulator.
 async fn start_in_turn(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     attached: bool,
     limit: Duration,
     mut on_progress: impl FnMut(StartProgress),
@@ -230,7 +231,7 @@ async fn start_in_turn(
 
 async fn wait_ready_and_connected(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
     mut on_progress: impl FnMut(StartProgress),
 ) -> Result<(), LocalnetError> {
@@ -247,7 +248,7 @@ async fn wait_ready_and_connected(
 }
 
 /// Waits until one of these nodes has no process, and returns its index.
-pub(crate) async fn wait_any_stopped(network: &Network, indices: &[usize]) -> usize {
+pub(crate) async fn wait_any_stopped(network: &Network, indices: &[NodeId]) -> NodeId {
     let poll = Poll::endless().every(STOPPED_CHECK_INTERVAL);
     loop {
         poll.again().await;
@@ -354,8 +355,8 @@ mod tests {
         for (name, change) in change {
             let mut network =
                 Network::create(&dir, &settings, &program).expect("the directory is new");
-            network.start(0, false).expect("the peer is stopped");
-            let pid = network.state(0).pid().expect("the peer runs");
+            network.start(NodeId(0), false).expect("the peer is stopped");
+            let pid = network.state(NodeId(0)).pid().expect("the peer runs");
             drop(network);
             change();
             let dir_now = if renamed.exists() { &renamed } else { &dir };

@@ -9,7 +9,7 @@ use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
 use crate::description::settings::{Consensus, NODES_MAX, Transport};
-use crate::description::{Description, links_between};
+use crate::description::{Description, NodeId, links_between};
 use crate::error::LocalnetError;
 
 impl Description {
@@ -222,9 +222,9 @@ impl Description {
     }
 
     /// The names of these nodes, such as `peer2 to peer4, peer6`.
-    fn names_of(&self, indices: &[usize]) -> String {
-        let name = |index: usize| &self.nodes[index].name;
-        let ranges = indices.chunk_by(|one, next| one + 1 == *next).map(|range| match *range {
+    fn names_of(&self, indices: &[NodeId]) -> String {
+        let name = |index: NodeId| &self.nodes[index].name;
+        let ranges = indices.chunk_by(|one, next| one.0 + 1 == next.0).map(|range| match *range {
             [first, .., last] => format!("{} to {}", name(first), name(last)),
             _ => name(range[0]).clone(),
         });

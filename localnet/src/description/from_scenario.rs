@@ -13,7 +13,7 @@ use crate::description::chain::ChainDescription;
 use crate::description::nodes::{Node, Nodes};
 use crate::description::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
 use crate::description::validators::Validators;
-use crate::description::{Deployment, Description, Overlays};
+use crate::description::{Deployment, Description, NodeId, Overlays};
 
 /// The mean hashes per second of a node. A hundred such nodes use a sixth of a core.
 const HASH_RATE: u64 = 20_000;
@@ -106,8 +106,10 @@ fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
         light: plan.has_chain() && !plan.is_full(PeerId(peer)),
         own_hash_rate: Some((per_power * plan.power[peer as usize] as f64).ceil() as u64),
         adversary: adversary(PeerId(peer)),
-        neighbours: Some(plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect()),
-        ..Node::new(peer as usize)
+        neighbours: Some(
+            plan.graph.neighbours(peer).iter().map(|it| NodeId(*it as usize)).collect(),
+        ),
+        ..Node::new(NodeId(peer as usize))
     };
     (0..scenario.peers).map(node).collect()
 }

@@ -8,11 +8,11 @@ use synod_node::config::{
 };
 
 use crate::description::nodes::listen_addresses;
-use crate::description::{Description, Overlays};
+use crate::description::{Description, NodeId, Overlays};
 
 impl Description {
     /// The configuration of a node.
-    pub fn node_config(&self, index: usize) -> Config {
+    pub fn node_config(&self, index: NodeId) -> Config {
         let node = &self.nodes[index];
         let known = self.known_nodes(index);
         let mine = self.deployment.play.as_ref().map_or(MineWhen::OnDemand, |play| play.mine);
@@ -75,7 +75,7 @@ impl Description {
     }
 
     /// The nodes that a node dials when it starts.
-    pub(crate) fn known_nodes(&self, index: usize) -> Vec<usize> {
+    pub(crate) fn known_nodes(&self, index: NodeId) -> Vec<NodeId> {
         let mut known = match &self.nodes[index].neighbours {
             Some(neighbours) => neighbours.clone(),
             None if self.validators.is_empty() => {

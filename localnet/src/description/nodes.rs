@@ -9,17 +9,40 @@ use std::ops::{Index, IndexMut};
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::Address;
-use synod_machine::Bytes;
+use synod_machine::{Bytes, PeerId};
 use synod_node::net::Multiaddr;
 
 use crate::description::settings::Transport;
+
+/// A node of a network, by its index: `peer1` has 0. A scenario's [`PeerId`] has the same number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct NodeId(pub usize);
+
+impl NodeId {
+    /// All ids, in ascending order and without end.
+    pub fn all() -> impl Iterator<Item = Self> + Clone {
+        (0..).map(Self)
+    }
+
+    /// The same node in a scenario.
+    pub const fn peer(self) -> PeerId {
+        PeerId(self.0 as u32)
+    }
+}
+
+impl From<PeerId> for NodeId {
+    fn from(peer: PeerId) -> Self {
+        Self(peer.0 as usize)
+    }
+}
 
 /// The nodes of a network. Methods leave out those that were removed, unless they say otherwise.
 /// Indexing finds those, too.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Nodes {
     ever: Vec<Node>,
-    removed: BTreeSet<usize>,
+    removed: BTreeSet<NodeId>,
 }
 
 /// A node of a network.
@@ -46,7 +69,7 @@ pub struct Node {
     /// Its behaviour, if it is Byzantine.
     pub adversary: Option<String>,
     /// The indices of its neighbours, if a scenario fixes them. Some may have been removed.
-    pub neighbours: Option<Vec<usize>>,
+    pub neighbours: Option<Vec<NodeId>>,
     /// Whether it was added after the network was created.
     pub is_added: bool,
 }
@@ -67,13 +90,13 @@ pub struct Place {
 
 impl Nodes {
     /// The nodes with their indices.
-    pub fn iter(&self) -> impl Iterator<Item = (usize, &Node)> + Clone {
+    pub fn iter(&self) -> impl Iterator<Item = (NodeId, &Node)> + Clone {
         self.ever().filter(|(index, _)| !self.removed.contains(index))
     }
 
     /// Like [`iter`](Self::iter), to change them.
-    pub fn iter_mut(&mut self) -> impl Iterator<Item = (usize, &mut Node)> {
-        self.ever.iter_mut().enumerate().filter(|(index, _)| !self.removed.contains(index))
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Node)> {
+        NodeId::all().zip(&mut self.ever).filter(|(index, _)| !self.removed.contains(index))
     }
 
     /// The nodes without their indices.
@@ -87,33 +110,33 @@ impl Nodes {
     }
 
     /// The nodes that were removed, with their indices.
-    pub fn removed(&self) -> impl Iterator<Item = (usize, &Node)> {
-        self.removed.iter().map(|index| (*index, &self.ever[*index]))
+    pub fn removed(&self) -> impl Iterator<Item = (NodeId, &Node)> {
+        self.removed.iter().map(|index| (*index, &self.ever[index.0]))
     }
 
     /// The present and the removed nodes, with their indices.
-    pub fn ever(&self) -> impl Iterator<Item = (usize, &Node)> + Clone {
-        self.ever.iter().enumerate()
+    pub fn ever(&self) -> impl Iterator<Item = (NodeId, &Node)> + Clone {
+        NodeId::all().zip(&self.ever)
     }
 
     /// The indices of the nodes, in ascending order.
-    pub fn indices(&self) -> Vec<usize> {
+    pub fn indices(&self) -> Vec<NodeId> {
         self.iter().map(|(index, _)| index).collect()
     }
 
     /// The indices of the full nodes.
-    pub fn full(&self) -> Vec<usize> {
+    pub fn full(&self) -> Vec<NodeId> {
         self.iter().filter(|(_, node)| !node.light).map(|(index, _)| index).collect()
     }
 
     /// The indices of the light clients.
-    pub fn light(&self) -> Vec<usize> {
+    pub fn light(&self) -> Vec<NodeId> {
         self.iter().filter(|(_, node)| node.light).map(|(index, _)| index).collect()
     }
 
     /// The index of the first node.
-    pub fn first(&self) -> usize {
-        self.iter().next().map_or(0, |(index, _)| index)
+    pub fn first(&self) -> NodeId {
+        self.iter().next().map_or(NodeId(0), |(index, _)| index)
     }
 
     /// The number of nodes.
@@ -132,27 +155,27 @@ impl Nodes {
     }
 
     /// The node with this index.
-    pub fn get(&self, index: usize) -> Option<&Node> {
-        self.ever.get(index).filter(|_| !self.removed.contains(&index))
+    pub fn get(&self, index: NodeId) -> Option<&Node> {
+        self.ever.get(index.0).filter(|_| !self.removed.contains(&index))
     }
 
     /// Whether a node has this index.
-    pub fn contains(&self, index: usize) -> bool {
+    pub fn contains(&self, index: NodeId) -> bool {
         self.get(index).is_some()
     }
 
     /// The index of the node with this name.
-    pub fn find(&self, name: &str) -> Option<usize> {
+    pub fn find(&self, name: &str) -> Option<NodeId> {
         self.iter().find(|(_, node)| node.name == name).map(|(index, _)| index)
     }
 
     /// The index of the node with this peer id.
-    pub fn find_id(&self, peer_id: &str) -> Option<usize> {
+    pub fn find_id(&self, peer_id: &str) -> Option<NodeId> {
         self.iter().find(|(_, node)| node.peer_id == peer_id).map(|(index, _)| index)
     }
 
     /// The names of these nodes as commands take them, such as `peer1,peer3`.
-    pub fn list(&self, indices: &[usize]) -> String {
+    pub fn list(&self, indices: &[NodeId]) -> String {
         Vec::from_iter(indices.iter().map(|index| self[*index].name.as_str())).join(",")
     }
 
@@ -162,15 +185,15 @@ impl Nodes {
     }
 
     /// Adds a [new](Node::new) node, and returns its index.
-    pub fn add(&mut self) -> usize {
-        let index = self.index_end();
+    pub fn add(&mut self) -> NodeId {
+        let index = NodeId(self.index_end());
         self.ever.push(Node { is_added: true, ..Node::new(index) });
         index
     }
 
     /// Removes a node.
-    pub fn remove(&mut self, index: usize) {
-        assert!(index < self.index_end(), "no node has ever had the index {index}");
+    pub fn remove(&mut self, index: NodeId) {
+        assert!(index.0 < self.index_end(), "no node has ever had {index:?}");
         self.removed.insert(index);
     }
 }
@@ -181,23 +204,23 @@ impl FromIterator<Node> for Nodes {
     }
 }
 
-impl Index<usize> for Nodes {
+impl Index<NodeId> for Nodes {
     type Output = Node;
 
-    fn index(&self, index: usize) -> &Node {
-        &self.ever[index]
+    fn index(&self, index: NodeId) -> &Node {
+        &self.ever[index.0]
     }
 }
 
-impl IndexMut<usize> for Nodes {
-    fn index_mut(&mut self, index: usize) -> &mut Node {
-        &mut self.ever[index]
+impl IndexMut<NodeId> for Nodes {
+    fn index_mut(&mut self, index: NodeId) -> &mut Node {
+        &mut self.ever[index.0]
     }
 }
 
 impl Node {
     /// An honest full node for this index. It gets its key and ports when its files are made.
-    pub fn new(index: usize) -> Self {
+    pub fn new(index: NodeId) -> Self {
         Self {
             name: peer_name(index),
             peer_id: String::new(),
@@ -239,14 +262,14 @@ impl Node {
 }
 
 /// The name that a new node with this index gets.
-pub fn peer_name(index: usize) -> String {
-    format!("peer{}", index + 1)
+pub fn peer_name(index: NodeId) -> String {
+    format!("peer{}", index.0 + 1)
 }
 
 /// Whether [`peer_name`] gives some node this name.
 pub fn is_peer_name(name: &str) -> bool {
     let index = || name.strip_prefix("peer")?.parse::<usize>().ok()?.checked_sub(1);
-    index().is_some_and(|index| peer_name(index) == name)
+    index().is_some_and(|index| peer_name(NodeId(index)) == name)
 }
 
 /// The name of the wallet that has a node's own key.

@@ -15,7 +15,7 @@ use synod_scenario::real;
 use synod_sim::model::Span;
 
 use crate::description::settings::Gossip;
-use crate::description::{Description, Overlays};
+use crate::description::{Description, NodeId, Overlays};
 use crate::error::LocalnetError;
 
 /// Some fields of a scenario's `[overlays]`, by name.
@@ -86,13 +86,13 @@ impl Overlays {
     }
 
     /// The servers of the index that the parameters name. Some may have been removed.
-    pub(super) fn listed_servers(&self) -> Vec<usize> {
+    pub(super) fn listed_servers(&self) -> Vec<NodeId> {
         if !self.params.contains_key("servers") {
             return Vec::new();
         }
         let mut servers = Vec::new();
         for server in self.parsed().servers.listed().take(SERVERS_MAX) {
-            let index = server.0 as usize;
+            let index = NodeId::from(server);
             if !servers.contains(&index) {
                 servers.push(index);
             }

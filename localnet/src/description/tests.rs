@@ -6,6 +6,7 @@ use synod_consensus::engine::ValidatorId;
 use tempfile::TempDir;
 
 use super::*;
+use crate::description::NodeId;
 use crate::description::settings::{Consensus, Settings};
 use crate::folder::create::{create, make_key};
 use crate::folder::manifest::MANIFEST;
@@ -34,11 +35,11 @@ fn changed() -> (TempDir, Description) {
         let index = nodes.add();
         make_key(dir.path(), &mut nodes[index], None).expect("a writable directory");
     }
-    nodes.remove(0);
-    nodes.remove(5);
-    nodes[1].own_hash_rate = Some(9);
-    nodes[4].light = true;
-    nodes[6].miner_wallet = Some("alice".to_owned());
+    nodes.remove(NodeId(0));
+    nodes.remove(NodeId(5));
+    nodes[NodeId(1)].own_hash_rate = Some(9);
+    nodes[NodeId(4)].light = true;
+    nodes[NodeId(6)].miner_wallet = Some("alice".to_owned());
     description.overlays.index_server = Some("peer3".to_owned());
     description.save(&dir.path().join(MANIFEST)).expect("a writable directory");
     (dir, description)
@@ -61,8 +62,11 @@ fn a_changed_network_is_read_back_with_its_gaps() {
     let (dir, description) = changed();
     let loaded = Description::load_with_warnings(&dir.path().join(MANIFEST));
     assert_eq!(loaded.expect("a valid manifest"), Some((description.clone(), Vec::new())));
-    assert_eq!(description.nodes.indices(), [1, 2, 3, 4, 6]);
-    assert_eq!(description.index_server(), 2);
+    assert_eq!(
+        description.nodes.indices(),
+        [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(6)]
+    );
+    assert_eq!(description.index_server(), NodeId(2));
 }
 
 #[test]
@@ -87,17 +91,21 @@ fn the_first_settings_fit_a_changed_network_and_undo_nothing() {
     assert_eq!(with(Settings { nodes: 5, light: 2, ..original() }).as_ref(), Ok(&description));
     assert_eq!(with(Settings { nodes: 6, ..original() }), Err("contradiction".to_owned()));
     let new = with(Settings { hash_rate: 70, light: 0, ..original() }).expect("both can change");
-    assert_eq!([1, 2, 3, 4, 6].map(|index| new.hash_rate(index)), [9, 70, 70, 0, 70]);
+    assert_eq!([1, 2, 3, 4, 6].map(NodeId).map(|index| new.hash_rate(index)), [9, 70, 70, 0, 70]);
 }
 
 #[test]
 fn validators_are_found_by_their_keys() {
     let settings = Settings { consensus: Consensus::Pbft, validators: 4, ..Settings::default() };
     let (dir, mut description) = created(&settings);
-    description.nodes = (0..5).rev().map(|index| description.nodes[index].clone()).collect();
+    description.nodes =
+        (0..5).rev().map(NodeId).map(|index| description.nodes[index].clone()).collect();
     description.save(&dir.path().join(MANIFEST)).expect("a writable directory");
     let validators = load(&dir).validators;
-    assert_eq!(validators.nodes(), [4, 3, 2, 1]);
-    assert_eq!(validators.node_of(ValidatorId(1)), Some(3));
-    assert_eq!([0, 4].map(|index| validators.id_of(index)), [None, Some(ValidatorId(0))]);
+    assert_eq!(validators.nodes(), [NodeId(4), NodeId(3), NodeId(2), NodeId(1)]);
+    assert_eq!(validators.node_of(ValidatorId(1)), Some(NodeId(3)));
+    assert_eq!(
+        [0, 4].map(NodeId).map(|index| validators.id_of(index)),
+        [None, Some(ValidatorId(0))]
+    );
 }

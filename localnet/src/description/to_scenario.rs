@@ -12,9 +12,9 @@ use synod_scenario::config::{
 };
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
-use crate::description::Description;
 use crate::description::selection::selection;
 use crate::description::settings::{Consensus, Gossip};
+use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
 
 /// The delay of links without regions.
@@ -131,7 +131,7 @@ pub(crate) const fn scenario_lottery(lottery: Draw) -> Lottery {
     }
 }
 
-fn add_adversary(scenario: &mut Scenario, index: usize, adversary: &str) {
+fn add_adversary(scenario: &mut Scenario, index: NodeId, adversary: &str) {
     let peers = selection(&[index]);
     let behaviour = match adversary {
         GRINDER => PeerBehaviour::Grind,

@@ -4,11 +4,12 @@ use synod_consensus::engine::ValidatorId;
 use synod_ledger::Validator;
 use synod_node::net::peer_of;
 
+use crate::description::NodeId;
 use crate::description::nodes::Nodes;
 
 /// The node of each validator. It is empty if the engine has no validators.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Validators(Vec<Option<usize>>);
+pub struct Validators(Vec<Option<NodeId>>);
 
 impl Validators {
     /// Finds the nodes that have the keys of a genesis's validators.
@@ -25,7 +26,9 @@ impl Validators {
 
     /// The first nodes, which a new genesis makes its validators.
     pub(crate) fn first(count: usize, nodes: &Nodes) -> Self {
-        Self((0..count).map(|index| nodes.contains(index).then_some(index)).collect())
+        Self(
+            NodeId::all().take(count).map(|index| nodes.contains(index).then_some(index)).collect(),
+        )
     }
 
     /// The number of validators.
@@ -39,22 +42,22 @@ impl Validators {
     }
 
     /// The indices of the validators' nodes, in the order of the validators.
-    pub fn nodes(&self) -> Vec<usize> {
+    pub fn nodes(&self) -> Vec<NodeId> {
         self.0.iter().copied().flatten().collect()
     }
 
     /// The index of a validator's node.
-    pub fn node_of(&self, id: ValidatorId) -> Option<usize> {
+    pub fn node_of(&self, id: ValidatorId) -> Option<NodeId> {
         *self.0.get(usize::from(id.0))?
     }
 
     /// The validator whose key a node has.
-    pub fn id_of(&self, index: usize) -> Option<ValidatorId> {
+    pub fn id_of(&self, index: NodeId) -> Option<ValidatorId> {
         self.0.iter().position(|node| *node == Some(index)).map(|id| ValidatorId(id as u8))
     }
 
     /// Whether a node is a validator.
-    pub fn contains(&self, index: usize) -> bool {
+    pub fn contains(&self, index: NodeId) -> bool {
         self.id_of(index).is_some()
     }
 }

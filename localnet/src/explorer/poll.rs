@@ -9,6 +9,7 @@ use synod_collections::SharedSort;
 use synod_node::api::client::{ClientError, ErrorCode};
 use tokio::time::timeout;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::query::reach::{self, ReachablePeer};
@@ -60,7 +61,7 @@ pub(super) struct Groups<T>(pub(super) Vec<Group<T>>);
 
 impl Poll {
     /// Reaches the nodes with these indices.
-    pub(super) async fn begin(network: &Network, indices: &[usize]) -> Self {
+    pub(super) async fn begin(network: &Network, indices: &[NodeId]) -> Self {
         let mut requests = Vec::new();
         for index in indices {
             requests.push(timeout(STATUS_TIME_MAX, reach::reach(network, *index)));

@@ -10,7 +10,7 @@ use synod_scenario::config::{Coins, EngineConfig, MiningConfig, PeerSelection, P
 
 use crate::control::journal::{EraState, Roster, states_of};
 use crate::description::selection::selection;
-use crate::description::{Description, STAKES, peer_name};
+use crate::description::{Description, NodeId, STAKES, peer_name};
 use crate::error::LocalnetError;
 use crate::export::Export;
 use crate::export::description::undescribed;
@@ -26,7 +26,7 @@ pub(super) fn set_hash_rates(
     network: &Network,
     rosters: &[&Roster],
     eras: &[EraState],
-) -> Result<Vec<usize>, LocalnetError> {
+) -> Result<Vec<NodeId>, LocalnetError> {
     let description = network.description();
     let work = Vec::from_iter(eras.iter().map(|era| era.genesis.engine.pow()));
     // A rest would also keep a node from making the blocks of other engines.
@@ -36,7 +36,7 @@ pub(super) fn set_hash_rates(
     };
     let mut pausing = Vec::new();
     let mut shares = Vec::new();
-    for index in 0..export.scenario.peers as usize {
+    for index in NodeId::all().take(export.scenario.peers as usize) {
         let rates = Vec::from_iter(states_of(rosters, index).iter().map(|it| it.hash_rate));
         let last = rates.iter().copied().rfind(|rate| *rate > 0).unwrap_or(0);
         if may_rest && last > 0 && rates.contains(&0) {
@@ -77,7 +77,7 @@ pub(super) fn set_hash_rates(
     }
     let has_light = export.scenario.light != selection(&[]);
     let full = description.nodes.ever().filter(|(_, node)| !(has_light && node.light));
-    let is_equal = full.map(|(index, _)| shares[index]).collect_set().len() == 1;
+    let is_equal = full.map(|(index, _)| shares[index.0]).collect_set().len() == 1;
     export.scenario.mining = MiningConfig {
         miners: PeerSelection::All,
         power: if is_equal { Power::Equal {} } else { Power::Listed { shares } },
@@ -118,9 +118,9 @@ pub(super) fn set_stakes(
         let states = states_of(rosters, index);
         // The stake of a node that is gone lies idle, as it does in the network.
         let Some(last) = states.last() else {
-            stakes[index] = created.get(&node.miner).map_or(0, |stake| stake.0);
+            stakes[index.0] = created.get(&node.miner).map_or(0, |stake| stake.0);
             if rosters.last().is_some_and(|it| it.members.iter().any(|it| it.miner == node.miner)) {
-                stakes[index] = 0; // Another node has taken it over.
+                stakes[index.0] = 0; // Another node has taken it over.
             }
             continue;
         };
@@ -152,7 +152,7 @@ pub(super) fn set_stakes(
                  {exported} coins, so it counts twice"
             ));
         }
-        stakes[index] = exported.0;
+        stakes[index.0] = exported.0;
     }
     if stakes.iter().all(|it| *it == 0) {
         caveats.push("no node has a stake; the scenario has those of the genesis".to_owned());

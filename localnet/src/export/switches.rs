@@ -12,7 +12,9 @@ use synod_scenario::config::{Coins, Switch};
 
 use crate::control::journal::{EraNote, EraState};
 use crate::description::selection::selection;
-use crate::description::{Description, Node, STAKES, miner_wallet, peer_name, scenario_lottery};
+use crate::description::{
+    Description, Node, NodeId, STAKES, miner_wallet, peer_name, scenario_lottery,
+};
 use crate::error::LocalnetError;
 use crate::export::Export;
 
@@ -72,7 +74,7 @@ pub(super) fn of(
     make_light_clients_full(export, eras);
     note_changed_adversaries(export, eras);
     let validators = eras[0].description.validators.nodes();
-    let are_first = validators.iter().copied().eq(0..validators.len());
+    let are_first = validators.iter().copied().eq(NodeId::all().take(validators.len()));
     let mut switches = vec![if are_first { None } else { Some(switch_to(&eras[0], &eras[0])?) }];
     let mut created = BTreeMap::new();
     if has_stakers(&eras[0]) {
@@ -129,12 +131,12 @@ fn set_minters(switch: &mut Switch, era: &EraState, created: &BTreeMap<Address, 
     let first = genesis.balances.iter().map(|it| (&it.name, it.address));
     let later = genesis.eras().iter().flat_map(|era| &era.stakes).map(|it| (&it.name, it.address));
     let addresses = first.chain(later).collect_map();
-    let new_stake = |(index, node): (usize, &Node)| {
+    let new_stake = |(index, node): (NodeId, &Node)| {
         let address = addresses.get(&miner_wallet(&node.name))?;
         let new = total.get(address)?.0 - created.get(address).map_or(0, |stake| stake.0);
         (new > 0).then_some((index, Amount(new)))
     };
-    let (minters, stakes): (Vec<usize>, Vec<Amount>) =
+    let (minters, stakes): (Vec<NodeId>, Vec<Amount>) =
         era.description.nodes.iter().filter_map(new_stake).unzip();
     let Some(&largest) = stakes.iter().max() else { return };
     switch.minters = Some(selection(&minters));
@@ -151,7 +153,7 @@ fn make_light_clients_full(export: &mut Export, eras: &[EraState]) {
     let Some(first) = light.first() else { return };
     let reason = if eras.iter().any(has_stakers) {
         "proof of stake has none"
-    } else if *first < validators.count() {
+    } else if first.0 < validators.count() {
         "its first nodes begin as validators"
     } else {
         return;

@@ -7,8 +7,8 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::control::up;
-use crate::description::Description;
 use crate::description::settings::{Consensus, Settings};
+use crate::description::{Description, NodeId};
 use crate::folder::create::make_key;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::scenario::RealScenario;
@@ -66,11 +66,11 @@ impl Script {
         });
     }
 
-    fn remove(&mut self, index: usize) {
+    fn remove(&mut self, index: NodeId) {
         self.change(|description| description.nodes.remove(index));
     }
 
-    fn set_hash_rate(&mut self, index: usize, rate: u64) {
+    fn set_hash_rate(&mut self, index: NodeId, rate: u64) {
         self.change(|description| description.nodes[index].own_hash_rate = Some(rate));
     }
 
@@ -103,7 +103,7 @@ async fn a_heal_starts_no_node_before_it_was_added_or_after_it_was_removed() {
     script.act(json!({ "do": "crash", "peers": [1] }));
     script.act(json!({ "do": "heal" }));
     script.add();
-    script.remove(0);
+    script.remove(NodeId(0));
     script.act(json!({ "do": "heal" }));
     script.act(json!({ "do": "start", "peers": [0] }));
     let (export, _) = script.export().await;
@@ -125,7 +125,7 @@ async fn an_added_node_has_the_cuts_of_its_side_until_all_are_repaired() {
     script.act(json!({ "do": "repair", "peers": [0, 1, 2] }));
     script.act(json!({ "do": "partition", "sides": [[0, 2], [1]] }));
     script.act(json!({ "do": "link", "peers": [0, 1] }));
-    journal::note_side(&script.network, 3, 1).expect("written");
+    journal::note_side(&script.network, NodeId(3), NodeId(1)).expect("written");
     script.add();
     let expected = [
         "10 partition [0]",
@@ -141,10 +141,10 @@ async fn an_added_node_has_the_cuts_of_its_side_until_all_are_repaired() {
 #[tokio::test]
 async fn a_miner_has_its_last_hash_rate_and_rests_while_it_has_none() {
     let mut script = Script::new(&three());
-    script.set_hash_rate(1, 4_000);
-    script.set_hash_rate(2, 0);
+    script.set_hash_rate(NodeId(1), 4_000);
+    script.set_hash_rate(NodeId(2), 0);
     script.act(json!({ "do": "repair", "peers": [0, 1, 2] }));
-    script.set_hash_rate(2, 1_000);
+    script.set_hash_rate(NodeId(2), 1_000);
     let (export, _) = script.export().await;
     assert_eq!(export.scenario.mining.power, Power::Listed { shares: vec![1_000, 4_000, 1_000] });
     assert_eq!(export.scenario.mining.hash_rate, 2.0);
@@ -160,7 +160,7 @@ async fn a_miner_has_its_last_hash_rate_and_rests_while_it_has_none() {
 #[tokio::test]
 async fn without_retargeting_the_hash_rate_is_measured_by_the_genesis() {
     let mut script = Script::new(&Settings { retarget_window: 0, ..three() });
-    script.set_hash_rate(1, 4_000);
+    script.set_hash_rate(NodeId(1), 4_000);
     script.up();
     let (export, _) = script.export().await;
     assert_eq!(export.scenario.mining.hash_rate, 2.0);
@@ -172,25 +172,25 @@ async fn nodes_keep_their_numbers_and_roles_around_a_gap() {
     let mut script =
         Script::new(&Settings { light: 1, search: vec![SearchKind::Index], ..three() });
     script.add();
-    script.remove(0);
+    script.remove(NodeId(0));
     let (export, _) = script.export().await;
     assert!(export.to_toml().starts_with("# Note: the index server has moved from peer1 to peer2"));
     script.up();
     let (export, real) = script.export().await;
-    assert_eq!(export.scenario.absent, selection(&[0]));
+    assert_eq!(export.scenario.absent, selection(&[NodeId(0)]));
     assert_eq!(export.scenario.actions, []);
     assert_eq!(export.scenario.mining.hash_rate, 1.0);
-    assert_eq!(real.nodes.light(), [2]);
-    assert_eq!(real.index_server(), 1);
+    assert_eq!(real.nodes.light(), [NodeId(2)]);
+    assert_eq!(real.index_server(), NodeId(1));
     assert!(matches!(&export.caveats[..], [only] if only.contains("has run without peer1")));
 }
 
 #[tokio::test]
 async fn a_network_that_was_small_at_times_stays_connected() {
     let mut script = Script::new(&Settings { nodes: 14, ..three() });
-    script.remove(0);
+    script.remove(NodeId(0));
     assert_eq!(script.export().await.0.scenario.topology, Topology::RandomRegular { degree: 8 });
-    script.remove(1);
+    script.remove(NodeId(1));
     assert_eq!(script.export().await.0.scenario.topology, Topology::Complete {});
 }
 
@@ -199,8 +199,10 @@ async fn an_added_node_has_no_stake_but_the_one_that_it_takes_over() {
     let mut script = Script::new(&Settings { consensus: Consensus::Pos, ..three() });
     script.add();
     script.add();
-    script.remove(0);
-    script.change(|description| description.nodes[4].miner = description.nodes[0].miner);
+    script.remove(NodeId(0));
+    script.change(|description| {
+        description.nodes[NodeId(4)].miner = description.nodes[NodeId(0)].miner
+    });
     let (export, _) = script.export().await;
     assert_eq!(json!(export.scenario.chain.engine)["shares"], json!([1, 1, 1, 0, 1]));
     let caveats = [

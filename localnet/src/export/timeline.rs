@@ -4,13 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use synod_machine::PeerId;
 use synod_scenario::config::{Action, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 
 use crate::control::journal::Roster;
-use crate::description::peer_name;
 use crate::description::selection::{indices_in, selection};
+use crate::description::{NodeId, peer_name};
 use crate::export::Export;
 
 /// Appends actions to a scenario, in the order of their times.
@@ -21,7 +20,7 @@ pub(super) struct Timeline<'a> {
     /// The turns of the nodes that are configured as adversaries.
     configured: Vec<Action>,
     /// The miners that rest while their hash rate is zero.
-    pausing: Vec<usize>,
+    pausing: Vec<NodeId>,
     /// The position of the first action whose cuts may still hold.
     cuts_from: usize,
     /// Whether there may be a fault that a repair would end.
@@ -29,7 +28,7 @@ pub(super) struct Timeline<'a> {
 }
 
 impl<'a> Timeline<'a> {
-    pub(super) fn new(export: &'a mut Export, roster: &'a Roster, pausing: Vec<usize>) -> Self {
+    pub(super) fn new(export: &'a mut Export, roster: &'a Roster, pausing: Vec<NodeId>) -> Self {
         let configured = export.scenario.actions.clone();
         let mut timeline =
             Self { export, roster, configured, pausing, cuts_from: 0, has_faults: false };
@@ -82,7 +81,7 @@ impl<'a> Timeline<'a> {
         &mut self,
         at: Span,
         roster: &'a Roster,
-        sides: &BTreeMap<usize, usize>,
+        sides: &BTreeMap<NodeId, NodeId>,
     ) {
         let before = std::mem::replace(&mut self.roster, roster);
         let joined = roster.without(before);
@@ -109,8 +108,8 @@ impl<'a> Timeline<'a> {
 
     /// Writes a node that is about to start into the earlier actions that cut off `beside`. To cut
     /// anew would restart the time in which the other nodes notice it.
-    fn copy_cuts(&mut self, index: usize, beside: usize) {
-        let [own, beside] = [index, beside].map(|it| PeerId(it as u32));
+    fn copy_cuts(&mut self, index: NodeId, beside: NodeId) {
+        let [own, beside] = [index, beside].map(|it| it.peer());
         for mut action in self.export.scenario.actions.split_off(self.cuts_from) {
             match action {
                 _ if !action.peers().contains(&beside) || action.peers().contains(&own) => {}
@@ -132,7 +131,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn repair(&mut self, at: Span, indices: &[usize]) {
+    fn repair(&mut self, at: Span, indices: &[NodeId]) {
         // A cut ends when both its ends are repaired, and one of them may be yet to join.
         let needs_all = indices.len() == self.roster.members.len() && !self.has_all();
         let peers = if needs_all { PeerSelection::All } else { selection(indices) };
@@ -142,7 +141,7 @@ impl<'a> Timeline<'a> {
 
     /// A repair gives a real node its configured behaviour and hash rate back, but makes a
     /// simulated one honest and lets it mine.
-    fn on_repaired(&mut self, at: Span, indices: &[usize]) {
+    fn on_repaired(&mut self, at: Span, indices: &[NodeId]) {
         if indices.len() == self.roster.members.len() {
             self.cuts_from = self.export.scenario.actions.len();
             self.has_faults = false;
@@ -153,7 +152,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Lets those of these nodes rest that have no hash rate now.
-    fn rest_idle(&mut self, at: Span, indices: &[usize]) {
+    fn rest_idle(&mut self, at: Span, indices: &[NodeId]) {
         let mut idle = self.idle_in(self.roster);
         idle.retain(|index| indices.contains(index));
         if !idle.is_empty() {
@@ -161,7 +160,7 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    fn end_rest(&mut self, at: Span, indices: &[usize]) {
+    fn end_rest(&mut self, at: Span, indices: &[NodeId]) {
         if indices.is_empty() {
             return;
         }
@@ -174,8 +173,8 @@ impl<'a> Timeline<'a> {
         self.repair(at, indices);
     }
 
-    fn idle_in(&self, roster: &Roster) -> Vec<usize> {
-        let is_idle = |index: &usize| roster.get(*index).is_some_and(|it| it.hash_rate == 0);
+    fn idle_in(&self, roster: &Roster) -> Vec<NodeId> {
+        let is_idle = |index: &NodeId| roster.get(*index).is_some_and(|it| it.hash_rate == 0);
         self.pausing.iter().copied().filter(is_idle).collect()
     }
 

@@ -19,7 +19,7 @@ use synod_scenario::config::staked_coins;
 use crate::description::settings::{
     Consensus, LedgerSettings, Settings, Transport, WalletSettings, first_difference,
 };
-use crate::description::{ChainDescription, Description, STAKES, Validators, miner_wallet};
+use crate::description::{ChainDescription, Description, NodeId, STAKES, Validators, miner_wallet};
 use crate::folder::Folder;
 use crate::folder::manifest::{MANIFEST, Manifest};
 
@@ -109,7 +109,7 @@ impl Description {
 
     /// Takes the settings that can change from the configurations of all nodes, as far as settings
     /// can express them. Returns a warning for each that differed.
-    pub(crate) fn follow_nodes(&mut self, configs: &BTreeMap<usize, Config>) -> Vec<String> {
+    pub(crate) fn follow_nodes(&mut self, configs: &BTreeMap<NodeId, Config>) -> Vec<String> {
         let recorded = self.settings();
         let mut actual = recorded.clone();
         let all = || configs.values();
@@ -132,8 +132,8 @@ impl Description {
             set_if_same(&mut play.mine, all().map(|it| it.mine));
         }
         let is_light =
-            |index: &usize| configs.get(index).map_or(self.nodes[*index].light, |it| it.light);
-        actual.light = (0..actual.nodes).rev().take_while(is_light).count();
+            |index: &NodeId| configs.get(index).map_or(self.nodes[*index].light, |it| it.light);
+        actual.light = (0..actual.nodes).rev().map(NodeId).take_while(is_light).count();
         for (index, config) in configs {
             let name = self.nodes[*index].name.clone();
             match config.adversary.clone() {

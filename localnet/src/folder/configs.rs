@@ -11,7 +11,7 @@ use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
 use crate::description::settings::Transport;
-use crate::description::{DATA, Description};
+use crate::description::{DATA, Description, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::{Folder, files, ports};
@@ -33,9 +33,9 @@ pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, Lo
 /// Waits until the ports of these nodes are free, at most for a short time. A process that was
 /// killed keeps its ports until the system has released its memory, and on a busy machine it is
 /// gone from the list of processes long before.
-pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[usize]) {
+pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[NodeId]) {
     let transport = folder.description().deployment.transport;
-    let is_free = |&index: &usize| {
+    let is_free = |&index: &NodeId| {
         let entry = &folder.nodes()[index];
         ports::check_free(entry.ip(), entry.port, transport)
             .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
@@ -45,7 +45,7 @@ pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[usize]) {
 }
 
 /// The configurations of all nodes, which people may have edited.
-pub fn configs(folder: &Folder) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+pub fn configs(folder: &Folder) -> Result<BTreeMap<NodeId, Config>, LocalnetError> {
     let read = |index| Ok((index, read_config(&folder.config_path(index))?));
     folder.indices().into_iter().map(read).collect()
 }
@@ -111,7 +111,7 @@ pub(crate) fn update_configs(folder: &Folder, new: &Description) -> Result<(), L
 pub(crate) fn configs_after(
     folder: &Folder,
     new: &Description,
-) -> Result<BTreeMap<usize, Config>, LocalnetError> {
+) -> Result<BTreeMap<NodeId, Config>, LocalnetError> {
     let mut configs = BTreeMap::new();
     for index in new.nodes.indices() {
         configs.insert(index, read_config(&folder.config_path(index))?);
@@ -124,7 +124,7 @@ pub(crate) fn configs_after(
 pub(crate) fn updated_configs(
     folder: &Folder,
     new: &Description,
-) -> Result<Vec<(usize, Config)>, LocalnetError> {
+) -> Result<Vec<(NodeId, Config)>, LocalnetError> {
     let is_foreign = |address: &&Multiaddr| {
         let text = address.to_string();
         !new.nodes.ever().any(|(_, node)| text.ends_with(&node.peer_id))
@@ -231,13 +231,13 @@ fn update(config: &mut Config, old: &Config, new: Config) {
 
 /// Checks the genesis and the nodes' configurations, so that errors are reported before any
 /// process starts.
-pub fn check_files(folder: &Folder, indices: &[usize]) -> Result<(), LocalnetError> {
+pub fn check_files(folder: &Folder, indices: &[NodeId]) -> Result<(), LocalnetError> {
     folder.description().check_protocol()?;
     check_configs(folder, indices)
 }
 
 /// Like [`check_files`], but the code of a user's protocol may have changed.
-pub(crate) fn check_configs(folder: &Folder, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) fn check_configs(folder: &Folder, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let chain_id = load_genesis(&folder.genesis_path())?.chain_id().to_string();
     if chain_id != folder.description().chain.id {
         let expected = folder.description().chain.id.clone();

@@ -33,7 +33,7 @@ pub(crate) use self::genesis::{
 pub use self::keys::load_identity;
 pub(crate) use self::keys::{make_key, mark_key_unused};
 use crate::description::settings::Transport;
-use crate::description::{Description, GENESIS, LOOPBACK};
+use crate::description::{Description, GENESIS, LOOPBACK, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::save_config;
 use crate::folder::lock::NetworkLock;
@@ -99,7 +99,7 @@ fn write_network(
 /// Gives new nodes free ports of this machine.
 pub(crate) fn assign_ports(
     description: &mut Description,
-    indices: &[usize],
+    indices: &[NodeId],
 ) -> Result<(), LocalnetError> {
     let mut reserved = BTreeSet::from_iter(description.nodes.ports());
     for port in indices.iter().filter_map(|index| description.deployment.api_port(*index)) {

@@ -14,6 +14,7 @@ use synod_node::fault_files::{CHANGES_FILE, FAULTS_FILE, RESTORED_FILE};
 use synod_node::net::Identity;
 use synod_node::store::log_paths;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::create::mark_key_unused;
 use crate::folder::files::{self, remove, sync};
@@ -24,7 +25,7 @@ use crate::folder::{Folder, configs, stores};
 const STAMP: &str = "chain.id";
 
 /// Deletes what a stopped node has from before the last reset.
-pub(crate) fn discard_old_store(folder: &Folder, index: usize) -> Result<(), LocalnetError> {
+pub(crate) fn discard_old_store(folder: &Folder, index: NodeId) -> Result<(), LocalnetError> {
     let chain = &folder.description().chain;
     let data = folder.data_path(index);
     let key = data.join(IDENTITY_FILE);
@@ -94,12 +95,12 @@ mod tests {
         description.chain.resets = 1;
         description.save(&dir.join(MANIFEST)).expect("a writable directory");
         let network = Network::open(&dir, Path::new("unused")).expect("it exists");
-        let data = network.data_path(0);
+        let data = network.data_path(NodeId(0));
         fs::write(data.join(STORE), "damaged").expect("a writable folder");
-        discard_old_store(&network, 0).expect("nothing is done");
+        discard_old_store(&network, NodeId(0)).expect("nothing is done");
         assert!(data.join(STORE).exists() && !data.join(STAMP).exists());
         stamp(&data, "another").expect("a writable folder");
-        self::discard_old_store(&network, 0).expect("a writable folder");
+        self::discard_old_store(&network, NodeId(0)).expect("a writable folder");
         assert!(!data.join(STORE).exists());
     }
 }

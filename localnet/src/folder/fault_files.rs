@@ -6,6 +6,7 @@ use std::path::Path;
 use synod_node::api::types::Faults;
 use synod_node::fault_files::{self, FAULTS_FILE};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 
@@ -17,7 +18,7 @@ pub(crate) fn forget(folder: &Folder) {
     }
 }
 
-pub(crate) fn write(folder: &Folder, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
+pub(crate) fn write(folder: &Folder, index: NodeId, faults: &Faults) -> Result<(), LocalnetError> {
     let path = folder.faults_path(index);
     fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
 }

@@ -16,7 +16,7 @@ use synod_ledger::{Address, VersionedGenesis};
 use synod_node::config::load_genesis;
 
 use crate::description::settings::{self, Settings};
-use crate::description::{Description, GENESIS, Place};
+use crate::description::{Description, GENESIS, NodeId, Place};
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::names::PENDING;
@@ -119,7 +119,7 @@ struct PeerEntry {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     hash_rate: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    neighbours: Option<Vec<usize>>,
+    neighbours: Option<Vec<NodeId>>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     place: Option<Place>,
 }
@@ -127,7 +127,7 @@ struct PeerEntry {
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RemovedEntry {
-    index: usize,
+    index: NodeId,
     peer: PeerEntry,
 }
 
@@ -136,7 +136,7 @@ struct RemovedEntry {
 #[serde(deny_unknown_fields)]
 pub(super) struct Layout {
     /// The indices of each node's neighbours.
-    neighbours: Vec<Vec<usize>>,
+    neighbours: Vec<Vec<NodeId>>,
     /// The hashes per second of each node.
     hash_rates: Vec<u64>,
     /// The interval of the overlays' maintenance, if there are any.

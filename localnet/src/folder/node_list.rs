@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use synod_collections::SharedSort;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::error::node_list::PeerListError;
 use crate::folder::Folder;
@@ -77,8 +78,8 @@ fn find(name: &str, text: &str, names: &[&str]) -> Result<usize, PeerListError> 
 }
 
 /// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
-pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<usize>, LocalnetError> {
-    let (light, full): (Vec<usize>, Vec<usize>) =
+pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<NodeId>, LocalnetError> {
+    let (light, full): (Vec<NodeId>, Vec<NodeId>) =
         parse_peers(folder, names)?.into_iter().partition(|index| folder.nodes()[*index].light);
     for index in light {
         let name = &folder.nodes()[index].name;
@@ -93,7 +94,7 @@ pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<usize>, 
 
 /// The indices of the nodes in a list, such as `peer1,peer3` or `all`. A machine's name stands
 /// for its nodes.
-pub fn parse_peers(folder: &Folder, text: &str) -> Result<Vec<usize>, LocalnetError> {
+pub fn parse_peers(folder: &Folder, text: &str) -> Result<Vec<NodeId>, LocalnetError> {
     let positions = positions_in(&with_machines_replaced(folder, text), &folder.names());
     let positions = positions.map_err(|error| list_error(folder, error))?;
     let indices = folder.indices();
@@ -102,10 +103,10 @@ pub fn parse_peers(folder: &Folder, text: &str) -> Result<Vec<usize>, LocalnetEr
 
 /// The indices of the nodes on each side of a partition, such as `peer1,peer2|peer3|rest`. If
 /// the text is a single list, all nodes that are not in the list form the second side.
-pub fn parse_sides(folder: &Folder, text: &str) -> Result<Vec<Vec<usize>>, LocalnetError> {
+pub fn parse_sides(folder: &Folder, text: &str) -> Result<Vec<Vec<NodeId>>, LocalnetError> {
     let sides = sides_in(&with_machines_replaced(folder, text), &folder.names());
     let sides = sides.map_err(|error| list_error(folder, error))?;
-    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    let mut members: BTreeMap<usize, Vec<NodeId>> = BTreeMap::new();
     for (index, side) in folder.indices().into_iter().zip(sides) {
         members.entry(side).or_default().push(index);
     }

@@ -151,6 +151,7 @@ pub(crate) fn check_blocks_are_pushed(
 
 #[cfg(test)]
 mod tests {
+    use crate::description::NodeId;
     use std::time::Duration;
 
     use synod_ledger::Engine;
@@ -185,15 +186,18 @@ mod tests {
         let genesis = load_genesis(&network.genesis_path()).expect("a genesis");
         let Engine::Pbft(params) = &genesis.engine else { panic!("{genesis:?}") };
         assert_eq!((params.view_timeout_ms, &*params.validators[3].name), (700, "peer4"));
-        let config = Config::load(&network.config_path(0)).expect("a configuration");
-        let neighbours = [1, 4].map(|index| network.nodes()[index].addresses(Default::default()));
+        let config = Config::load(&network.config_path(NodeId(0))).expect("a configuration");
+        let neighbours =
+            [1, 4].map(NodeId).map(|index| network.nodes()[index].addresses(Default::default()));
         assert_eq!(config.bootstrap, neighbours.concat());
         assert_eq!(config.mining.map(|mining| mining.hash_rate), Some(60_000));
-        let routes =
-            scenario::emulation(&network.config_path(0)).expect("the files are whole").routes;
-        let delay =
-            |index: usize| routes.to[&network.nodes()[index].peer_id.parse().expect("an id")].delay;
-        assert_eq!([delay(1), delay(2)], [40_500, 500].map(Duration::from_micros));
+        let routes = scenario::emulation(&network.config_path(NodeId(0)))
+            .expect("the files are whole")
+            .routes;
+        let delay = |index: NodeId| {
+            routes.to[&network.nodes()[index].peer_id.parse().expect("an id")].delay
+        };
+        assert_eq!([delay(NodeId(1)), delay(NodeId(2))], [40_500, 500].map(Duration::from_micros));
         assert_eq!(routes.upload, Some(1_000_000));
     }
 }

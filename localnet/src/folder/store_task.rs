@@ -13,6 +13,7 @@ use synod_node::store::{
 };
 use synod_peer::Record;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::names::{IDENTITY_FILE, STORE};
 use crate::folder::{Folder, discard, fault_files, stores};
@@ -69,7 +70,7 @@ pub(crate) struct DataFolder {
 /// Does a task in a folder of this machine.
 pub(crate) fn do_store_task(
     folder: &Folder,
-    index: usize,
+    index: NodeId,
     task: &StoreTask,
 ) -> Result<StoreAnswer, LocalnetError> {
     let data = folder.data_path(index);
@@ -98,7 +99,7 @@ pub(crate) fn do_store_task(
     answer.map_err(|error| LocalnetError::io(&data.join(STORE), std::io::Error::other(error)))
 }
 
-fn inspect_folder(folder: &Folder, index: usize) -> DataFolder {
+fn inspect_folder(folder: &Folder, index: NodeId) -> DataFolder {
     let data = folder.data_path(index);
     let key = data.join(IDENTITY_FILE);
     DataFolder {
@@ -112,7 +113,7 @@ fn inspect_folder(folder: &Folder, index: usize) -> DataFolder {
 /// The transactions that a stopped node of this machine has acknowledged, in hexadecimal.
 pub(super) fn stored_transactions(
     folder: &Folder,
-    index: usize,
+    index: NodeId,
     owner: &StoreIdentity,
 ) -> Result<Vec<String>, StoreError> {
     let path = folder.data_path(index).join(STORE);

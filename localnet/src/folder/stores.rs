@@ -16,6 +16,7 @@ use synod_node::net::public_key_of;
 use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths, wait_unlocked};
 use synod_peer::{Record, codec};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::STORE;
@@ -95,7 +96,7 @@ pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, Loc
 /// original network, whose nodes have the same keys as those that the copy looks for.
 pub(crate) fn forget_contacts(
     folder: &Folder,
-    index: usize,
+    index: NodeId,
     copy: PathBuf,
 ) -> Result<(), LocalnetError> {
     let copy = open_store(folder, index, copy, Store::open)?;
@@ -104,7 +105,7 @@ pub(crate) fn forget_contacts(
 }
 
 /// Whether a stopped node has a store of another chain; `None` if the store cannot be read.
-pub(crate) fn has_store_of_other_chain(folder: &Folder, index: usize) -> Option<bool> {
+pub(crate) fn has_store_of_other_chain(folder: &Folder, index: NodeId) -> Option<bool> {
     let path = folder.data_path(index).join(STORE);
     match PeerStore::open(&path, &store_owner(folder, index).ok()?, Store::preview) {
         Ok(_) => Some(false),
@@ -114,19 +115,19 @@ pub(crate) fn has_store_of_other_chain(folder: &Folder, index: usize) -> Option<
 }
 
 /// The height of a stopped node's highest header, if its store can be read.
-pub(crate) fn stored_height(folder: &Folder, index: usize) -> Option<Height> {
+pub(crate) fn stored_height(folder: &Folder, index: NodeId) -> Option<Height> {
     let store = open_store(folder, index, folder.data_path(index).join(STORE), Store::preview);
     store.ok()?.blocks.into_values().max()
 }
 
 /// The stores in a snapshot's folder, each with the index of its node.
-fn stores_in(folder: &Folder, dir: &Path) -> Vec<(usize, PathBuf)> {
+fn stores_in(folder: &Folder, dir: &Path) -> Vec<(NodeId, PathBuf)> {
     let paths = folder.nodes().ever().map(|(index, node)| (index, dir.join(store_name(node))));
     paths.filter(|(_, path)| path.exists()).collect()
 }
 
 /// The key by which a store names its node.
-pub(crate) fn public_key(folder: &Folder, index: usize) -> Result<Bytes<32>, LocalnetError> {
+pub(crate) fn public_key(folder: &Folder, index: NodeId) -> Result<Bytes<32>, LocalnetError> {
     let node = &folder.nodes()[index];
     let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
     key.ok_or_else(|| LocalnetError::Check {
@@ -137,7 +138,7 @@ pub(crate) fn public_key(folder: &Folder, index: usize) -> Result<Bytes<32>, Loc
 /// Opens a store of a node.
 pub(super) fn open_store(
     folder: &Folder,
-    index: usize,
+    index: NodeId,
     path: PathBuf,
     open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
 ) -> Result<PeerStore, LocalnetError> {
@@ -145,7 +146,7 @@ pub(super) fn open_store(
         .map_err(|error| failure(&path, &error))
 }
 
-fn store_owner(folder: &Folder, index: usize) -> Result<StoreIdentity, LocalnetError> {
+fn store_owner(folder: &Folder, index: NodeId) -> Result<StoreIdentity, LocalnetError> {
     let genesis = load_genesis(&folder.genesis_path())?;
     let peer = public_key(folder, index)?;
     Ok(StoreIdentity::new(&genesis, peer))

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use synod_collections::Collect;
 use synod_load::LoadProgress;
 
+use crate::description::NodeId;
 use crate::network::Network;
 use crate::query::processes;
 
@@ -25,7 +26,7 @@ pub struct CoreWatch {
 struct Reading {
     at: Instant,
     /// By the node's index.
-    wait_seconds: BTreeMap<usize, f64>,
+    wait_seconds: BTreeMap<NodeId, f64>,
 }
 
 impl CoreWatch {
@@ -66,7 +67,7 @@ impl Reading {
     /// Leaves out nodes that have stopped, and those whose counter shows a restart.
     fn share_since(&self, first: &Self) -> Option<f64> {
         let waited =
-            |(index, seconds): (&usize, &f64)| Some(seconds - first.wait_seconds.get(index)?);
+            |(index, seconds): (&NodeId, &f64)| Some(seconds - first.wait_seconds.get(index)?);
         let waits: Vec<f64> =
             self.wait_seconds.iter().filter_map(waited).filter(|wait| *wait >= 0.0).collect();
         let node_seconds = waits.len() as f64 * (self.at - first.at).as_secs_f64();
@@ -81,12 +82,14 @@ mod tests {
     #[test]
     fn only_nodes_that_ran_throughout_count() {
         let start = Instant::now();
-        let reading = |seconds, waits: &[(usize, f64)]| Reading {
+        let reading = |seconds, waits: &[(NodeId, f64)]| Reading {
             at: start + Duration::from_secs(seconds),
             wait_seconds: waits.iter().copied().collect(),
         };
-        let first = reading(0, &[(0, 1.0), (1, 2.0), (2, 9.0), (3, 9.0)]);
-        let last = reading(10, &[(0, 2.0), (1, 6.0), (2, 0.5), (4, 7.0)]);
+        let first =
+            reading(0, &[(NodeId(0), 1.0), (NodeId(1), 2.0), (NodeId(2), 9.0), (NodeId(3), 9.0)]);
+        let last =
+            reading(10, &[(NodeId(0), 2.0), (NodeId(1), 6.0), (NodeId(2), 0.5), (NodeId(4), 7.0)]);
         assert_eq!(last.share_since(&first), Some(0.25));
         assert_eq!(reading(10, &[]).share_since(&first), None);
     }

@@ -14,6 +14,7 @@ use synod_load::{ChangeProbe, ClientCoins, Counts, LoadPlan, LoadProgress, TICK}
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::load::report::MachineLoad;
 use crate::load::targets::{Target, Targets};
@@ -27,7 +28,7 @@ pub(super) struct Site {
     pub(super) machines: Arc<Machines>,
     pub(super) machine: String,
     /// The node's index in the network.
-    pub(super) peer: usize,
+    pub(super) peer: NodeId,
 }
 
 /// What the command wants a machine to do now.
@@ -54,7 +55,7 @@ struct News {
 /// A machine that takes part, as the command sees it.
 pub(super) struct Worker {
     session: Session,
-    peers: Vec<usize>,
+    peers: Vec<NodeId>,
     clients: Range<usize>,
     report: MachineLoad,
     news: News,
@@ -81,10 +82,10 @@ pub(super) fn hand_out(
     workers: &mut Vec<Worker>,
     plan: &LoadPlan,
     all: &ClientCoins,
-    added_from: Option<usize>,
+    added_from: Option<NodeId>,
     lists_acknowledged: bool,
 ) -> Result<(), LocalnetError> {
-    let peers: Vec<usize> = workers.iter().flat_map(|worker| worker.peers.clone()).collect();
+    let peers: Vec<NodeId> = workers.iter().flat_map(|worker| worker.peers.clone()).collect();
     let bound = |peers_before: usize| (plan.clients * peers_before + peers.len() / 2) / peers.len();
     let mut peers_before = 0;
     for worker in &mut *workers {

@@ -11,6 +11,7 @@ use synod_node::api::client::Client;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::load::machines::Site;
 use crate::network::{ChangeWatch, Network};
@@ -25,7 +26,7 @@ pub struct Targets {
     /// Added nodes that are catching up.
     joining: Vec<Target>,
     /// The index from which on nodes join. `None` if the user has named the node.
-    pub(super) added_from: Option<usize>,
+    pub(super) added_from: Option<NodeId>,
     /// `None` for a node that is known only by its address.
     changes: Option<ChangeWatch>,
 }
@@ -51,7 +52,7 @@ impl Targets {
     }
 
     /// The node at `index`. If it is removed, all others take its place.
-    pub fn one(network: &Network, index: usize) -> Self {
+    pub fn one(network: &Network, index: NodeId) -> Self {
         Self::of(network, &[index], None)
     }
 
@@ -59,10 +60,10 @@ impl Targets {
     /// set and only relay transactions.
     pub fn all(network: &Network) -> Self {
         let nodes = network.nodes();
-        Self::of(network, &network.within_reach(&nodes.full()), Some(nodes.index_end()))
+        Self::of(network, &network.within_reach(&nodes.full()), Some(NodeId(nodes.index_end())))
     }
 
-    pub(super) fn of(network: &Network, indices: &[usize], added_from: Option<usize>) -> Self {
+    pub(super) fn of(network: &Network, indices: &[NodeId], added_from: Option<NodeId>) -> Self {
         let present = indices.iter().map(|index| Target::of(network, *index)).collect();
         Self { present, joining: Vec::new(), added_from, changes: Some(network.watch()) }
     }
@@ -117,7 +118,7 @@ impl Targets {
         } else if let Some(from) = &mut self.added_from {
             let added = nodes.full().into_iter().filter(|index| *index >= *from);
             self.joining.extend(added.map(|index| Target::of(&network, index)));
-            *from = nodes.index_end();
+            *from = NodeId(nodes.index_end());
         }
         Ok(true)
     }
@@ -144,7 +145,7 @@ impl Targets {
 }
 
 impl Target {
-    fn of(network: &Network, index: usize) -> Self {
+    fn of(network: &Network, index: NodeId) -> Self {
         let site = network.machine_of(index).map(|machine| Site {
             machines: Arc::new(Machines::of(network.dir())),
             machine: machine.to_owned(),

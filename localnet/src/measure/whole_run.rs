@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_machine::PeerId;
 use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::Stall;
 
 use crate::control::up::StartProgress;
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::scenario::RealScenario;
 use crate::measure::costs::{Extent, MeasuredSpan};
@@ -101,7 +101,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     }
     run.end_load();
     let status = status::status(&run.network).await;
-    let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
+    let honest = NodeId::all().zip(&status.peers).filter(|(index, _)| is_honest(run, *index));
     let running: Vec<_> = honest.map(|(_, peer)| peer).filter(|peer| peer.pid.is_some()).collect();
     let full =
         || running.iter().map(|it| it.status.as_ref()).filter(|it| it.is_none_or(|it| !it.light));
@@ -114,7 +114,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
 }
 
 fn violation(run: &RunningScenario<'_>, status: &NetworkStatus) -> Option<String> {
-    let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
+    let honest = NodeId::all().zip(&status.peers).filter(|(index, _)| is_honest(run, *index));
     let statuses = honest.filter_map(|(_, peer)| peer.status.as_ref());
     Some(match Fork::find(&Vec::from_iter(statuses))? {
         Fork::Proven(violation) => violation.error().to_string(),
@@ -122,6 +122,6 @@ fn violation(run: &RunningScenario<'_>, status: &NetworkStatus) -> Option<String
     })
 }
 
-fn is_honest(run: &RunningScenario<'_>, index: usize) -> bool {
-    !run.plan.adversaries.contains_key(&PeerId(index as u32)) && !run.runner.turned.contains(&index)
+fn is_honest(run: &RunningScenario<'_>, index: NodeId) -> bool {
+    !run.plan.adversaries.contains_key(&index.peer()) && !run.runner.turned.contains(&index)
 }

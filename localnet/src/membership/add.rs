@@ -15,7 +15,7 @@ use crate::control::reload::StaleNode;
 use crate::control::up::check_open_files;
 use crate::control::{change, faults, journal, machines, restart};
 use crate::description::settings::{NODES_MAX, Transport};
-use crate::description::{DATA, Description, LOOPBACK, miner_wallet};
+use crate::description::{DATA, Description, LOOPBACK, NodeId, miner_wallet};
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::configs::{self, save_config};
@@ -52,9 +52,9 @@ impl Default for NewNodes {
 #[derive(Debug)]
 pub struct Addition {
     /// The new nodes.
-    pub indices: Vec<usize>,
+    pub indices: Vec<NodeId>,
     /// The earlier nodes on their side, if faults cut them off from others.
-    pub side: Option<Vec<usize>>,
+    pub side: Option<Vec<NodeId>>,
     /// The running nodes that have not heard of the change.
     pub stale: Vec<StaleNode>,
     /// `None` if the network does not run.
@@ -72,7 +72,7 @@ impl Addition {
 #[derive(Clone, Copy, Debug)]
 struct Goal {
     /// The node with the best chain of their side.
-    node: usize,
+    node: NodeId,
     /// Its height when they were added.
     height: Height,
 }
@@ -123,7 +123,7 @@ pub async fn add_nodes(
 pub(crate) fn describe_added(
     network: &Network,
     request: &NewNodes,
-) -> Result<(Description, Vec<usize>), LocalnetError> {
+) -> Result<(Description, Vec<NodeId>), LocalnetError> {
     check_addition(network, request)?;
     let mut new = network.description().clone();
     let mut indices = Vec::new();
@@ -149,8 +149,8 @@ pub(crate) fn stage_nodes(
     network: &Network,
     lock: &ChangeLock,
     new: &mut Description,
-    indices: &[usize],
-    contacts: &[usize],
+    indices: &[NodeId],
+    contacts: &[NodeId],
 ) -> Result<(), LocalnetError> {
     let staging = lock.staging()?;
     copy_passphrase(network.dir(), &staging)?;
@@ -198,7 +198,7 @@ fn check_addition(network: &Network, request: &NewNodes) -> Result<(), LocalnetE
 }
 
 /// The port of a new node's API, if the network was created with `--api-port`.
-fn fixed_api_port(new: &Description, index: usize) -> Result<Option<u16>, LocalnetError> {
+fn fixed_api_port(new: &Description, index: NodeId) -> Result<Option<u16>, LocalnetError> {
     let Some(port) = new.deployment.api_port(index) else { return Ok(None) };
     let in_use = |cause: String| {
         let reason = format!("{cause}; `--api-port` gives it to {}", new.nodes[index].name);

@@ -20,6 +20,7 @@ use self::awake::Awake;
 pub use self::checks::IdleStake;
 use crate::control::reload::StaleNode;
 use crate::control::{change, faults};
+use crate::description::NodeId;
 use crate::error::{LocalnetError, Refusal};
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::{configs, node_list};
@@ -79,7 +80,7 @@ pub struct RemovedNode {
 /// Nodes that are ready to leave. If this is dropped, they stay in the network as they were.
 pub struct Handover<'a> {
     // The fields are dropped in this order.
-    drains: BTreeMap<usize, Drain>,
+    drains: BTreeMap<NodeId, Drain>,
     awake: Awake<'a>,
     lock: ChangeLock,
     plan: Plan,
@@ -88,8 +89,8 @@ pub struct Handover<'a> {
 
 /// A request with its names resolved.
 struct Plan {
-    leaving: Vec<usize>,
-    staying: Vec<usize>,
+    leaving: Vec<NodeId>,
+    staying: Vec<NodeId>,
     force: bool,
     limit: Duration,
 }
@@ -221,7 +222,7 @@ impl Handover<'_> {
 
 impl Plan {
     /// The leaving nodes that are validators.
-    fn validators(&self, network: &Network) -> Vec<usize> {
+    fn validators(&self, network: &Network) -> Vec<NodeId> {
         self.leaving.iter().copied().filter(|index| network.validators().contains(*index)).collect()
     }
 

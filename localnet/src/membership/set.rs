@@ -9,7 +9,7 @@ use synod_node::config::stake_key::HEIGHT_FILE;
 use crate::control::miner::{self, Miner, remove_other_keys};
 use crate::control::reload::StaleNode;
 use crate::control::{change, machines, restart};
-use crate::description::{Description, Node};
+use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::{self, read_config, save_config};
 use crate::folder::files;
@@ -31,9 +31,9 @@ pub struct NodeChange {
 #[derive(Debug)]
 pub struct ChangedNodes {
     /// The nodes that were changed.
-    pub indices: Vec<usize>,
+    pub indices: Vec<NodeId>,
     /// Those that were restarted, to mint with another key.
-    pub restarted: Vec<usize>,
+    pub restarted: Vec<NodeId>,
     /// The running nodes that have not heard of the change.
     pub stale: Vec<StaleNode>,
 }
@@ -107,7 +107,7 @@ fn stage_mining(
     network: &Network,
     staging: &Path,
     new: &Description,
-    index: usize,
+    index: NodeId,
     change: &NodeChange,
 ) -> Result<(), LocalnetError> {
     let mut config = read_config(&network.config_path(index))?;
@@ -126,7 +126,7 @@ impl NodeChange {
     pub(super) fn check(
         &self,
         network: &Network,
-        node: Option<usize>,
+        node: Option<NodeId>,
     ) -> Result<(), LocalnetError> {
         let consensus = network.description().chain.consensus;
         if self.hash_rate.is_some() && consensus.makers() != Makers::Miners {

@@ -5,6 +5,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::manifest::Version;
@@ -24,7 +25,7 @@ pub struct ChangeWatch {
 
 /// Whether a node is down, and no change can be the reason. An added node is listed before it
 /// runs, and a removed one stops while it is still listed.
-pub fn is_down(network: &Network, index: usize) -> bool {
+pub fn is_down(network: &Network, index: NodeId) -> bool {
     let is_stopped =
         || matches!(network.state(index), PeerState::Starting { .. } | PeerState::Stopped);
     // A change may begin or end between any two of these looks.

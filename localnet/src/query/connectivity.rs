@@ -8,6 +8,7 @@ use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::fault_files;
 use crate::network::Network;
@@ -30,14 +31,14 @@ pub struct Connectivity {
 /// partition, this holds for each side. After a safety violation, the tips may differ.
 pub async fn wait_connected(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
     mut on_change: impl FnMut(Connectivity),
 ) -> Result<(), LocalnetError> {
     let poll = Poll::within(limit).every(POLL).for_nodes(indices.len());
     let cuts = self::cuts(network, indices).await;
     let sides = partition::sides(network.nodes(), &cuts);
-    let needed = |index: usize| match network.nodes()[index].neighbours {
+    let needed = |index: NodeId| match network.nodes()[index].neighbours {
         Some(_) => usize::MAX,
         None => CONNECTIONS_MIN,
     };
@@ -68,7 +69,7 @@ pub async fn wait_connected(
             peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
         };
         let connected = peers.iter().filter(is_connected).count();
-        let members = |side: &Vec<usize>| -> Vec<&Connections> {
+        let members = |side: &Vec<NodeId>| -> Vec<&Connections> {
             peers.iter().filter(|peer| side.contains(&peer.index)).collect()
         };
         let agree = sides.iter().map(members).all(|side| {
@@ -107,7 +108,11 @@ pub async fn wait_connected(
 /// Waits until restarted nodes are connected to the running nodes that no partition separates
 /// from them. Returns those that are not in time. Nodes with other faults are left out, because
 /// a delay or a loss may keep them from connecting for any time.
-pub async fn wait_reconnected(network: &Network, indices: &[usize], limit: Duration) -> Vec<usize> {
+pub async fn wait_reconnected(
+    network: &Network,
+    indices: &[NodeId],
+    limit: Duration,
+) -> Vec<NodeId> {
     let poll = Poll::within(limit.min(RECONNECT_TIME_MAX)).every(POLL);
     loop {
         let mut cuts = self::cuts(network, &network.ready(&network.indices())).await;
@@ -129,8 +134,8 @@ pub async fn wait_reconnected(network: &Network, indices: &[usize], limit: Durat
 /// Waits until a node of a scenario is connected to its neighbours among `others`.
 pub(crate) async fn wait_linked(
     network: &Network,
-    index: usize,
-    others: &[usize],
+    index: NodeId,
+    others: &[NodeId],
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     let poll = Poll::within(limit);
@@ -146,12 +151,12 @@ pub(crate) async fn wait_linked(
 }
 
 /// Whether two nodes may have a link. Only a scenario says otherwise.
-fn are_neighbours(network: &Network, one: usize, other: usize) -> bool {
+fn are_neighbours(network: &Network, one: NodeId, other: NodeId) -> bool {
     network.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
 }
 
 /// The faults of the nodes at `indices`. Links that a scenario lacks count as cut.
-async fn cuts(network: &Network, indices: &[usize]) -> BTreeMap<usize, Faults> {
+async fn cuts(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Faults> {
     let cuts = indices.iter().map(async |&index| {
         let mut faults = network.client(index).faults().await.unwrap_or_default();
         let strangers = indices.iter().filter(|other| !are_neighbours(network, index, **other));
@@ -161,7 +166,7 @@ async fn cuts(network: &Network, indices: &[usize]) -> BTreeMap<usize, Faults> {
     join_all(cuts).await.collect_map()
 }
 
-async fn connections(network: &Network, index: usize) -> Connections {
+async fn connections(network: &Network, index: NodeId) -> Connections {
     let client = network.client(index);
     let (status, others) = futures::join!(client.status(), client.peers());
     let status = status.ok();
@@ -182,7 +187,7 @@ async fn connections(network: &Network, index: usize) -> Connections {
 
 /// A node's tip and its connections to other nodes.
 struct Connections {
-    index: usize,
+    index: NodeId,
     peer_id: String,
     others: Vec<ConnectedPeer>,
     /// `None` while the node does not answer or is changing its tip.
@@ -248,7 +253,7 @@ mod tests {
             dropped_frames: 0,
         };
         Connections {
-            index: 0,
+            index: NodeId(0),
             peer_id: peer.to_owned(),
             others: others.iter().map(other).collect(),
             tip: None,

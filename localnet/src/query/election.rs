@@ -11,6 +11,7 @@ use synod_consensus::Chain;
 use synod_consensus::engine::Role;
 use synod_node::api::types::{EngineInfo, Faults};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::poll::Poll;
@@ -34,7 +35,7 @@ pub async fn wait_for_leader(network: &Network, limit: Duration) -> Result<(), L
     Ok(())
 }
 
-async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> bool {
+async fn is_electing(network: &Network, chain: &Chain, validators: &[NodeId]) -> bool {
     let answers =
         join_all(network.ready(validators).into_iter().map(|it| voter(network, it))).await;
     let mut cuts = BTreeMap::new();
@@ -43,7 +44,7 @@ async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> 
         cuts.insert(index, faults);
         engines.insert(index, engine);
     }
-    let is_quorum = |indices: &[usize]| {
+    let is_quorum = |indices: &[NodeId]| {
         let ids = indices.iter().filter_map(|index| network.validators().id_of(*index));
         chain.stakes().sum(ids) >= chain.quorum_stake()
     };
@@ -51,7 +52,7 @@ async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> 
         engine.round.is_some() && engine.leader.is_none() && engine.role != Role::Follower.name()
     };
     // The others still name a leader that was restarted, until their timeouts end.
-    let has_leader = |index: &usize| {
+    let has_leader = |index: &NodeId| {
         let engine = &engines[index];
         let leader = engine.leader.as_ref().and_then(|name| engines.get(&network.find(name).ok()?));
         !lacks_leader(engine) && !leader.is_some_and(lacks_leader)
@@ -62,7 +63,7 @@ async fn is_electing(network: &Network, chain: &Chain, validators: &[usize]) -> 
 }
 
 /// The validator at `index`, if an election can count on its vote.
-async fn voter(network: &Network, index: usize) -> Option<Voter> {
+async fn voter(network: &Network, index: NodeId) -> Option<Voter> {
     let client = network.client(index);
     let (status, faults) = futures::try_join!(client.status(), client.faults()).ok()?;
     let engine = status.engine?;
@@ -76,7 +77,7 @@ async fn voter(network: &Network, index: usize) -> Option<Voter> {
 }
 
 struct Voter {
-    index: usize,
+    index: NodeId,
     engine: EngineInfo,
     faults: Faults,
 }

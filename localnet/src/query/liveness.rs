@@ -16,7 +16,7 @@ use synod_ledger::{Amount, Height};
 use synod_node::api::types::{AddressQuery, Status, WaitingFor};
 use synod_node::config::Config;
 
-use crate::description::{Description, peer_name};
+use crate::description::{Description, NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
@@ -30,9 +30,9 @@ pub(crate) struct Outlook<'a> {
     pub(crate) chain: &'a Chain,
     pub(crate) description: &'a Description,
     /// The nodes that make blocks while they run.
-    pub(crate) makers: &'a [usize],
+    pub(crate) makers: &'a [NodeId],
     /// The full nodes that run, grouped by who can reach whom.
-    pub(crate) sides: &'a [Vec<usize>],
+    pub(crate) sides: &'a [Vec<NodeId>],
     pub(crate) next_block: NextBlock,
 }
 
@@ -84,19 +84,19 @@ impl Outlook<'_> {
         })
     }
 
-    fn are_enough(&self, nodes: &[usize]) -> bool {
+    fn are_enough(&self, nodes: &[NodeId]) -> bool {
         if self.chain.about().makers() != Makers::Validators {
             return nodes.iter().any(|index| self.makers.contains(index));
         }
         quorum::can_decide(self.chain, &self.voters_among(nodes), self.next_block)
     }
 
-    fn have_leaders(&self, nodes: &[usize]) -> bool {
+    fn have_leaders(&self, nodes: &[NodeId]) -> bool {
         let voters = self.voters_among(nodes);
         self.chain.has_enough_leaders(&|validator| voters.contains(&validator))
     }
 
-    fn voters_among(&self, nodes: &[usize]) -> Vec<ValidatorId> {
+    fn voters_among(&self, nodes: &[NodeId]) -> Vec<ValidatorId> {
         let makers = nodes.iter().filter(|index| self.makers.contains(index));
         makers.filter_map(|index| self.description.validators.id_of(*index)).collect()
     }
@@ -154,7 +154,7 @@ impl fmt::Display for Stall {
 
 /// The full nodes that mine. It goes by their own files, which may have been edited. With blocks on
 /// demand, each of them can make a block.
-pub(crate) fn miners(description: &Description, configs: &BTreeMap<usize, Config>) -> Vec<usize> {
+pub(crate) fn miners(description: &Description, configs: &BTreeMap<NodeId, Config>) -> Vec<NodeId> {
     let mut miners = description.nodes.full();
     if !description.is_play() {
         miners.retain(|index| match configs.get(index) {
@@ -168,9 +168,9 @@ pub(crate) fn miners(description: &Description, configs: &BTreeMap<usize, Config
 /// The full nodes among `running`, grouped by who can reach whom.
 pub(crate) fn sides(
     description: &Description,
-    states: &BTreeMap<usize, NodeState>,
-    running: &[usize],
-) -> Vec<Vec<usize>> {
+    states: &BTreeMap<NodeId, NodeState>,
+    running: &[NodeId],
+) -> Vec<Vec<NodeId>> {
     let full = running.iter().filter(|index| !description.nodes[**index].light);
     let faults = full.map(|index| (*index, states[index].faults().clone()));
     partition::sides(&description.nodes, &faults.collect_map())
@@ -185,7 +185,7 @@ pub async fn stall(network: &Network) -> Result<Option<Stall>, LocalnetError> {
 /// Like [`stall`], once the `leaving` nodes are gone.
 pub(crate) async fn stall_without(
     network: &Network,
-    leaving: &[usize],
+    leaving: &[NodeId],
 ) -> Result<Option<Stall>, LocalnetError> {
     let description = network.description();
     let chain = network.chain()?;
@@ -211,7 +211,7 @@ pub(crate) async fn stall_without(
 }
 
 /// The nodes that have a hash rate.
-pub(crate) fn mining_nodes(network: &Network) -> Vec<usize> {
+pub(crate) fn mining_nodes(network: &Network) -> Vec<NodeId> {
     let config = |index| Some((index, Config::load(&network.config_path(index)).ok()?));
     miners(network.description(), &network.indices().into_iter().filter_map(config).collect_map())
 }
@@ -220,8 +220,8 @@ pub(crate) fn mining_nodes(network: &Network) -> Vec<usize> {
 async fn makers(
     network: &Network,
     chain: &Chain,
-    statuses: &BTreeMap<usize, Status>,
-) -> Result<Vec<usize>, LocalnetError> {
+    statuses: &BTreeMap<NodeId, Status>,
+) -> Result<Vec<NodeId>, LocalnetError> {
     let description = network.description();
     let mut makers = description.makers();
     match chain.about().makers() {
@@ -240,8 +240,8 @@ async fn makers(
 /// which somebody has to make.
 async fn minters(
     network: &Network,
-    statuses: &BTreeMap<usize, Status>,
-) -> Result<Vec<usize>, LocalnetError> {
+    statuses: &BTreeMap<NodeId, Status>,
+) -> Result<Vec<NodeId>, LocalnetError> {
     let witness = witness::witness(network).await?;
     let mut minters = Vec::new();
     for index in network.nodes().full() {
@@ -261,14 +261,14 @@ async fn minters(
 }
 
 /// The statuses of those of the nodes that answer.
-async fn statuses(network: &Network, indices: &[usize]) -> BTreeMap<usize, Status> {
+async fn statuses(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Status> {
     let ask =
-        async |index: &usize| Some((*index, reach::reach(network, *index).await.ok()?.status));
+        async |index: &NodeId| Some((*index, reach::reach(network, *index).await.ok()?.status));
     join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
 }
 
 /// The time until the first of the nodes can make a block, if all wait long for their clocks.
-fn wait_for_clocks(statuses: &BTreeMap<usize, Status>) -> Option<Duration> {
+fn wait_for_clocks(statuses: &BTreeMap<NodeId, Status>) -> Option<Duration> {
     let until = |status: &Status| {
         status.waiting.as_ref().filter(|info| info.reason == WaitingFor::Clock)?.until_unix_ms
     };
@@ -282,7 +282,7 @@ const CLOCK_WAIT_MIN: Duration = Duration::from_secs(10);
 
 /// The commands after which all validators are among the `usable` nodes, or are new. They make
 /// one switch, because a step on the way could lack a quorum or have too few validators.
-pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[usize]) -> String {
+pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[NodeId]) -> String {
     let nodes = network.nodes();
     let min = network.description().chain.consensus.validators_min();
     let (mut next, leaving): (Vec<_>, Vec<_>) =
@@ -290,11 +290,14 @@ pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[usize]) -> Str
     if next.len() >= min {
         return format!("`synod validator remove {}`", nodes.list(&leaving));
     }
-    let is_spare = |index: &usize| usable.contains(index) && !network.validators().contains(*index);
+    let is_spare =
+        |index: &NodeId| usable.contains(index) && !network.validators().contains(*index);
     next.extend(nodes.full().into_iter().filter(is_spare).take(min - next.len()));
     let missing = min - next.len();
     let present = next.iter().map(|index| nodes[*index].name.clone());
-    let names = Vec::from_iter(present.chain((nodes.index_end()..).take(missing).map(peer_name)));
+    let names = Vec::from_iter(
+        present.chain(NodeId::all().skip(nodes.index_end()).take(missing).map(peer_name)),
+    );
     let switch = format!("`synod switch --validators {}`", names.join(","));
     match add_command(missing) {
         None => switch,

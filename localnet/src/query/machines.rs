@@ -4,13 +4,14 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::process::machines::{self, ClockOffset, Roster, in_parallel};
 use crate::query::processes;
 
 /// How far the clock of a node's machine was ahead when it was started, in milliseconds.
-pub fn clock_ahead_ms(network: &Network, index: usize) -> f64 {
+pub fn clock_ahead_ms(network: &Network, index: NodeId) -> f64 {
     let ahead_ms = |machine| {
         let roster = Roster::load(network.dir()).ok()??;
         roster.clocks.get(machine).map(|clock| clock.ahead_ms)

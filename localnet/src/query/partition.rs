@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_collections::{Collect, SharedSort};
 use synod_node::api::types::Faults;
 
-use crate::description::Nodes;
+use crate::description::{NodeId, Nodes};
 
 /// The faults that separate two nodes. It is enough if one of them has such a fault.
 #[derive(Clone, Copy)]
@@ -41,16 +41,16 @@ impl Separator {
 /// The nodes in `faults` whose link to the node at `index` is not cut.
 pub(crate) fn linked<'a>(
     nodes: &'a Nodes,
-    faults: &'a BTreeMap<usize, Faults>,
-    index: usize,
-) -> impl Iterator<Item = usize> + 'a {
+    faults: &'a BTreeMap<NodeId, Faults>,
+    index: NodeId,
+) -> impl Iterator<Item = NodeId> + 'a {
     let others = faults.keys().copied();
     others.filter(move |&other| other != index && are_linked(nodes, faults, index, other))
 }
 
 /// Groups the nodes in `faults` by who can connect to whom, directly or over others of them. The
 /// sides and their nodes are in the network's order.
-pub(crate) fn sides(nodes: &Nodes, faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+pub(crate) fn sides(nodes: &Nodes, faults: &BTreeMap<NodeId, Faults>) -> Vec<Vec<NodeId>> {
     groups(faults.keys().copied(), |one, other| are_linked(nodes, faults, one, other))
 }
 
@@ -77,8 +77,13 @@ pub(crate) fn groups<T: Copy + Ord>(
     groups
 }
 
-fn are_linked(nodes: &Nodes, faults: &BTreeMap<usize, Faults>, one: usize, other: usize) -> bool {
-    let end = |index: usize| End { peer_id: &nodes[index].peer_id, faults: &faults[&index] };
+fn are_linked(
+    nodes: &Nodes,
+    faults: &BTreeMap<NodeId, Faults>,
+    one: NodeId,
+    other: NodeId,
+) -> bool {
+    let end = |index: NodeId| End { peer_id: &nodes[index].peer_id, faults: &faults[&index] };
     !Separator::Cut.separates(end(one), end(other))
 }
 
@@ -95,16 +100,25 @@ mod tests {
         let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
             .expect("the directory is new");
         let peers = network.nodes();
-        let sides_with = |cuts: &[(usize, &[usize])]| {
+        let sides_with = |cuts: &[(NodeId, &[NodeId])]| {
             let faults = cuts.iter().map(|(index, cut)| {
                 let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();
                 (*index, Faults { cut, ..Faults::default() })
             });
             sides(peers, &faults.collect())
         };
-        assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
-        assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
-        let one_sided = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
-        assert_eq!(one_sided, [vec![0], vec![1, 2]], "one end is enough");
+        assert_eq!(
+            sides_with(&[(NodeId(0), &[NodeId(1)]), (NodeId(1), &[NodeId(0)]), (NodeId(2), &[])]),
+            [[NodeId(0), NodeId(1), NodeId(2)]],
+            "over the third"
+        );
+        assert_eq!(
+            sides_with(&[(NodeId(0), &[NodeId(1)]), (NodeId(1), &[NodeId(0)])]),
+            [[NodeId(0)], [NodeId(1)]],
+            "the third does not run"
+        );
+        let one_sided =
+            sides_with(&[(NodeId(0), &[]), (NodeId(1), &[NodeId(0)]), (NodeId(2), &[NodeId(0)])]);
+        assert_eq!(one_sided, [vec![NodeId(0)], vec![NodeId(1), NodeId(2)]], "one end is enough");
     }
 }

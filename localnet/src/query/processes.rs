@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use synod_collections::Collect;
 use synod_node::damage_report;
 
+use crate::description::NodeId;
 use crate::error::{DamagedPeer, LocalnetError};
 use crate::folder::names::STORE;
 use crate::folder::{create, lock};
@@ -19,7 +20,7 @@ use crate::process::{LOG_TAIL_LINES, PeerState};
 /// The last lines of a node's log, with one that is not complete yet.
 pub fn log_lines(
     network: &Network,
-    peer: usize,
+    peer: NodeId,
     lines_max: usize,
 ) -> Result<Vec<String>, LocalnetError> {
     machines::unpack_returned(network, peer)?;
@@ -34,7 +35,7 @@ pub fn log_lines(
 /// Follows a node's log from its last lines on.
 pub fn follow_log(
     network: &Network,
-    peer: usize,
+    peer: NodeId,
     lines_max: usize,
 ) -> Result<FollowedLog, LocalnetError> {
     machines::unpack_returned(network, peer)?;
@@ -51,7 +52,7 @@ pub fn follow_log(
 
 /// The lines of a node's log that an error shows. If this process or a supervisor has started
 /// the node, earlier lines are left out.
-pub fn log_tail(network: &Network, index: usize) -> Vec<String> {
+pub fn log_tail(network: &Network, index: NodeId) -> Vec<String> {
     if let Some(machine) = machines::holder_of(network, index) {
         return network.machines().ask(machine, &Request::LogTail(index)).unwrap_or_default();
     }
@@ -60,7 +61,7 @@ pub fn log_tail(network: &Network, index: usize) -> Vec<String> {
 }
 
 /// The error for a node that has stopped by itself, or with its machine.
-pub(crate) fn stopped_error(network: &Network, index: usize) -> LocalnetError {
+pub(crate) fn stopped_error(network: &Network, index: NodeId) -> LocalnetError {
     if let Err(error) = network.check_machine(index) {
         return error;
     }
@@ -76,7 +77,7 @@ pub(crate) fn stopped_error(network: &Network, index: usize) -> LocalnetError {
 }
 
 /// What a node has said about its damaged store.
-pub(crate) fn damage_report(network: &Network, index: usize) -> Option<String> {
+pub(crate) fn damage_report(network: &Network, index: NodeId) -> Option<String> {
     match machines::holder_of(network, index) {
         Some(machine) => network.machines().ask(machine, &Request::Damage(index)).ok()?,
         None => damage_report::read(&network.data_path(index)),
@@ -84,7 +85,7 @@ pub(crate) fn damage_report(network: &Network, index: usize) -> Option<String> {
 }
 
 /// The size of a node's store.
-pub fn store_bytes(network: &Network, index: usize) -> Option<u64> {
+pub fn store_bytes(network: &Network, index: NodeId) -> Option<u64> {
     match machines::holder_of(network, index) {
         Some(machine) => network.machines().ask(machine, &Request::StoreBytes(index)).ok()?,
         None => fs::metadata(network.data_path(index).join(STORE)).ok().map(|file| file.len()),
@@ -97,7 +98,7 @@ pub fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
 }
 
 /// The resource usage of those of these nodes that run, by their indices.
-pub(crate) fn usage_of(network: &Network, indices: &[usize]) -> BTreeMap<usize, ResourceUsage> {
+pub(crate) fn usage_of(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, ResourceUsage> {
     let usage = |index| Some((index, ResourceUsage::of(network.state(index).pid()?)?));
     let others = network.ask_each::<BTreeMap<_, _>>(&network.within_reach(indices), Request::Usage);
     let others = others.unwrap_or_default().into_iter().flatten();

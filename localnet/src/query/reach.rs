@@ -8,6 +8,7 @@ use synod_ledger::BlockId;
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, EraInfo, Status};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::{ChangeWatch, Network};
 use crate::query::witness::Choice;
@@ -80,7 +81,7 @@ impl ReachablePeer {
 }
 
 /// Reaches the node at `index`.
-pub async fn reach(network: &Network, index: usize) -> Result<ReachablePeer, LocalnetError> {
+pub async fn reach(network: &Network, index: NodeId) -> Result<ReachablePeer, LocalnetError> {
     network.check_machine(index)?;
     network.check_not_paused(index)?;
     let name = network.nodes()[index].name.clone();

@@ -8,6 +8,7 @@ use synod_collections::Collect;
 use synod_consensus::engine::ValidatorId;
 use synod_node::api::types::{Faults, Shape, Status};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::snapshots;
 use crate::network::Network;
@@ -45,7 +46,7 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
 /// All sides, that of the first node first. It is an error if no node answers.
 pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, LocalnetError> {
     let answers = network.indices().into_iter().zip(reach::reach_all(network).await?).collect_map();
-    let reached: Vec<(usize, &ReachablePeer)> = answers
+    let reached: Vec<(NodeId, &ReachablePeer)> = answers
         .iter()
         .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
         .collect();
@@ -53,8 +54,8 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
         let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
         Ok::<_, LocalnetError>((*index, faults))
     }));
-    let faults: BTreeMap<usize, Faults> = faults.await?.collect_map();
-    let side = |members: Vec<usize>| {
+    let faults: BTreeMap<NodeId, Faults> = faults.await?.collect_map();
+    let side = |members: Vec<NodeId>| {
         let peers: Vec<ReachablePeer> =
             members.iter().filter_map(|index| answers[index].clone().ok()).collect();
         let slow = members.iter().filter(|index| is_slow(&faults[*index]));

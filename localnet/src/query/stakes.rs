@@ -7,7 +7,7 @@ use synod_node::api::types::AddressQuery;
 use synod_node::config::load_genesis;
 use synod_scenario::config::takes_stakes;
 
-use crate::description::STAKES;
+use crate::description::{NodeId, STAKES};
 use crate::network::Network;
 use crate::query::status::{self, NetworkStatus, PeerStatus};
 
@@ -44,7 +44,7 @@ pub async fn status_with_stakes(network: &Network) -> NetworkStatus {
 fn voting_weights(network: &Network) -> Option<Vec<Option<NodeStake>>> {
     let list = params_of(&load_genesis(&network.genesis_path()).ok()?).remove(STAKES)?;
     let total: f64 = list.as_array()?.iter().filter_map(|stake| stake.as_f64()).sum();
-    let weight = |index: usize| {
+    let weight = |index: NodeId| {
         let id = network.validators().id_of(index)?;
         Some(NodeStake::new(list[usize::from(id.0)].as_u64()?, total))
     };

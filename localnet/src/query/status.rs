@@ -8,6 +8,7 @@ use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status, ViolationInfo};
 
+use crate::description::NodeId;
 use crate::description::settings::Consensus;
 use crate::error::LocalnetError;
 use crate::network::Network;
@@ -153,7 +154,7 @@ fn without_stopped(network: &Network, peers: &[PeerStatus]) -> Option<String> {
 }
 
 /// The faults of the first of these nodes.
-async fn first_faults(network: &Network, asked: &[usize]) -> Vec<Faults> {
+async fn first_faults(network: &Network, asked: &[NodeId]) -> Vec<Faults> {
     let faults =
         asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).faults().await);
     join_all(faults).await.into_iter().flatten().collect()
@@ -173,7 +174,7 @@ fn does_more_than_cut(network: &Network, faults: Faults) -> bool {
 }
 
 /// The nodes that have joined on their own, as the first of these peers see them.
-pub async fn joined(network: &Network, asked: &[usize]) -> Vec<JoinedNode> {
+pub async fn joined(network: &Network, asked: &[NodeId]) -> Vec<JoinedNode> {
     let lists =
         asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).peers().await);
     let own: BTreeSet<&str> =
@@ -191,7 +192,7 @@ pub async fn joined(network: &Network, asked: &[usize]) -> Vec<JoinedNode> {
     joined.into_values().collect()
 }
 
-async fn peer_status(network: &Network, index: usize, machines: &[MachineStatus]) -> PeerStatus {
+async fn peer_status(network: &Network, index: NodeId, machines: &[MachineStatus]) -> PeerStatus {
     let entry = &network.nodes()[index];
     let state = network.state(index);
     let (status, error) = match &state {

@@ -7,6 +7,7 @@ use synod_node::api::types::Faults;
 use synod_node::config::SABOTEUR;
 use synod_parallel::ParallelMap;
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::fault_files;
 use crate::folder::store_task::{DataFolder, StoreAnswer, StoreTask, do_store_task};
@@ -48,7 +49,7 @@ impl NodeState {
 /// Does a task wherever the node's folder is.
 pub(crate) fn on_store(
     network: &Network,
-    index: usize,
+    index: NodeId,
     task: &StoreTask,
 ) -> Result<StoreAnswer, LocalnetError> {
     machines::unpack_returned(network, index)?;
@@ -61,7 +62,7 @@ pub(crate) fn on_store(
 /// Does a task for several nodes at the same time. The answers are in their order.
 pub(crate) fn on_stores(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     task: &StoreTask,
 ) -> Vec<Result<StoreAnswer, LocalnetError>> {
     let mut answers = Vec::new();
@@ -77,7 +78,7 @@ pub(crate) fn on_stores(
 }
 
 /// The state of each node. A folder that is out of reach is reported when its store is read.
-pub(crate) fn node_states(network: &Network) -> BTreeMap<usize, NodeState> {
+pub(crate) fn node_states(network: &Network) -> BTreeMap<NodeId, NodeState> {
     let indices = network.indices();
     let mut states = BTreeMap::new();
     for (&index, answer) in indices.iter().zip(on_stores(network, &indices, &StoreTask::Inspect)) {

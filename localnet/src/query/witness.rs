@@ -23,6 +23,7 @@ use synod_node::api::client::Client;
 use synod_node::api::types::Faults;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::poll::Poll;
@@ -78,7 +79,7 @@ async fn candidates(network: &Network) -> Result<Vec<Candidate>, LocalnetError> 
     Ok(candidates)
 }
 
-pub(crate) fn candidate(network: &Network, index: usize) -> Candidate {
+pub(crate) fn candidate(network: &Network, index: NodeId) -> Candidate {
     let description = network.description();
     let node = &network.nodes()[index];
     let stake = |id: usize| description.chain.params.get("stakes")?.get(id)?.as_u64();

@@ -131,6 +131,7 @@ fn set_difficulty(genesis: &mut Genesis, hash_rate: u64) {
 
 #[cfg(test)]
 mod tests {
+    use crate::description::NodeId;
     use synod_consensus::engine;
 
     use super::*;
@@ -167,8 +168,8 @@ mod tests {
         for consensus in [Consensus::Pos, Consensus::Pow] {
             let (_base, network) = create(consensus, 3);
             let mut changed = network.description().clone();
-            changed.nodes.remove(0);
-            changed.nodes.remove(1);
+            changed.nodes.remove(NodeId(0));
+            changed.nodes.remove(NodeId(1));
             changed.nodes.add();
             let old = intact_genesis(&network).expect("a new network");
             let new = successor(&old, &changed).expect("a valid genesis");

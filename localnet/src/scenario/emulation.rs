@@ -5,12 +5,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_machine::{PeerId, Rng};
+use synod_machine::Rng;
 use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
-use crate::description::{Description, Nodes};
+use crate::description::{Description, NodeId, Nodes};
 use crate::error::LocalnetError;
 use crate::folder::names::CONFIG;
 use crate::folder::scenario::gossip_of;
@@ -35,7 +35,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     if description.has_scenario {
         let (scenario, plan) = crate::scenario::stored_plan(dir)?;
         let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);
-        emulation.gossip = has_own_gossip.then(|| plan.gossip_of(PeerId(index as u32)));
+        emulation.gossip = has_own_gossip.then(|| plan.gossip_of(index.peer()));
         emulation.relay = plan.chain.relay();
         emulation.limits = Some(plan.limits.clone());
         // A draw for more nodes would move the scenario's own, so added ones join those in turn.
@@ -57,19 +57,19 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
 /// The routes from one node to all others, as the simulator has them for this seed.
 fn routes(
     nodes: &Nodes,
-    own: usize,
+    own: NodeId,
     regions: &[u8],
     (links, model): (&Links, &LinkModel),
     seed: u64,
 ) -> Routes {
     let bandwidths = model.bandwidths(regions);
-    let end = |index: usize| LinkEnd { peer: index as u32, region: regions[index] };
-    let route = |other: usize| {
+    let end = |index: NodeId| LinkEnd { peer: index.peer().0, region: regions[index.0] };
+    let route = |other: NodeId| {
         let delay = Duration::from_nanos(model.base_latency(end(own), end(other)));
-        let (_, download) = bandwidths[other];
+        let (_, download) = bandwidths[other.0];
         Some((nodes[other].peer_id.parse().ok()?, Route { delay, bandwidth: download }))
     };
-    let mut rng = Rng::new(seed, own as u64, "jitter");
+    let mut rng = Rng::new(seed, own.0 as u64, "jitter");
     let draws = (0..JITTER_DRAWS).map(|_| Duration::from_nanos(model.jitter(rng.next_u64())));
     let mut jitter: Vec<Duration> = draws.collect();
     if jitter.iter().all(Duration::is_zero) {
@@ -78,7 +78,7 @@ fn routes(
     Routes {
         to: nodes.indices().into_iter().filter(|other| *other != own).filter_map(route).collect(),
         jitter,
-        upload: bandwidths[own].0,
+        upload: bandwidths[own.0].0,
         loss: links.loss,
         duplicate: links.duplicate,
         reorder: links.reorder,

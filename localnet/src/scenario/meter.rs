@@ -8,6 +8,7 @@ use synod_consensus::Chain;
 use synod_machine::Time;
 use synod_scenario::measure::EraMeter;
 
+use crate::description::NodeId;
 use crate::network::Network;
 use crate::process::PeerState;
 use crate::query::processes;
@@ -20,9 +21,9 @@ pub(crate) struct Meter {
     /// The counters of the overlays, if the run has searches.
     pub(crate) searches: Option<SearchMeter>,
     /// By the node's index and the process id, which other machines may use as well.
-    by_process: BTreeMap<(usize, u32), Counters>,
+    by_process: BTreeMap<(NodeId, u32), Counters>,
     /// The highest memory peak of each node, in bytes.
-    memory_peaks: BTreeMap<usize, u64>,
+    memory_peaks: BTreeMap<NodeId, u64>,
     pub(crate) eras: EraMeter<Counters>,
     pause: Option<Pause>,
 }
@@ -47,7 +48,7 @@ impl Meter {
     }
 
     /// Reads those of these nodes that answer.
-    pub(crate) async fn read(&mut self, network: &Network, indices: &[usize]) {
+    pub(crate) async fn read(&mut self, network: &Network, indices: &[NodeId]) {
         let has_searches = self.searches.is_some();
         let readings = indices.iter().map(async |&index| {
             let PeerState::Ready(run) = network.state(index) else { return None };

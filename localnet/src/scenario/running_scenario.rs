@@ -17,7 +17,7 @@ use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::control::journal;
-use crate::description::wallet_name;
+use crate::description::{NodeId, wallet_name};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::files;
@@ -49,7 +49,7 @@ pub(crate) struct RunningScenario<'a> {
 
 /// The indices of the peers that start at the beginning, in a random order. Nodes make blocks
 /// while the others start, so one that an action stops at time 0 is not among them.
-pub fn first_peers(plan: &ScenarioPlan) -> Vec<usize> {
+pub fn first_peers(plan: &ScenarioPlan) -> Vec<NodeId> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
     let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect_set();
     for action in plan.actions.iter().take_while(|action| action.at() == Span::ZERO) {
@@ -58,7 +58,7 @@ pub fn first_peers(plan: &ScenarioPlan) -> Vec<usize> {
         }
     }
     let peers = (0..plan.graph.peer_count()).filter(|peer| !late.contains(&PeerId(*peer)));
-    let mut order: Vec<usize> = peers.map(|peer| peer as usize).collect();
+    let mut order: Vec<NodeId> = peers.map(|peer| NodeId(peer as usize)).collect();
     let mut rng = Rng::new(plan.seed, 0, "starts");
     for index in (1..order.len()).rev() {
         order.swap(index, rng.below(index as u64 + 1) as usize);
@@ -81,7 +81,7 @@ impl<'a> RunningScenario<'a> {
         let seen = Arc::new(Mutex::new(Sightings::new(&full_peers, plan)));
         let mut tasks = JoinSet::new();
         for peer in full_peers {
-            tasks.spawn(follow(Arc::clone(&seen), peer, network.client(peer), clock));
+            tasks.spawn(follow(Arc::clone(&seen), peer, network.client(NodeId(peer)), clock));
         }
         let users = users(network, plan, Arc::clone(&seen), clock)?;
         let load = tasks.spawn(users.pay());
@@ -125,8 +125,8 @@ impl<'a> RunningScenario<'a> {
     /// Fails if a full node has ended without an action.
     pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
         let is_silent =
-            |index: &usize| !self.plan.has_chain() || self.seen().tips.get(*index) == Some(&None);
-        let silent: Vec<usize> = self.runner.started.iter().copied().filter(is_silent).collect();
+            |index: &NodeId| !self.plan.has_chain() || self.seen().tips.get(index.0) == Some(&None);
+        let silent: Vec<NodeId> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
             Some(index) => Err(processes::stopped_error(&self.network, index)),
             None => Ok(()),
@@ -150,7 +150,7 @@ fn users(
     }
     let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
     let api = |index| network.client_with_timeout(index, ANSWER_TIME_MAX);
-    let apis = (0..plan.graph.peer_count() as usize).map(api).collect();
+    let apis = NodeId::all().take(plan.graph.peer_count() as usize).map(api).collect();
     Ok(Users::new(plan, chain, keys, apis, seen, clock))
 }
 
@@ -224,6 +224,6 @@ mod tests {
             stop.time = '1 min'",
         );
         let plan = scenario.and_then(|it| it.draw_in(1, ".".as_ref()));
-        assert_eq!(first_peers(&plan.expect("a valid scenario")), [3]);
+        assert_eq!(first_peers(&plan.expect("a valid scenario")), [NodeId(3)]);
     }
 }

@@ -13,8 +13,8 @@ use synod_scenario::payer::signer;
 use synod_scenario::real::{Roles, Standing};
 
 use crate::control::change;
-use crate::description::Nodes;
 use crate::description::selection::indices_in;
+use crate::description::{NodeId, Nodes};
 use crate::error::LocalnetError;
 use crate::folder::change_lock;
 use crate::network::Network;
@@ -29,9 +29,9 @@ pub(crate) struct ScheduleRunner {
     /// It is read before nodes are stopped, so that nothing that they have done is missed.
     pub(crate) meter: Meter,
     /// The nodes whose behaviour an action has changed.
-    pub(crate) turned: BTreeSet<usize>,
+    pub(crate) turned: BTreeSet<NodeId>,
     /// The nodes that were started, and that no action has stopped.
-    pub(crate) started: BTreeSet<usize>,
+    pub(crate) started: BTreeSet<NodeId>,
     /// It must know which nodes can search.
     pub(crate) searcher: Option<Searcher>,
     schedule: Schedule,
@@ -46,7 +46,7 @@ pub(crate) struct ScheduleRunner {
 
 impl ScheduleRunner {
     /// `started` are the nodes that run.
-    pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
+    pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[NodeId]) -> Self {
         let started = started.iter().copied().collect_set();
         Self {
             clock,
@@ -137,7 +137,7 @@ impl ScheduleRunner {
         self.meter.resume(network, self.clock.now()).await;
         lock(&self.seen).is_switching = false;
         self.started.extend(switched?.started.iter().filter_map(|it| network.nodes().find(it)));
-        self.turned.extend(era.adversaries.keys().map(|peer| peer.0 as usize));
+        self.turned.extend(era.adversaries.keys().map(|peer| NodeId::from(*peer)));
         self.era_plan = Some(plan.in_era_of(&era.chain));
         Ok(())
     }
@@ -145,7 +145,7 @@ impl ScheduleRunner {
 
 /// Takes removed nodes out of an action. Returns whether it still has something to do.
 fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
-    let is_present = |peer: &PeerId| nodes.contains(peer.0 as usize);
+    let is_present = |peer: &PeerId| nodes.contains(NodeId::from(*peer));
     if action.peers().iter().all(is_present) {
         return true;
     }
@@ -175,9 +175,9 @@ async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Stand
     let standings = network.ready(&planned).into_iter().map(async |index| {
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
         let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());
-        let peer = PeerId(index as u32);
+        let peer = index.peer();
         let mut standing = Standing::default();
-        standing.leader = leader.map(|index| PeerId(index as u32));
+        standing.leader = leader.map(|index| index.peer());
         standing.stake = stakes.get(&signer(peer).address()).copied().unwrap_or_default();
         Some((peer, standing))
     });

@@ -10,6 +10,7 @@ use synod_scenario::metrics::{Figures, SearchMetric};
 use synod_scenario::overlay::compare::{Comparison, Latency};
 use synod_scenario::overlay::{OverlayCounts, SearchResults, Superpeers};
 
+use crate::description::NodeId;
 use crate::scenario::metrics_page;
 use crate::scenario::running_scenario::RunningScenario;
 use crate::scenario::searcher::{Searcher, find_mode};
@@ -82,7 +83,7 @@ impl RealSearches {
             (of(&after.sent) + of(&before.searches)).saturating_sub(of(&before.sent))
         };
         let sent = MessageCount { messages: since(|it| it.messages), bytes: since(|it| it.bytes) };
-        let received = (0..peers as usize).map(|index| {
+        let received = NodeId::all().take(peers as usize).map(|index| {
             let of = |totals: &Totals| totals.received.get(&index).copied().unwrap_or(0);
             of(&after).saturating_sub(of(before))
         });
@@ -111,9 +112,9 @@ pub(crate) fn mark_unobserved(figures: &mut Figures) {
 #[derive(Debug)]
 pub(crate) struct SearchMeter {
     /// By the node's index and the process id.
-    by_process: BTreeMap<(usize, u32), Reading>,
+    by_process: BTreeMap<(NodeId, u32), Reading>,
     /// By the node's index: the number of its leaves, if it is a superpeer.
-    leaves: BTreeMap<usize, Option<u32>>,
+    leaves: BTreeMap<NodeId, Option<u32>>,
     first_search: Option<Time>,
     /// The totals at that time, once it is reached.
     before: Option<Totals>,
@@ -135,7 +136,7 @@ struct Totals {
     sent: MessageCount,
     searches: MessageCount,
     /// By the node's index.
-    received: BTreeMap<usize, u64>,
+    received: BTreeMap<NodeId, u64>,
     online_time: Duration,
 }
 
@@ -157,7 +158,7 @@ impl SearchMeter {
     }
 
     /// Takes the overlays and the `/metrics` page of a node's process.
-    pub(super) fn on_read(&mut self, index: usize, pid: u32, overlays: OverlaysInfo, page: &str) {
+    pub(super) fn on_read(&mut self, index: NodeId, pid: u32, overlays: OverlaysInfo, page: &str) {
         let role = overlays.superpeer.filter(|role| role.superpeer);
         self.leaves.insert(index, role.map(|role| role.leaves.len() as u32));
         let reading = Reading {
@@ -171,7 +172,7 @@ impl SearchMeter {
     fn totals(&self, searcher: &Searcher) -> Totals {
         let readings = || self.by_process.values();
         let kinds = BTreeSet::from_iter(readings().flat_map(|reading| reading.sent.keys()));
-        let mut received: BTreeMap<usize, u64> = BTreeMap::new();
+        let mut received: BTreeMap<NodeId, u64> = BTreeMap::new();
         for ((index, _), reading) in &self.by_process {
             let counts = kinds.iter().filter_map(|kind| reading.received.get(*kind));
             *received.entry(*index).or_default() += counts.sum::<u64>();

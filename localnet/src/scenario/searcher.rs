@@ -18,7 +18,7 @@ use synod_scenario::config::{Action, PeerBehaviour};
 use synod_scenario::overlay::{DueSearch, Overlay, Ring, SearchLog};
 use tokio::task::{AbortHandle, JoinSet};
 
-use crate::description::peer_name;
+use crate::description::{NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::network::Network;
 
@@ -62,12 +62,12 @@ impl Searcher {
         network: &Network,
         plan: &ScenarioPlan,
         clock: Clock,
-        running: &BTreeSet<usize>,
+        running: &BTreeSet<NodeId>,
     ) -> Option<Self> {
         let log = Mutex::new(SearchLog::of(plan)?);
-        let indices = 0..plan.graph.peer_count() as usize;
-        let peer = |index: usize| (network.nodes()[index].peer_id.clone(), PeerId(index as u32));
-        let up = running.iter().map(|index| PeerId(*index as u32)).collect();
+        let indices = NodeId::all().take(plan.graph.peer_count() as usize);
+        let peer = |index: NodeId| (network.nodes()[index].peer_id.clone(), index.peer());
+        let up = running.iter().map(|index| index.peer()).collect();
         let mut searcher = Self {
             shared: Arc::new(Shared {
                 apis: indices.clone().map(|index| network.client(index)).collect(),
@@ -93,13 +93,13 @@ impl Searcher {
 
     /// Takes note of the nodes that are to run from now on. One that starts shares its items again,
     /// because it may have lost them.
-    pub(super) fn set_running(&mut self, running: &BTreeSet<usize>) {
+    pub(super) fn set_running(&mut self, running: &BTreeSet<NodeId>) {
         self.online_time = self.online_time();
         self.counted_until = self.clock.now();
         while self.tasks.try_join_next().is_some() {}
         let mut nodes = lock(&self.shared.nodes);
         for &peer in self.shared.peers.values() {
-            if running.contains(&(peer.0 as usize)) {
+            if running.contains(&NodeId::from(peer)) {
                 self.sharing.entry(peer).or_insert_with(|| {
                     nodes.starting.insert(peer);
                     self.tasks.spawn(Arc::clone(&self.shared).share(peer, self.clock))
@@ -178,7 +178,7 @@ impl Shared {
             content.resize(item.bytes as usize, b' ');
             while let Err(error) = api.add_item(&new, content.clone()).await {
                 if matches!(&error, ClientError::Api(it) if it.status != UNAVAILABLE) {
-                    let name = peer_name(peer.0 as usize);
+                    let name = peer_name(peer.into());
                     lock(&self.nodes).refusal = Some(LocalnetError::api(&name, error));
                     return;
                 }

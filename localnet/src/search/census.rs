@@ -8,13 +8,14 @@ use serde::Serialize;
 use synod_dht::Id;
 use synod_node::api::types::{FindMode, RecordRef, StoredRecords};
 
+use crate::description::NodeId;
 use crate::network::Network;
 
 /// The records in synod's own DHTs at one time.
 #[derive(Debug, Default)]
 pub struct Census {
     /// By DHT and by the index of each node that has answered.
-    stores: BTreeMap<FindMode, BTreeMap<usize, StoredRecords>>,
+    stores: BTreeMap<FindMode, BTreeMap<NodeId, StoredRecords>>,
     /// The index that the next new node gets.
     index_end: usize,
     replicas: usize,
@@ -62,7 +63,7 @@ impl Census {
             for (index, store) in stores {
                 let old: &[RecordRef] = match before.get(index) {
                     Some(old) => &old.records,
-                    None if *index >= earlier.index_end => &[],
+                    None if index.0 >= earlier.index_end => &[],
                     // Nobody knows what this node had.
                     None => continue,
                 };
@@ -94,7 +95,7 @@ mod tests {
         let record = |key: &u8| RecordRef { key: Bytes([*key; 32]), publisher: Bytes::ZERO };
         let stores = nodes.iter().map(|&(index, keys)| {
             let records = keys.iter().map(record).collect();
-            (index.into(), StoredRecords { overlay, id: Bytes([index; 32]), records })
+            (NodeId(index.into()), StoredRecords { overlay, id: Bytes([index; 32]), records })
         });
         Census { stores: [(overlay, stores.collect())].into(), index_end: 3, replicas: 1 }
     }

@@ -7,6 +7,7 @@ use synod_collections::SharedSort;
 use synod_dht::content::hash_of;
 use synod_node::api::types::{DrainQuery, ItemInfo, NewItem};
 
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::query::reach::{self, ReachablePeer};
@@ -28,8 +29,8 @@ pub struct HandedFile {
 /// do not find them.
 pub async fn hand_on_items(
     network: &Network,
-    leaver: usize,
-    staying: &[usize],
+    leaver: NodeId,
+    staying: &[NodeId],
 ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
     if !network.has_overlays() {
         return unshared_files(network, leaver, staying).await;
@@ -54,10 +55,10 @@ pub async fn hand_on_items(
 /// for each file that only `leaver` has.
 async fn unshared_files(
     network: &Network,
-    leaver: usize,
-    staying: &[usize],
+    leaver: NodeId,
+    staying: &[NodeId],
 ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
-    let stored_at = async |index: usize| {
+    let stored_at = async |index: NodeId| {
         let info = network.client(index).drain_info(DrainQuery { transactions: true }).await;
         info.map(|it| it.files).map_err(|it| LocalnetError::api(&network.nodes()[index].name, it))
     };
@@ -80,16 +81,20 @@ async fn unshared_files(
 }
 
 /// The node among `staying` that should serve the index in place of `leaver`.
-pub async fn index_heir(network: &Network, leaver: usize, staying: &[usize]) -> Option<usize> {
+pub async fn index_heir(network: &Network, leaver: NodeId, staying: &[NodeId]) -> Option<NodeId> {
     let heirs = overlay_heirs(network, leaver, staying).await;
     let running = heirs.iter().find_map(|peer| network.nodes().find(&peer.name));
-    let is_adversary = |index: &usize| network.nodes()[*index].adversary.is_some();
+    let is_adversary = |index: &NodeId| network.nodes()[*index].adversary.is_some();
     running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
 }
 
 /// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
 /// partition. If it has none, they are those of the largest side.
-async fn overlay_heirs(network: &Network, leaver: usize, staying: &[usize]) -> Vec<ReachablePeer> {
+async fn overlay_heirs(
+    network: &Network,
+    leaver: NodeId,
+    staying: &[NodeId],
+) -> Vec<ReachablePeer> {
     let is_leaver = |peer: &ReachablePeer| peer.name == network.nodes()[leaver].name;
     let mut sides = overlays::overlay_sides(network, &[staying, &[leaver]].concat()).await;
     sides.shared_sort_by_key(|side| (side.iter().any(is_leaver), side.len()));

@@ -16,13 +16,17 @@ use synod_node::config::SABOTEUR;
 
 pub use self::forming::{wait_formed, wait_rejoined};
 pub use self::settling::settle_overlays;
+use crate::description::NodeId;
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 use crate::query::witness::{self, connected_groups};
 
 /// Those of these nodes that answer, grouped by who can reach whom.
-pub(super) async fn overlay_sides(network: &Network, indices: &[usize]) -> Vec<Vec<ReachablePeer>> {
+pub(super) async fn overlay_sides(
+    network: &Network,
+    indices: &[NodeId],
+) -> Vec<Vec<ReachablePeer>> {
     let ready = network.ready(&network.within_reach(indices));
     let candidates =
         Vec::from_iter(ready.into_iter().map(|index| witness::candidate(network, index)));

@@ -9,7 +9,7 @@ use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
 use crate::control::{change, collect};
-use crate::description::{DATA, GENESIS};
+use crate::description::{DATA, GENESIS, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::{self, save_config};
 use crate::folder::create::{self, save_genesis};
@@ -92,7 +92,7 @@ async fn gather(network: &Network, dir: &Path) -> Result<Network, LocalnetError>
 /// Copies a node's keys and store into a new data folder.
 pub(crate) async fn copy_peer(
     network: &Network,
-    index: usize,
+    index: NodeId,
     data: &Path,
 ) -> Result<(), LocalnetError> {
     files::create_dir(data)?;
@@ -109,7 +109,7 @@ pub(crate) async fn copy_peer(
 }
 
 /// Copies the key with which a node mints for a wallet, if it has one.
-fn copy_stake_key(network: &Network, index: usize, data: &Path) -> Result<(), LocalnetError> {
+fn copy_stake_key(network: &Network, index: NodeId, data: &Path) -> Result<(), LocalnetError> {
     let name = stake_key::file_name(&network.nodes()[index].miner);
     [name.as_str(), stake_key::HEIGHT_FILE].into_iter().try_for_each(|name| {
         let file = network.data_path(index).join(name);

@@ -12,6 +12,7 @@ use synod_ledger::TxId;
 
 use crate::control::restart::{self, start_by_command};
 use crate::control::{change, faults};
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::create::save_genesis;
@@ -90,7 +91,7 @@ pub async fn revert(
     }
     synod_crash::point("revert/committed");
     complete_revert(network)?;
-    let names = |indices: Vec<usize>| {
+    let names = |indices: Vec<NodeId>| {
         indices.into_iter().map(|index| network.nodes()[index].name.clone()).collect()
     };
     let mut returned = Returned {
@@ -111,7 +112,7 @@ pub async fn revert(
     let mut paused = Vec::new();
     if let Some(contents) = &about.contents {
         let is_among =
-            |names: &[String], index: usize| names.contains(&network.nodes()[index].name);
+            |names: &[String], index: NodeId| names.contains(&network.nodes()[index].name);
         running = network.indices();
         running.retain(|index| !is_among(&contents.stopped, *index));
         (paused, running) = running.iter().partition(|index| is_among(&contents.paused, **index));
@@ -150,8 +151,8 @@ async fn commit_era(
 /// Starts nodes with the faults of their snapshot.
 async fn start_again(
     network: &mut Network,
-    running: &[usize],
-    paused: &[usize],
+    running: &[NodeId],
+    paused: &[NodeId],
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     configs::wait_for_ports(network, &[running, paused].concat()).await;

@@ -15,7 +15,7 @@ use tokio::runtime::Handle;
 use crate::control::down::{self, StoppedPeers};
 use crate::control::{faults, journal};
 use crate::description::settings::Transport;
-use crate::description::{is_peer_name, peer_name};
+use crate::description::{NodeId, is_peer_name, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
 use crate::folder::{configs, files, ports, store_task};
@@ -207,13 +207,13 @@ impl Share {
         is_peer_name(peer) && machines::has_data(&self.dir.join(peer))
     }
 
-    fn states(&self) -> BTreeMap<usize, PeerState> {
+    fn states(&self) -> BTreeMap<NodeId, PeerState> {
         let Ok(network) = self.with(&[]) else { return BTreeMap::new() };
         network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect_map()
     }
 
     /// The network, if these nodes are here.
-    fn with(&self, peers: &[usize]) -> Result<Arc<Network>, LocalnetError> {
+    fn with(&self, peers: &[NodeId]) -> Result<Arc<Network>, LocalnetError> {
         let network = lock(&self.observed).clone().ok_or_else(not_running)?;
         match peers.iter().find(|peer| network.own(&[**peer]).is_empty()) {
             Some(peer) => Err(lost(&peer_name(*peer))),
@@ -223,7 +223,7 @@ impl Share {
 
     fn change<T>(
         &self,
-        peers: &[usize],
+        peers: &[NodeId],
         work: impl AsyncFnOnce(&mut Network) -> Result<T, LocalnetError>,
     ) -> Result<T, LocalnetError> {
         self.with(peers)?;

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use synod_consensus::eras::{StoreSummary, Terminal};
 use synod_ledger::BlockId;
 
+use crate::description::NodeId;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
@@ -20,15 +21,15 @@ use crate::switch::terminal::Stores;
 #[derive(Default)]
 pub(super) struct Copies {
     /// The nodes that need a store.
-    new_stores: Vec<usize>,
+    new_stores: Vec<NodeId>,
     /// Parts of the chain, lowest first, and the nodes that lack just these.
-    receivers: BTreeMap<Vec<Part>, Vec<usize>>,
+    receivers: BTreeMap<Vec<Part>, Vec<NodeId>>,
 }
 
 /// Consecutive blocks in one node's store.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Part {
-    source: usize,
+    source: NodeId,
     blocks: Vec<BlockId>,
 }
 
@@ -73,11 +74,11 @@ pub(super) fn find_copies(
 const SHORT_COPY_BLOCKS_MAX: usize = 64;
 
 /// Whether `source` will keep its blocks, and serve them to a node when that runs.
-fn can_download(plan: &Plan, sides: &[Vec<usize>], index: usize, source: usize) -> bool {
-    let side_of = |node: usize| sides.iter().find(|side| side.contains(&node));
+fn can_download(plan: &Plan, sides: &[Vec<NodeId>], index: NodeId, source: NodeId) -> bool {
+    let side_of = |node: NodeId| sides.iter().find(|side| side.contains(&node));
     let Some(side) = side_of(source) else { return false };
     // With fixed neighbours, the way may lead over a node that is down.
-    let is_sound = |node: &usize| {
+    let is_sound = |node: &NodeId| {
         !plan.nodes[node].is_impaired() && plan.new.nodes[*node].neighbours.is_none()
     };
     let config = &plan.configs[&source];
@@ -87,7 +88,7 @@ fn can_download(plan: &Plan, sides: &[Vec<usize>], index: usize, source: usize) 
 
 impl Copies {
     pub(super) async fn make(&self, network: &Network) -> Result<(), LocalnetError> {
-        let on_each = |nodes: &[usize], task: StoreTask| {
+        let on_each = |nodes: &[NodeId], task: StoreTask| {
             stores::on_stores(network, nodes, &task)
                 .into_iter()
                 .try_for_each(|answer| answer.map(drop))
@@ -124,7 +125,7 @@ struct Sources<'a> {
     network: &'a Network,
     stores: &'a Stores,
     /// The answers so far, because each takes opening a store.
-    has_body: BTreeMap<(usize, BlockId), bool>,
+    has_body: BTreeMap<(NodeId, BlockId), bool>,
 }
 
 impl Sources<'_> {
@@ -132,7 +133,7 @@ impl Sources<'_> {
     /// the node has pruned one that it must undo.
     fn parts_for(
         &mut self,
-        index: usize,
+        index: NodeId,
         store: &StoreSummary,
         terminal: &Terminal,
     ) -> Result<Option<Vec<Part>>, LocalnetError> {
@@ -166,7 +167,7 @@ impl Sources<'_> {
         Ok(longest)
     }
 
-    fn has_body(&mut self, index: usize, block: BlockId) -> Result<bool, LocalnetError> {
+    fn has_body(&mut self, index: NodeId, block: BlockId) -> Result<bool, LocalnetError> {
         if let Some(known) = self.has_body.get(&(index, block)) {
             return Ok(*known);
         }

@@ -10,13 +10,13 @@ use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal};
 use synod_ledger::Height;
 use synod_machine::Time;
 
-use crate::description::Nodes;
+use crate::description::{NodeId, Nodes};
 use crate::folder::clock::now_unix_ms;
 use crate::switch::plan::Plan;
 
 /// The nodes that go on after a switch, and for whose clocks a terminal block is in the future.
 pub(super) struct Objection {
-    nodes: Vec<usize>,
+    nodes: Vec<NodeId>,
     /// The latest time that all of them accept.
     time_max: Time,
     /// Whether at least half of the honest full nodes that go on would refuse its branch. A node
@@ -29,7 +29,7 @@ impl Objection {
     /// which it was chosen, and `owners` their nodes.
     pub(super) fn find(
         plan: &Plan,
-        owners: &[usize],
+        owners: &[NodeId],
         stores: &[StoreSummary],
         terminal: &Terminal,
     ) -> Option<Self> {
@@ -40,7 +40,7 @@ impl Objection {
     /// engine whose blocks are final at once dates each just after its parent, and never waits.
     pub(super) fn warning(
         plan: &Plan,
-        owners: &[usize],
+        owners: &[NodeId],
         stores: &[StoreSummary],
         terminal: &Terminal,
         names: &Nodes,
@@ -55,7 +55,7 @@ impl Objection {
     fn by_rule(
         early_max: Duration,
         plan: &Plan,
-        owners: &[usize],
+        owners: &[NodeId],
         stores: &[StoreSummary],
         terminal: &Terminal,
     ) -> Option<Self> {
@@ -140,7 +140,7 @@ fn has_tip_after(plan: &Plan, store: &StoreSummary, time: Time) -> bool {
 
 /// The chain's time at a node. A clock that is behind counts as right, because that node would
 /// refuse even the blocks on which all others agree.
-fn clock_of(plan: &Plan, index: usize) -> Time {
+fn clock_of(plan: &Plan, index: NodeId) -> Time {
     let now_ms = now_unix_ms();
     let error = plan.nodes[&index].folder.faults.clock;
     let ahead_ms = error.map_or(0.0, |error| error.ahead_ms_at(now_ms as f64)).max(0.0) as u64;

@@ -3,6 +3,7 @@
 use synod_consensus::engine::Makers;
 use synod_ledger::Address;
 
+use crate::description::NodeId;
 use crate::error::SwitchError;
 use crate::query::liveness::{self, Outlook, Stall};
 use crate::query::quorum::NextBlock;
@@ -10,7 +11,7 @@ use crate::switch::plan::Plan;
 
 impl Plan {
     /// The validators of the new era, or the nodes with a hash rate or a stake.
-    pub(super) fn find_makers(&self) -> Vec<usize> {
+    pub(super) fn find_makers(&self) -> Vec<NodeId> {
         match self.chain.about().makers() {
             Makers::Miners => liveness::miners(&self.new, &self.configs),
             Makers::Stakers => self.find_stakers(),
@@ -53,7 +54,7 @@ impl Plan {
     }
 
     /// Corrects a refusal if stores have ruled out `planned` nodes, which no restart would help.
-    pub(super) fn blame_stores(&self, error: SwitchError, mut planned: Vec<usize>) -> SwitchError {
+    pub(super) fn blame_stores(&self, error: SwitchError, mut planned: Vec<NodeId>) -> SwitchError {
         planned.retain(|index| self.makers.contains(index) && !self.starting.contains(index));
         if planned.is_empty() {
             return error;
@@ -66,17 +67,17 @@ impl Plan {
     }
 
     /// The nodes that will run, without those that are paused again.
-    pub(super) fn active(&self) -> Vec<usize> {
+    pub(super) fn active(&self) -> Vec<NodeId> {
         self.starting.iter().copied().filter(|index| !self.nodes[index].is_paused()).collect()
     }
 
     /// The active full nodes, grouped by who can reach whom.
-    pub(super) fn sides(&self) -> Vec<Vec<usize>> {
+    pub(super) fn sides(&self) -> Vec<Vec<NodeId>> {
         liveness::sides(&self.new, &self.nodes, &self.active())
     }
 
     /// The nodes that have a stake or get one. Until a store has told, any node may have one.
-    fn find_stakers(&self) -> Vec<usize> {
+    fn find_stakers(&self) -> Vec<NodeId> {
         let new_stakes = &self.chain.genesis().era().expect("an era was added").stakes;
         let has_stake = |owner: Address| match &self.stakes {
             _ if new_stakes.iter().any(|stake| stake.address == owner) => true,

@@ -10,6 +10,7 @@ use synod_ledger::{Height, VersionedGenesis};
 
 use crate::control::reload::StaleNode;
 use crate::control::{change, faults, restart, up};
+use crate::description::NodeId;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::configs;
@@ -27,10 +28,10 @@ use crate::switch::plan::Plan;
 pub(super) struct Pause<'a> {
     network: &'a mut Network,
     /// The nodes that were told to stop, and may not have ended yet.
-    stopping: Vec<usize>,
-    to_start: Vec<usize>,
+    stopping: Vec<NodeId>,
+    to_start: Vec<NodeId>,
     /// The nodes to start and to pause again.
-    to_pause: Vec<usize>,
+    to_pause: Vec<NodeId>,
     /// The locks that keep other commands from starting nodes.
     folders: Vec<File>,
     /// If this process is killed, tells the next `synod up` to stop the nodes that are left.
@@ -40,7 +41,7 @@ pub(super) struct Pause<'a> {
 impl<'a> Pause<'a> {
     pub(super) fn new(
         network: &'a mut Network,
-        nodes: &BTreeMap<usize, NodeState>,
+        nodes: &BTreeMap<NodeId, NodeState>,
     ) -> Result<Self, LocalnetError> {
         // A damaged folder has no lock, and its node cannot start.
         let folders = nodes.keys().flat_map(|index| network.lock_node(*index)).collect();
@@ -77,7 +78,7 @@ impl<'a> Pause<'a> {
         let is_new = self.network.description().chain.era == plan.new.chain.era;
         if is_new || self.network.has_pending_change() {
             // A node that has not got all new files would go on in the old era.
-            let has_files = |index: &usize| {
+            let has_files = |index: &NodeId| {
                 committed.as_ref().is_ok_and(|stale| stale.iter().all(|it| it.index != *index))
             };
             let starting = plan.starting.iter().copied().filter(|_| plan.is_running);
@@ -92,7 +93,7 @@ impl<'a> Pause<'a> {
     }
 
     /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
-    pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<usize>, LocalnetError> {
+    pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<NodeId>, LocalnetError> {
         let started = self.to_start.clone();
         configs::wait_for_ports(&self.network, &started).await;
         self.start()?;
@@ -189,7 +190,7 @@ impl Drop for Pause<'_> {
 /// Waits until each of these nodes holds a block above `terminal` final, in the new era.
 async fn wait_above(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     terminal: Height,
     limit: Duration,
 ) -> Result<(), LocalnetError> {

@@ -19,6 +19,7 @@ use synod_node::api::types::hex;
 use synod_text::counted;
 
 use crate::control::handover::{self, Mempool, submit};
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::store_task::{StoreAnswer, StoreTask};
@@ -31,7 +32,7 @@ use crate::switch::plan::Plan;
 /// What is left to do for pending transactions once the new era runs.
 pub(super) struct Pending {
     /// The transactions that each node had in memory and did not store, as when it had halted.
-    unstored: BTreeMap<usize, Vec<Tx>>,
+    unstored: BTreeMap<NodeId, Vec<Tx>>,
     warnings: Vec<String>,
 }
 
@@ -40,7 +41,7 @@ impl Pending {
     /// It always asks, because only the nodes know whether a store was lost.
     pub(super) async fn save(network: &Network, plan: &Plan, limit: Duration) -> Self {
         let mut pending = Self { unstored: read_unstored(network, plan), warnings: Vec::new() };
-        let answers = |index: &usize| {
+        let answers = |index: &NodeId| {
             let node = &plan.nodes[index];
             node.has_process() && !node.is_paused()
         };
@@ -104,7 +105,7 @@ impl Pending {
         self.warnings
     }
 
-    fn warn_of_loss(&mut self, network: &Network, index: usize, error: &LocalnetError) {
+    fn warn_of_loss(&mut self, network: &Network, index: NodeId, error: &LocalnetError) {
         let name = &network.nodes()[index].name;
         self.warnings.push(format!(
             "transactions that {name} had only in memory may have to be sent again: {error}"
@@ -121,11 +122,13 @@ fn unstored_path(network: &Network, plan: &Plan) -> PathBuf {
 fn write_unstored(
     network: &Network,
     plan: &Plan,
-    unstored: &BTreeMap<usize, Vec<Tx>>,
+    unstored: &BTreeMap<NodeId, Vec<Tx>>,
 ) -> Result<(), LocalnetError> {
     let mut text = String::new();
     for (index, txs) in unstored {
-        text.extend(txs.iter().map(|tx| format!("{index} {}\n", hex::encode(&wire::encode(tx)))));
+        text.extend(
+            txs.iter().map(|tx| format!("{} {}\n", index.0, hex::encode(&wire::encode(tx)))),
+        );
     }
     if text.is_empty() {
         Ok(())
@@ -134,11 +137,13 @@ fn write_unstored(
     }
 }
 
-fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<usize, Vec<Tx>> {
+fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<NodeId, Vec<Tx>> {
     let text = fs::read_to_string(unstored_path(network, plan)).unwrap_or_default();
-    let mut unstored: BTreeMap<usize, Vec<Tx>> = BTreeMap::new();
+    let mut unstored: BTreeMap<NodeId, Vec<Tx>> = BTreeMap::new();
     for (index, tx) in text.lines().filter_map(|line| line.split_once(' ')) {
-        if let Some(index) = index.parse().ok().filter(|it| network.nodes().contains(*it)) {
+        if let Some(index) =
+            index.parse().ok().map(NodeId).filter(|it| network.nodes().contains(*it))
+        {
             unstored.entry(index).or_default().extend(decode(tx));
         }
     }
@@ -147,7 +152,7 @@ fn read_unstored(network: &Network, plan: &Plan) -> BTreeMap<usize, Vec<Tx>> {
 
 async fn list_mempool(
     network: &Network,
-    index: usize,
+    index: NodeId,
 ) -> Result<(ReachablePeer, Mempool), LocalnetError> {
     let peer = reach::reach(network, index).await?;
     let mempool = Mempool::of(&peer).await?;
@@ -176,8 +181,8 @@ async fn save_mempool(
 }
 
 /// An honest full node that runs, on the largest side that a node would join if it started.
-fn find_heir(plan: &Plan, index: usize) -> Option<usize> {
-    let is_linked = |other: &usize| {
+fn find_heir(plan: &Plan, index: NodeId) -> Option<NodeId> {
+    let is_linked = |other: &NodeId| {
         let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
         partition::sides(&plan.new.nodes, &pair.into()).len() == 1
     };
@@ -187,7 +192,7 @@ fn find_heir(plan: &Plan, index: usize) -> Option<usize> {
 }
 
 /// Submits transactions to a node. It is no error if another transaction has won against one.
-async fn give(network: &Network, heir: usize, txs: Vec<Tx>) -> Result<(), LocalnetError> {
+async fn give(network: &Network, heir: NodeId, txs: Vec<Tx>) -> Result<(), LocalnetError> {
     if txs.is_empty() {
         return Ok(());
     }

@@ -8,7 +8,7 @@ use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, params_of};
 use synod_consensus::eras::Terminal;
 use synod_ledger::{Address, Amount, BlockId, EngineFields, Height, VersionedGenesis};
-use synod_machine::{PeerId, Time};
+use synod_machine::Time;
 use synod_node::config::Config;
 use synod_scenario::config::{
     ChainConfig, Coins, Founders, Retarget, ScenarioError, Switch, SwitchContext,
@@ -17,7 +17,9 @@ use synod_scenario::config::{
 use synod_sim::model::Span;
 
 use crate::description::settings::Consensus;
-use crate::description::{ChainDescription, Description, MINER_PREFIX, STAKES, scenario_lottery};
+use crate::description::{
+    ChainDescription, Description, MINER_PREFIX, NodeId, STAKES, scenario_lottery,
+};
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::clock::now_unix_ms;
 use crate::folder::create::{check_route, founder};
@@ -38,13 +40,13 @@ pub(super) struct Plan {
     /// The network in the new era.
     pub(super) new: Description,
     /// The configurations of its nodes, with what people have edited.
-    pub(super) configs: BTreeMap<usize, Config>,
+    pub(super) configs: BTreeMap<NodeId, Config>,
     /// The nodes before the switch, also those that leave with it.
-    pub(super) nodes: BTreeMap<usize, NodeState>,
+    pub(super) nodes: BTreeMap<NodeId, NodeState>,
     /// The nodes that will run, at once or after `synod up`. Some may be paused again.
-    pub(super) starting: BTreeSet<usize>,
+    pub(super) starting: BTreeSet<NodeId>,
     /// The nodes that may make blocks in the new era.
-    pub(super) makers: Vec<usize>,
+    pub(super) makers: Vec<NodeId>,
     /// The height of the new era's first block, or the lowest that it can have.
     pub(super) first_height: Height,
     /// The stakes after the terminal block, once they are read.
@@ -95,7 +97,7 @@ impl Plan {
         if is_running && base.check_protocol().is_err() {
             return Err(SwitchError::ProtocolChanged { name: old.about().name }.into());
         }
-        let starts = |it: &usize| !is_running || nodes[it].has_process() || nodes[it].is_wiped();
+        let starts = |it: &NodeId| !is_running || nodes[it].has_process() || nodes[it].is_wiped();
         let mut plan = Self {
             starting: new.nodes.indices().into_iter().filter(starts).collect(),
             configs: BTreeMap::new(),
@@ -217,14 +219,14 @@ impl Plan {
         let created = &self.chain.genesis().era().expect("an era was added").stakes;
         let all = self.new.nodes.clone();
         for (index, node) in self.new.nodes.iter_mut() {
-            let own = self.context.founders.nodes[index].key.address();
+            let own = self.context.founders.nodes[index.0].key.address();
             if node.miner == own {
                 continue;
             }
             let wallet = node.wallet();
             // A stake with which two nodes mint gets slashed.
             let is_shared = all.iter().any(|(other, it)| {
-                let its_own = self.context.founders.nodes[other].key.address();
+                let its_own = self.context.founders.nodes[other.0].key.address();
                 other != index && [it.miner, its_own].contains(&node.miner)
             });
             let has_key = had_stake && self.nodes[&index].folder.has_stake_key;
@@ -309,7 +311,7 @@ fn context(
     let chain = ChainDescription { consensus, params: EngineFields::new(), ..base.chain.clone() };
     Ok(SwitchContext {
         founders,
-        full: base.nodes.full().into_iter().map(|index| PeerId(index as u32)).collect(),
+        full: base.nodes.full().into_iter().map(|index| index.peer()).collect(),
         has_light_clients: !base.nodes.light().is_empty(),
         // The route is no part of the genesis, and has a check that names its option.
         payments: None,

@@ -12,7 +12,7 @@ use synod_text::counted;
 
 use crate::description::selection::selection;
 use crate::description::settings::Consensus;
-use crate::description::{Description, STAKES, check_block_time, scenario_lottery};
+use crate::description::{Description, NodeId, STAKES, check_block_time, scenario_lottery};
 use crate::error::LocalnetError;
 use crate::folder::node_list;
 use crate::network::Network;
@@ -226,9 +226,9 @@ impl SwitchRequest {
 
 impl ValidatorChange {
     /// The next validators, in ascending order.
-    fn apply(&self, network: &Network, engine: Consensus) -> Result<Vec<usize>, LocalnetError> {
+    fn apply(&self, network: &Network, engine: Consensus) -> Result<Vec<NodeId>, LocalnetError> {
         let named = self.named(network)?;
-        let is_validator = |index: &usize| network.validators().contains(*index);
+        let is_validator = |index: &NodeId| network.validators().contains(*index);
         let mut next = network.indices();
         match self {
             Self::Add { stake, .. } => {
@@ -287,7 +287,7 @@ impl ValidatorChange {
     }
 
     /// The full nodes that it names.
-    fn named(&self, network: &Network) -> Result<Vec<usize>, LocalnetError> {
+    fn named(&self, network: &Network) -> Result<Vec<NodeId>, LocalnetError> {
         let full = network.nodes().full();
         let present = network.validators().nodes();
         match self {

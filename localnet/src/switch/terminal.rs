@@ -9,6 +9,7 @@ use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
 use synod_node::api::types::IdBeginning;
 
+use crate::description::NodeId;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
@@ -20,22 +21,22 @@ use crate::switch::plan::Plan;
 #[derive(Default)]
 pub(super) struct Stores {
     /// The nodes whose stores can be read, or are missing. The honest ones come first.
-    nodes: Vec<usize>,
+    nodes: Vec<NodeId>,
     /// The summary of each.
     summaries: Vec<StoreSummary>,
     honest_count: usize,
     /// The nodes without a store.
-    pub(super) missing: Vec<usize>,
+    pub(super) missing: Vec<NodeId>,
     /// The full nodes that have lost a store in this era, also if they have run since.
-    wiped: Vec<usize>,
+    wiped: Vec<NodeId>,
     /// The errors of the stores that cannot be read, by node.
-    unreadable: BTreeMap<usize, String>,
+    unreadable: BTreeMap<NodeId, String>,
 }
 
 impl Stores {
     /// Reads the stores. A node whose store cannot be read will not start.
     pub(super) fn read(network: &Network, plan: &mut Plan) -> Self {
-        let (mut indices, byzantine): (Vec<usize>, Vec<usize>) =
+        let (mut indices, byzantine): (Vec<NodeId>, Vec<NodeId>) =
             network.indices().into_iter().partition(|index| plan.nodes[index].is_honest);
         indices.extend(byzantine);
         let mut stores = Self::default();
@@ -76,7 +77,7 @@ impl Stores {
     }
 
     /// The stores that can be read, each with its node. The honest ones come first.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (usize, &StoreSummary)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (NodeId, &StoreSummary)> {
         self.nodes.iter().copied().zip(&self.summaries)
     }
 
@@ -173,7 +174,7 @@ impl Stores {
     fn explain(&self, network: &Network, error: TerminalError) -> SwitchError {
         match error {
             TerminalError::Conflict { height, tips } => {
-                let mut holders: BTreeMap<(Height, BlockId), Vec<usize>> = BTreeMap::new();
+                let mut holders: BTreeMap<(Height, BlockId), Vec<NodeId>> = BTreeMap::new();
                 let lowest = undisputed_height(height, &tips);
                 let common = last_final_up_to(&self.summaries[..self.honest_count], lowest);
                 let is_side = |(store, _, height): &(usize, BlockId, Height)| {

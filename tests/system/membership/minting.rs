@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_localnet::network::Network;
 
@@ -103,7 +104,7 @@ fn a_wallet_with_its_own_passphrase_is_unlocked_with_a_warning() {
 async fn a_node_that_takes_over_a_stake_catches_up_before_it_mints() {
     let mut net = Net::up(1, with_stake).await;
     let staker = net.wait_same_tip(2).await.mints_for;
-    net.network.stop(&[0], Duration::from_secs(10)).await.expect("it can be stopped");
+    net.network.stop(&[NodeId(0)], Duration::from_secs(10)).await.expect("it can be stopped");
     net.synod_json(&["node", "set", "peer1", "--miner", "bob"]);
     net.synod_json(&["node", "add", "--miner", "miner-peer1"]);
     net.synod_json(&["node", "add"]);

@@ -4,6 +4,7 @@ use std::fs;
 
 use nix::sys::signal::Signal;
 use synod_localnet::control::reload;
+use synod_localnet::description::NodeId;
 use synod_localnet::process::PeerState;
 use synod_node::api::client::ClientError;
 use synod_node::api::types::Reloaded;
@@ -21,7 +22,7 @@ async fn a_node_applies_what_it_can_and_nothing_of_damaged_files() {
 
     edit(&net, 0, "hash_rate = 0", "hash_rate = 500");
     edit(&net, 0, "name = \"peer1\"", "name = \"other\"");
-    for path in [net.network.config_path(0), net.network.dir().join("net.toml")] {
+    for path in [net.network.config_path(NodeId(0)), net.network.dir().join("net.toml")] {
         let whole = fs::read_to_string(&path).expect("the file exists");
         fs::write(&path, format!("{whole}[")).expect("a writable file");
         assert_eq!(refusal(client.reload().await), (422, "config_invalid".into()));
@@ -43,14 +44,15 @@ async fn a_paused_node_reloads_when_it_is_resumed_and_one_that_refuses_is_named(
     let mut net = Net::create(3, |settings| settings.hash_rate = 0);
     edit(&net, 1, "faults = true", "faults = false");
     net.start(&[0, 1]).await;
-    net.network.signal(&[0], Signal::SIGSTOP).expect("the node runs");
-    wait("the pause", async || matches!(net.network.state(0), PeerState::Paused { .. })).await;
+    net.network.signal(&[NodeId(0)], Signal::SIGSTOP).expect("the node runs");
+    wait("the pause", async || matches!(net.network.state(NodeId(0)), PeerState::Paused { .. }))
+        .await;
     edit(&net, 0, "hash_rate = 0", "hash_rate = 500");
     edit(&net, 1, "faults = false", "faults = true");
     let stale = reload::reload_nodes(&net.network).await;
-    assert_eq!(stale.iter().map(|node| node.index).collect::<Vec<_>>(), [1]);
+    assert_eq!(stale.iter().map(|node| node.index).collect::<Vec<_>>(), [NodeId(1)]);
     assert_eq!(refusal(net.client(1).reload().await), (403, "reload_forbidden".into()));
-    net.network.signal(&[0], Signal::SIGCONT).expect("the node is paused");
+    net.network.signal(&[NodeId(0)], Signal::SIGCONT).expect("the node is paused");
     wait("hashes", async || net.status(0).await.hashes_total > 0).await;
 }
 
@@ -97,7 +99,7 @@ async fn a_removed_node_is_not_dialled_even_by_one_that_was_down() {
 }
 
 fn edit(net: &Net, index: usize, old: &str, new: &str) {
-    let path = net.network.config_path(index);
+    let path = net.network.config_path(NodeId(index));
     let text = fs::read_to_string(&path).expect("the file exists");
     assert!(text.contains(old), "{text}");
     fs::write(path, text.replace(old, new)).expect("a writable file");

@@ -12,6 +12,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 use serde_json::Value;
+use synod_localnet::description::NodeId;
 use synod_localnet::process::system::ResourceUsage;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 
@@ -123,7 +124,7 @@ async fn check(case: &Case, user: User, net: Option<&Net>) {
     }
     let count_nodes = || count_processes(net.map_or(folder, |net| net.folder.path()));
     let nodes_before = count_nodes();
-    let first_peer = || net.and_then(|net| net.network.state(0).pid());
+    let first_peer = || net.and_then(|net| net.network.state(NodeId(0)).pid());
     let first_peer_before = first_peer();
     let height = async || Some(net?.client(0).status().await.ok()?.height.0);
     let output = || fs::read_to_string(folder.join("output")).expect("the file was created");

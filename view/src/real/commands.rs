@@ -11,7 +11,7 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::search::Question;
 use synod_experiment::protocols;
-use synod_localnet::description::behaviours;
+use synod_localnet::description::{NodeId, behaviours};
 use synod_localnet::export;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
@@ -53,10 +53,10 @@ impl RealNetwork {
     ) -> Result<Option<ShortId>, String> {
         let network = self.network();
         for node in command.nodes_mut() {
-            *node = self.numbering.index(*node).ok_or("the network has no such node")?;
+            *node = self.numbering.index(*node).ok_or("the network has no such node")?.0;
         }
         command.check(network.nodes().index_end())?;
-        let name = |node: usize| network.nodes()[node].name.clone();
+        let name = |node: usize| network.nodes()[NodeId(node)].name.clone();
         let arguments = arguments(
             &command,
             &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
@@ -80,7 +80,7 @@ impl RealNetwork {
         }
         if let Command::Search { node, words } = &command {
             return self
-                .search(self.numbering.number(*node), words, &arguments)
+                .search(self.numbering.number(NodeId(*node)), words, &arguments)
                 .await
                 .map(|()| None);
         }

@@ -9,6 +9,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, running_attacker};
+use synod_localnet::description::NodeId;
 use synod_localnet::folder::names::attack_log_path;
 use synod_localnet::network;
 use synod_localnet::process::PeerState;
@@ -69,7 +70,7 @@ impl RealNetwork {
         })
     }
 
-    async fn follow_peer(&self, index: usize, inbox: &Inbox) {
+    async fn follow_peer(&self, index: NodeId, inbox: &Inbox) {
         while let Some(client) = self.client(index) {
             self.read_observations(self.numbering.number(index), &client, inbox).await;
             sleep(STATE_INTERVAL).await;
@@ -191,7 +192,7 @@ impl RealNetwork {
         }
     }
 
-    async fn follow_tables_of(&self, index: usize) {
+    async fn follow_tables_of(&self, index: NodeId) {
         let mut known = None;
         while let Some(client) = self.client(index) {
             if let Ok(overlays) = client.overlays().await {
@@ -210,7 +211,7 @@ impl RealNetwork {
         // It may name a node that was just added.
         self.network();
         for node in step.attackers.iter_mut().chain([&mut step.merchant]) {
-            *node = self.numbering.number(*node);
+            *node = self.numbering.number(NodeId(*node));
         }
         self.note(&Note::Attack(step));
     }

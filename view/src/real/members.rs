@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
+use synod_localnet::description::NodeId;
 use synod_localnet::network::Network;
 use synod_node::api::client::Client;
 use synod_node::config::load_genesis;
@@ -25,12 +26,12 @@ pub(super) struct Numbering {
 }
 
 impl Numbering {
-    pub(super) fn number(self, index: usize) -> usize {
-        index + usize::from(index >= self.attacker)
+    pub(super) fn number(self, index: NodeId) -> usize {
+        index.0 + usize::from(index.0 >= self.attacker)
     }
 
-    pub(super) fn index(self, number: usize) -> Option<usize> {
-        (number != self.attacker).then(|| number - usize::from(number > self.attacker))
+    pub(super) fn index(self, number: usize) -> Option<NodeId> {
+        (number != self.attacker).then(|| NodeId(number - usize::from(number > self.attacker)))
     }
 
     /// The numbers of a network's nodes by their peer ids.
@@ -110,7 +111,7 @@ impl RealNetwork {
     }
 
     /// A client of a node's API, unless the node was removed.
-    pub(super) fn client(&self, index: usize) -> Option<Client> {
+    pub(super) fn client(&self, index: NodeId) -> Option<Client> {
         let network = self.network();
         network.nodes().contains(index).then(|| network.client(index))
     }
@@ -118,7 +119,7 @@ impl RealNetwork {
     /// Runs `work` with the index of each node, also of those that are added later.
     pub(super) async fn for_each_node<'a>(
         &self,
-        work: &(dyn Fn(usize) -> BoxFuture<'a, ()> + Sync),
+        work: &(dyn Fn(NodeId) -> BoxFuture<'a, ()> + Sync),
     ) {
         let mut started = BTreeSet::new();
         let mut running = FuturesUnordered::new();
@@ -137,7 +138,7 @@ impl RealNetwork {
 }
 
 /// A full node's share of the hash rate or of the first stakes.
-fn share(network: &Network, index: usize, stakes: &BTreeMap<Address, Amount>) -> Option<f64> {
+fn share(network: &Network, index: NodeId, stakes: &BTreeMap<Address, Amount>) -> Option<f64> {
     let description = network.description();
     if description.chain.consensus.has_miners() {
         let total = description.total_hash_rate();

@@ -136,7 +136,7 @@ async fn add(
 /// After an error, names the nodes that the network has gained all the same.
 fn note_nodes_from(network: &Network, first: usize) {
     let mut added = network.indices();
-    added.retain(|index| *index >= first);
+    added.retain(|index| index.0 >= first);
     if !added.is_empty() {
         let added = list(&names(network, &added), "and");
         write_remark("note", &format!("the network now has {added}; see `synod status`"));

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use synod_consensus::engine::Makers;
+use synod_localnet::description::NodeId;
 use synod_localnet::network::Network;
 use synod_localnet::search::census::MovedRecords;
 use synod_node::config::format_hash_rate;
@@ -24,10 +25,10 @@ pub(super) struct NodeReport {
 }
 
 impl NodeReport {
-    pub(super) fn of_each(network: &Network, indices: &[usize]) -> Vec<Self> {
+    pub(super) fn of_each(network: &Network, indices: &[NodeId]) -> Vec<Self> {
         let description = network.description();
         let consensus = description.chain.consensus;
-        let report = |&index: &usize| {
+        let report = |&index: &NodeId| {
             let node = &description.nodes[index];
             let makes_blocks = !node.light && !consensus.has_validators();
             let mines = makes_blocks && consensus.makers() == Makers::Miners;
@@ -63,7 +64,7 @@ impl NodeReport {
 }
 
 /// The names of these nodes.
-pub(super) fn names(network: &Network, indices: &[usize]) -> Vec<String> {
+pub(super) fn names(network: &Network, indices: &[NodeId]) -> Vec<String> {
     indices.iter().map(|index| network.nodes()[*index].name.clone()).collect()
 }
 

@@ -6,6 +6,7 @@ use indicatif::ProgressBar;
 use synod_localnet::LocalnetError;
 use synod_localnet::control::deploy;
 use synod_localnet::control::up::{self, StartProgress};
+use synod_localnet::description::NodeId;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_localnet::network::Network;
 use synod_localnet::process::machines::{Deadline, Placement};
@@ -97,7 +98,7 @@ pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) 
 
 /// Waits until restarted nodes have their connections, a leader and their overlays, or warns of
 /// what they lack.
-pub(in crate::cli) async fn wait_back(network: &Network, restarted: &[usize], limit: Duration) {
+pub(in crate::cli) async fn wait_back(network: &Network, restarted: &[NodeId], limit: Duration) {
     let isolated = connectivity::wait_reconnected(network, restarted, limit).await;
     if !isolated.is_empty() {
         let names = network.nodes().list(&isolated);

@@ -8,6 +8,7 @@ use synod_collections::Collect;
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::create::ip_of;
 use crate::poll::Poll;
@@ -37,7 +38,7 @@ impl AttackedNetwork {
 
     /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
     /// spread. It takes an index in the network, because light clients have no number.
-    pub(crate) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
+    pub(crate) async fn check_links(&self, index: NodeId) -> Result<(), LocalnetError> {
         let peer = self.network.nodes()[index].name.as_str();
         let poll = Poll::within(DISCONNECT_TIMEOUT).every(POLL);
         loop {

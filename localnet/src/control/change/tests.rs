@@ -3,6 +3,7 @@
 use futures::FutureExt as _;
 
 use super::*;
+use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::folder::change_lock::{self, ATTACK_LOCK};
 use crate::folder::wallets::Wallets;
@@ -28,7 +29,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         let lock = super::lock_changes(&mut network).await.expect("the lock is free");
         let (mut new, added) =
             add::describe_added(&network, &NewNodes::default()).expect("there is room");
-        new.nodes.remove(0);
+        new.nodes.remove(NodeId(0));
         add::stage_nodes(&network, &lock, &mut new, &added, &[]).expect("a writable directory");
         let steps: [&dyn Fn() -> bool; 6] = [
             &|| new.save(&dir.join(PENDING)).is_ok(),

@@ -8,9 +8,9 @@ use synod_scenario::config::{Action, Direction, PeerSelection};
 use synod_sim::model::{Rate, Span};
 
 use super::processes;
-use crate::description::Description;
 use crate::description::selection::indices_in;
 use crate::description::settings::Gossip;
+use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
@@ -57,9 +57,9 @@ pub(crate) async fn apply(network: &mut Network, action: &Action) -> Result<(), 
 pub(super) struct Effect<'a> {
     action: &'a Action,
     /// The peer id of each node, with its index.
-    ids: Vec<(usize, &'a str)>,
+    ids: Vec<(NodeId, &'a str)>,
     /// The nodes that the action names.
-    named: BTreeSet<usize>,
+    named: BTreeSet<NodeId>,
     /// Single messages of gossipsub cannot be lost, so its cuts stall the connections instead.
     has_gossipsub: bool,
     now_unix_ms: u64,
@@ -81,7 +81,7 @@ impl<'a> Effect<'a> {
     }
 
     /// The faults of the node at `index` after the action.
-    pub(super) fn on(&self, index: usize, mut faults: Faults) -> Faults {
+    pub(super) fn on(&self, index: NodeId, mut faults: Faults) -> Faults {
         let is_named = self.named.contains(&index);
         match *self.action {
             Action::Cut { direction, notice, .. } => {
@@ -101,7 +101,7 @@ impl<'a> Effect<'a> {
             Action::Heal { .. } => return Faults::default(),
             Action::Partition { ref sides, .. } => {
                 let has =
-                    |side: &PeerSelection, peer| side.listed().any(|it| it.0 as usize == peer);
+                    |side: &PeerSelection, peer| side.listed().any(|it| NodeId::from(it) == peer);
                 let side_of = |peer| sides.iter().position(|side| has(side, peer));
                 let own_side = side_of(index);
                 reconnect(&mut faults);
@@ -115,19 +115,19 @@ impl<'a> Effect<'a> {
     }
 
     /// Whether the action can change the faults of a node.
-    pub(super) fn concerns(&self, index: usize) -> bool {
+    pub(super) fn concerns(&self, index: NodeId) -> bool {
         use Action::{Cut, Heal, Partition, Reconnect};
         self.named.contains(&index)
             || matches!(self.action, Cut { .. } | Heal { .. } | Partition { .. } | Reconnect { .. })
     }
 
     /// Whether the action ends all faults of a node.
-    pub(super) fn is_repair_of(&self, index: usize) -> bool {
+    pub(super) fn is_repair_of(&self, index: NodeId) -> bool {
         matches!(self.action, Action::Heal { .. })
             || matches!(self.action, Action::Repair { .. }) && self.named.contains(&index)
     }
 
-    fn on_named(&self, index: usize, faults: &mut Faults) {
+    fn on_named(&self, index: NodeId, faults: &mut Faults) {
         match *self.action {
             Action::Bandwidth { rate, .. } => {
                 faults.default.bandwidth_bytes_per_s = rate.map_or(0, Rate::bytes_per_sec);
@@ -171,7 +171,7 @@ impl<'a> Effect<'a> {
         }
     }
 
-    fn ids_where(&self, is_meant: impl Fn(usize) -> bool) -> Vec<&'a str> {
+    fn ids_where(&self, is_meant: impl Fn(NodeId) -> bool) -> Vec<&'a str> {
         self.ids.iter().filter(|(index, _)| is_meant(*index)).map(|(_, id)| *id).collect()
     }
 }
@@ -209,11 +209,10 @@ mod tests {
             action["at"] = "0 s".into();
             let action: Action = synod_formats::from_json_value(&action).expect("a valid action");
             let named = indices_in(&action).into_iter().collect();
-            let ids = vec![(0, "a"), (1, "b"), (2, "c")];
+            let ids = NodeId::all().zip(["a", "b", "c"]).collect();
             let effect =
                 Effect { action: &action, ids, named, has_gossipsub: false, now_unix_ms: 7 };
-            faults =
-                faults.into_iter().enumerate().map(|(index, it)| effect.on(index, it)).collect();
+            faults = NodeId::all().zip(faults).map(|(index, it)| effect.on(index, it)).collect();
         }
         let unset = json!(Faults::default());
         let set_fields = |faults: Faults| {

@@ -8,6 +8,7 @@ use synod_node::damage_report;
 use synod_node::store::log_paths;
 
 use super::send_faults;
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::configs;
 use crate::folder::names::STORE;
@@ -17,13 +18,16 @@ use crate::poll::Poll;
 use crate::process::PeerState;
 
 /// Suspends the processes of those of these nodes that run.
-pub(crate) async fn pause(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) async fn pause(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     network.signal(indices, Signal::SIGSTOP)?;
     wait_paused(network, indices).await
 }
 
 /// Waits until the system has suspended the processes that were sent SIGSTOP.
-pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) async fn wait_paused(
+    network: &Network,
+    indices: &[NodeId],
+) -> Result<(), LocalnetError> {
     let poll = Poll::within(SUSPEND_TIME_MAX).every(POLL / 10);
     if !poll.until(|| !indices.iter().any(|index| network.state(*index).is_active())).await {
         return Err(poll.timed_out("suspending the nodes".to_owned(), Vec::new()));
@@ -32,7 +36,7 @@ pub(crate) async fn wait_paused(network: &Network, indices: &[usize]) -> Result<
 }
 
 /// Lets paused nodes go on, with the faults that they have got meanwhile.
-pub(crate) async fn resume(network: &Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(crate) async fn resume(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let mut paused = indices.to_vec();
     paused.retain(|index| matches!(network.state(*index), PeerState::Paused { .. }));
     network.signal(&paused, Signal::SIGCONT)?;
@@ -41,7 +45,7 @@ pub(crate) async fn resume(network: &Network, indices: &[usize]) -> Result<(), L
 
 pub(super) async fn start_stopped(
     network: &mut Network,
-    indices: &[usize],
+    indices: &[NodeId],
 ) -> Result<(), LocalnetError> {
     let mut stopped = indices.to_vec();
     stopped.retain(|index| network.state(*index) == PeerState::Stopped);
@@ -50,9 +54,9 @@ pub(super) async fn start_stopped(
 }
 
 /// The nodes keep their keys, by which they know that they have lost their stores.
-pub(super) async fn wipe(network: &mut Network, indices: &[usize]) -> Result<(), LocalnetError> {
+pub(super) async fn wipe(network: &mut Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     network.kill_all(indices).await?;
-    let files_of = |index: &usize| {
+    let files_of = |index: &NodeId| {
         let [store, history] = [STORE, HISTORY_FILE].map(|it| network.data_path(*index).join(it));
         let logs = log_paths(&store);
         let report = network.data_path(*index).join(damage_report::FILE);

@@ -9,11 +9,11 @@ use synod_scenario::config::{Action, PeerBehaviour};
 use synod_sim::model::{Rate, Span};
 
 use crate::description::selection::selection;
-use crate::description::{Node, Nodes};
+use crate::description::{Node, NodeId, Nodes};
 
 /// The actions for a change at the node with this index, without their time. An action treats both
 /// directions of a link alike, whichever of them the client has changed.
-pub(crate) fn actions(peers: &Nodes, index: usize, change: &FaultChange) -> Vec<Action> {
+pub(crate) fn actions(peers: &Nodes, index: NodeId, change: &FaultChange) -> Vec<Action> {
     let (at, own) = (Span::ZERO, || selection(&[index]));
     let after = &change.after;
     // Only a repair ends a rest.
@@ -75,8 +75,9 @@ mod tests {
 
     #[test]
     fn a_change_becomes_the_actions_for_what_differs() {
-        let node = |(index, id): (usize, &str)| Node { peer_id: id.to_owned(), ..Node::new(index) };
-        let peers: Nodes = ["a", "b"].into_iter().enumerate().map(node).collect();
+        let node =
+            |(index, id): (NodeId, &str)| Node { peer_id: id.to_owned(), ..Node::new(index) };
+        let peers: Nodes = NodeId::all().zip(["a", "b"]).map(node).collect();
         let delayed = json!({ "default": { "delay_ms": 80 } });
         let table: [(Value, Value, &[&str]); 5] = [
             (json!({}), delayed.clone(), &["delay"]),
@@ -91,7 +92,8 @@ mod tests {
         ];
         for (before, after, expected) in table {
             let change = json!({ "time_unix_ms": 1, "before": before, "after": after });
-            let found = actions(&peers, 0, &serde_json::from_value(change.clone()).expect("valid"));
+            let found =
+                actions(&peers, NodeId(0), &serde_json::from_value(change.clone()).expect("valid"));
             let kinds: Vec<Value> =
                 found.iter().map(|action| json!(action)["do"].clone()).collect();
             assert_eq!(kinds, expected, "{change}");

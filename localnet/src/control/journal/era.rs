@@ -7,7 +7,7 @@ use synod_ledger::{ChainId, VersionedGenesis};
 use synod_node::config::load_genesis;
 
 use super::{Entry, journal_file, read_lines};
-use crate::description::Description;
+use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
@@ -18,7 +18,7 @@ pub(crate) struct EraNote {
     pub(crate) id: ChainId,
     payments: Option<PaymentRoute>,
     /// The indices of the Byzantine nodes, with their behaviours.
-    adversaries: Vec<(usize, String)>,
+    adversaries: Vec<(NodeId, String)>,
 }
 
 /// The network in one of its eras, with all nodes that it ever had.

@@ -6,26 +6,26 @@
 use serde::{Deserialize, Serialize};
 use synod_ledger::Address;
 
-use crate::description::{Description, Node};
+use crate::description::{Description, Node, NodeId};
 
 /// The nodes of a network, with what can change while they run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Roster {
     pub(crate) members: Vec<Member>,
-    pub(crate) index_server: usize,
+    pub(crate) index_server: NodeId,
 }
 
 /// A node of a [`Roster`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Member {
-    pub(crate) index: usize,
+    pub(crate) index: NodeId,
     pub(crate) hash_rate: u64,
     pub(crate) miner: Address,
 }
 
 impl Roster {
     pub(crate) fn of(description: &Description) -> Self {
-        let member = |(index, node): (usize, &Node)| Member {
+        let member = |(index, node): (NodeId, &Node)| Member {
             index,
             hash_rate: description.hash_rate(index),
             miner: node.miner,
@@ -36,25 +36,25 @@ impl Roster {
         }
     }
 
-    pub(crate) fn get(&self, index: usize) -> Option<&Member> {
+    pub(crate) fn get(&self, index: NodeId) -> Option<&Member> {
         self.members.iter().find(|member| member.index == index)
     }
 
-    pub(crate) fn has(&self, index: usize) -> bool {
+    pub(crate) fn has(&self, index: NodeId) -> bool {
         self.get(index).is_some()
     }
 
-    pub(crate) fn indices(&self) -> Vec<usize> {
+    pub(crate) fn indices(&self) -> Vec<NodeId> {
         self.members.iter().map(|member| member.index).collect()
     }
 
     /// The indices of those of its nodes that `other` lacks.
-    pub(crate) fn without(&self, other: &Self) -> Vec<usize> {
+    pub(crate) fn without(&self, other: &Self) -> Vec<NodeId> {
         self.indices().into_iter().filter(|index| !other.has(*index)).collect()
     }
 }
 
 /// The states of one node in these rosters.
-pub(crate) fn states_of<'a>(rosters: &[&'a Roster], index: usize) -> Vec<&'a Member> {
+pub(crate) fn states_of<'a>(rosters: &[&'a Roster], index: NodeId) -> Vec<&'a Member> {
     rosters.iter().filter_map(|roster| roster.get(index)).collect()
 }

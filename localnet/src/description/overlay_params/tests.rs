@@ -1,6 +1,7 @@
 use synod_node::config::{Config, DhtKind, SearchKind};
 
 use super::*;
+use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::folder::scenario::RealScenario;
 use crate::network::Network;
@@ -33,13 +34,16 @@ fn every_parameter_of_a_scenario_reaches_the_nodes_and_an_export() {
     let mut expected: OverlaysConfig = synod_formats::from_json_value(&params).expect("valid");
     expected.servers = OverlaysConfig::default().servers;
     assert_eq!(OverlaysConfig::with_params_of(&node.wiring()), expected);
-    assert_eq!(node.index, [1, 3].map(|index| network.description().addresses(index).remove(0)));
+    assert_eq!(
+        node.index,
+        [1, 3].map(NodeId).map(|index| network.description().addresses(index).remove(0))
+    );
 
     let scenario = network.description().scenario().expect("a scenario");
     let again = RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
     let again = again.expect("real nodes can run it").description();
     assert_eq!(again.overlay_section(), network.description().overlay_section());
-    assert_eq!(again.index_servers(), [1, 3]);
+    assert_eq!(again.index_servers(), [NodeId(1), NodeId(3)]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::description::chain::ChainDescription;
 use crate::description::check::check_counts;
 use crate::description::nodes::{Node, Nodes};
 use crate::description::validators::Validators;
-use crate::description::{Deployment, Description, Overlays};
+use crate::description::{Deployment, Description, NodeId, Overlays};
 use crate::error::LocalnetError;
 
 impl Settings {
@@ -20,7 +20,8 @@ impl Settings {
     pub fn describe(&self) -> Result<Description, LocalnetError> {
         check_counts(self.nodes, self.light)?;
         let node = |index| Node { light: self.is_light(index), ..Node::new(index) };
-        let mut description = self.describe_with((0..self.nodes).map(node).collect());
+        let mut description =
+            self.describe_with(NodeId::all().take(self.nodes).map(node).collect());
         description.take_adversaries(self)?;
         Ok(description)
     }
@@ -82,7 +83,7 @@ impl Settings {
     }
 
     /// Whether the settings make the node with this index a light client.
-    pub(crate) fn is_light(&self, index: usize) -> bool {
+    pub(crate) fn is_light(&self, NodeId(index): NodeId) -> bool {
         (self.nodes.saturating_sub(self.light)..self.nodes).contains(&index)
     }
 
@@ -116,7 +117,7 @@ impl Description {
         let adversary = |(_, node): (_, &Node)| Some((node.name.clone(), node.adversary.clone()?));
         Settings {
             nodes: founders,
-            light: (0..founders).rev().take_while(|index| nodes[*index].light).count(),
+            light: (0..founders).rev().take_while(|index| nodes[NodeId(*index)].light).count(),
             adversaries: nodes.ever().filter_map(adversary).collect_map(),
             validators: chain.validators_wanted,
             name: chain.name,
@@ -183,7 +184,7 @@ impl Description {
         };
         changed.deployment = new.deployment();
         if new.light != old.light {
-            for index in 0..new.nodes {
+            for index in NodeId::all().take(new.nodes) {
                 changed.nodes[index].light = new.is_light(index);
             }
         }
@@ -194,7 +195,7 @@ impl Description {
     /// Gives the nodes the behaviours that the settings name, and checks the result.
     fn take_adversaries(&mut self, settings: &Settings) -> Result<(), LocalnetError> {
         let mut unknown = settings.adversaries.clone();
-        for index in 0..self.nodes.index_end() {
+        for index in NodeId::all().take(self.nodes.index_end()) {
             let node = &mut self.nodes[index];
             node.adversary = unknown.remove(&node.name);
         }

@@ -8,7 +8,7 @@ use synod_node::net::Identity;
 use synod_scenario::ScenarioPlan;
 
 use super::keys::identity_error;
-use crate::description::{DATA, peer_name};
+use crate::description::{DATA, NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::names::IDENTITY_FILE;
@@ -36,7 +36,7 @@ pub(super) fn store_keys(dir: &Path, plan: &ScenarioPlan) -> Result<(), Localnet
             continue;
         };
         for (index, secret) in secrets.into_iter().chain(ground).enumerate() {
-            let data = dir.join(peer_name(index)).join(DATA);
+            let data = dir.join(peer_name(NodeId(index))).join(DATA);
             files::create_dir(&data)?;
             let stored = Identity::store_new(&data.join(IDENTITY_FILE), secret);
             stored.map_err(|error| identity_error(&data, error))?;

@@ -4,7 +4,7 @@ use synod_collections::SharedSort;
 use synod_ledger::VersionedGenesis;
 
 use super::{Layout, Manifest, PeerEntry, RemovedEntry, SCHEMA};
-use crate::description::{Description, Node, Nodes, Validators};
+use crate::description::{Description, Node, NodeId, Nodes, Validators};
 
 impl Manifest {
     /// The network, or what is wrong with the manifest. Without the genesis, the validators are
@@ -37,15 +37,15 @@ impl Manifest {
         removed.shared_sort_by_key(|it| it.index);
         let end = self.peers.len() + removed.len();
         let has_duplicate = removed.windows(2).any(|pair| pair[0].index == pair[1].index);
-        if has_duplicate || removed.iter().any(|it| it.index >= end) {
+        if has_duplicate || removed.iter().any(|it| it.index.0 >= end) {
             return Err("the indices in `removed` do not fit the nodes");
         }
         let mut entries = Vec::from_iter(&self.peers);
         for RemovedEntry { index, peer } in &removed {
-            entries.insert(*index, peer);
+            entries.insert(index.0, peer);
         }
         let mut nodes: Nodes =
-            entries.iter().enumerate().map(|(index, entry)| self.node(index, entry)).collect();
+            NodeId::all().zip(&entries).map(|(index, entry)| self.node(index, entry)).collect();
         for entry in removed {
             nodes.remove(entry.index);
         }
@@ -54,13 +54,14 @@ impl Manifest {
         };
         let last_neighbour =
             nodes.ever().flat_map(|(_, node)| node.neighbours.iter().flatten()).max();
-        if self.layout.as_ref().is_some_and(has_other_size) || last_neighbour >= Some(&end) {
+        if self.layout.as_ref().is_some_and(has_other_size) || last_neighbour >= Some(&NodeId(end))
+        {
             return Err("`layout` does not fit the nodes");
         }
         Ok(nodes)
     }
 
-    fn node(&self, index: usize, entry: &PeerEntry) -> Node {
+    fn node(&self, index: NodeId, entry: &PeerEntry) -> Node {
         let layout = self.layout.as_ref();
         Node {
             name: entry.name.clone(),
@@ -71,9 +72,12 @@ impl Manifest {
             api_port: entry.api_port,
             place: entry.place.clone(),
             light: entry.light.unwrap_or_else(|| self.settings.is_light(index)),
-            own_hash_rate: entry.hash_rate.or_else(|| layout?.hash_rates.get(index).copied()),
+            own_hash_rate: entry.hash_rate.or_else(|| layout?.hash_rates.get(index.0).copied()),
             adversary: self.settings.adversaries.get(&entry.name).cloned(),
-            neighbours: entry.neighbours.clone().or_else(|| layout?.neighbours.get(index).cloned()),
+            neighbours: entry
+                .neighbours
+                .clone()
+                .or_else(|| layout?.neighbours.get(index.0).cloned()),
             is_added: entry.added,
         }
     }
@@ -82,7 +86,7 @@ impl Manifest {
 impl From<&Description> for Manifest {
     fn from(description: &Description) -> Self {
         let settings = description.settings();
-        let entry = |(index, node): (usize, &Node)| {
+        let entry = |(index, node): (NodeId, &Node)| {
             let is_in_layout = description.has_scenario && !node.is_added;
             PeerEntry {
                 name: node.name.clone(),

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::era::{self, SavedEra};
 use super::{ABOUT, About, Contents, copy_file, faults_name, fit, store_name};
-use crate::description::{GENESIS, Node};
+use crate::description::{GENESIS, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::{Folder, stores};
 
@@ -64,8 +64,8 @@ fn copy_and_check(
 }
 
 /// The nodes of which a snapshot must have a store, including those that were removed since.
-pub(crate) fn saved_nodes(folder: &Folder, about: &About) -> Vec<usize> {
-    let is_saved = |&(index, node): &(usize, &Node)| match &about.contents {
+pub(crate) fn saved_nodes(folder: &Folder, about: &About) -> Vec<NodeId> {
+    let is_saved = |&(index, node): &(NodeId, &Node)| match &about.contents {
         Some(contents) => {
             let was_always_there = !node.is_added && folder.nodes().contains(index);
             was_always_there || contents.files.contains_key(&store_name(node))

@@ -14,19 +14,19 @@ use synod_node::fault_files;
 use synod_node::store::Store;
 
 use super::{About, check, copy_file, faults_name, store_name};
-use crate::description::Validators;
+use crate::description::{NodeId, Validators};
 use crate::error::LocalnetError;
 use crate::folder::files::remove;
 use crate::folder::{self, Folder, stores};
 
 /// The present nodes that a snapshot lacks.
-pub(crate) fn added_since(folder: &Folder, about: &About) -> Vec<usize> {
+pub(crate) fn added_since(folder: &Folder, about: &About) -> Vec<NodeId> {
     let saved = check::saved_nodes(folder, about);
     folder.indices().into_iter().filter(|index| !saved.contains(index)).collect()
 }
 
 /// The nodes of a snapshot that the network no longer has.
-pub(crate) fn removed_since(folder: &Folder, about: &About) -> Vec<usize> {
+pub(crate) fn removed_since(folder: &Folder, about: &About) -> Vec<NodeId> {
     check::saved_nodes(folder, about)
         .into_iter()
         .filter(|it| !folder.nodes().contains(*it))
@@ -75,7 +75,7 @@ pub(super) fn fit_to_nodes(
     heirs.extend(folder.indices());
     for &index in &removed {
         // Transactions stay on their side of a partition, if a node is left there.
-        let is_cut = |heir: usize| faults[&index].cut.contains(&folder.nodes()[heir].peer_id);
+        let is_cut = |heir: NodeId| faults[&index].cut.contains(&folder.nodes()[heir].peer_id);
         let heir = heirs.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
         let heir = *heir.expect("a network has a node");
         let path = self::store_in(folder, dir, index);
@@ -94,9 +94,9 @@ fn holders_of_tip(
     folder: &Folder,
     dir: &Path,
     about: &About,
-    faults: &BTreeMap<usize, Faults>,
+    faults: &BTreeMap<NodeId, Faults>,
     validators: &Validators,
-) -> Result<Vec<usize>, LocalnetError> {
+) -> Result<Vec<NodeId>, LocalnetError> {
     let mut holders = Vec::new();
     for index in check::saved_nodes(folder, about) {
         let store =
@@ -114,13 +114,13 @@ fn holders_of_tip(
     Ok(holders)
 }
 
-fn was_down(folder: &Folder, about: &About, index: usize) -> bool {
+fn was_down(folder: &Folder, about: &About, index: NodeId) -> bool {
     let name = &folder.nodes()[index].name;
     about.contents.iter().any(|it| it.paused.contains(name) || it.stopped.contains(name))
 }
 
 /// Cuts the node `index` off from all from which `model` is cut off.
-fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<usize, Faults>, model: usize, index: usize) {
+fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<NodeId, Faults>, model: NodeId, index: NodeId) {
     let Faults { cut, lost_to, lost_from, .. } = faults[&model].clone();
     for list in faults.values_mut().flat_map(cut_lists) {
         if list.contains(&folder.nodes()[model].peer_id) {
@@ -134,7 +134,7 @@ fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<usize, Faults>, model: usize
 fn write_present_faults(
     folder: &Folder,
     dir: &Path,
-    faults: BTreeMap<usize, Faults>,
+    faults: BTreeMap<NodeId, Faults>,
 ) -> Result<(), LocalnetError> {
     let is_present = |id: &String| folder.nodes().find_id(id).is_some();
     for (index, mut own) in faults {
@@ -149,7 +149,7 @@ fn write_present_faults(
     Ok(())
 }
 
-fn store_in(folder: &Folder, dir: &Path, index: usize) -> PathBuf {
+fn store_in(folder: &Folder, dir: &Path, index: NodeId) -> PathBuf {
     dir.join(store_name(&folder.nodes()[index]))
 }
 

@@ -7,6 +7,7 @@ use synod_ledger::Height;
 use synod_node::api::types::Status;
 
 use super::Addition;
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::poll::Poll;
@@ -67,6 +68,6 @@ pub async fn wait_caught_up(
     }
 }
 
-async fn status_of(network: &Network, index: usize) -> Option<Status> {
+async fn status_of(network: &Network, index: NodeId) -> Option<Status> {
     Some(reach::reach(network, index).await.ok()?.status)
 }

@@ -19,6 +19,7 @@ use synod_sim::model::Span;
 
 use super::{Goal, NewNodes};
 use crate::control::faults;
+use crate::description::NodeId;
 use crate::description::selection::selection;
 use crate::error::LocalnetError;
 use crate::folder::{self, configs};
@@ -31,11 +32,11 @@ use crate::query::witness;
 /// Where new nodes join.
 pub(super) struct JoinedSide {
     /// The node whose cuts they get.
-    pub(super) beside: usize,
+    pub(super) beside: NodeId,
     /// The nodes from which they are not cut off, running or not.
-    pub(super) members: Vec<usize>,
+    pub(super) members: Vec<NodeId>,
     /// Some members that answer. The first has all blocks.
-    pub(super) contacts: Vec<usize>,
+    pub(super) contacts: Vec<NodeId>,
     /// `None` if the network does not run.
     pub(super) goal: Option<Goal>,
     faults: Faults,
@@ -92,7 +93,7 @@ pub(super) fn stage_faults(
 pub(super) async fn cut_far_ends(
     network: &mut Network,
     side: &JoinedSide,
-    index: usize,
+    index: NodeId,
 ) -> Result<(), LocalnetError> {
     for id in &side.faults.cut {
         let Some(other) = network.nodes().find_id(id) else { continue };
@@ -104,9 +105,9 @@ pub(super) async fn cut_far_ends(
 }
 
 /// The links of a node that either end has cut, as faults of that node alone.
-async fn cuts_of(network: &Network, index: usize) -> Faults {
+async fn cuts_of(network: &Network, index: NodeId) -> Faults {
     let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
-    let all: BTreeMap<usize, Faults> = join_all(all).await.collect_map();
+    let all: BTreeMap<NodeId, Faults> = join_all(all).await.collect_map();
     let id = &network.nodes()[index].peer_id;
     let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
         let mut ids: BTreeSet<String> = own.iter().cloned().collect_set();
@@ -127,7 +128,7 @@ async fn cuts_of(network: &Network, index: usize) -> Faults {
 }
 
 /// The faults that a node has, or with which it will go on.
-async fn last_faults(network: &Network, index: usize) -> Faults {
+async fn last_faults(network: &Network, index: NodeId) -> Faults {
     if matches!(network.state(index), PeerState::Ready(_))
         && let Ok(faults) = network.client(index).faults().await
     {

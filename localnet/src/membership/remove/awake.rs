@@ -7,6 +7,7 @@ use nix::sys::signal::Signal;
 use synod_node::fault_files::{FAULTS_FILE, RESTORED_FILE};
 
 use crate::control::{faults, reconfigure, restart};
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
 use crate::folder::{configs, create};
@@ -17,7 +18,7 @@ use crate::process::{PeerState, STOP_GRACE};
 /// A network whose nodes return to their earlier states when this is dropped.
 pub(super) struct Awake<'a> {
     pub(super) network: &'a mut Network,
-    resumed: Vec<usize>,
+    resumed: Vec<NodeId>,
     started: Vec<Started>,
     /// Whether nodes were to end with this process, before it started some for the handover.
     was_attached: bool,
@@ -27,7 +28,7 @@ pub(super) struct Awake<'a> {
 }
 
 struct Started {
-    index: usize,
+    index: NodeId,
     had_crashed: bool,
     /// Whether its next start was to take the faults of a snapshot.
     was_reverted: bool,
@@ -42,7 +43,7 @@ impl<'a> Awake<'a> {
     /// Starts these nodes of a stopped network. Only `synod up` starts other machines.
     pub(super) async fn start_network(
         &mut self,
-        indices: &[usize],
+        indices: &[NodeId],
         limit: Duration,
     ) -> Result<(), LocalnetError> {
         if self.network.spans_machines() {
@@ -69,7 +70,7 @@ impl<'a> Awake<'a> {
     /// Starts or resumes a node, and waits until it is ready.
     pub(super) async fn wake(
         &mut self,
-        index: usize,
+        index: NodeId,
         limit: Duration,
     ) -> Result<(), LocalnetError> {
         self.network.check_machine(index)?;
@@ -109,7 +110,7 @@ impl<'a> Awake<'a> {
         self.lock = None;
     }
 
-    async fn start(&mut self, index: usize) -> Result<(), LocalnetError> {
+    async fn start(&mut self, index: NodeId) -> Result<(), LocalnetError> {
         let data = self.network.data_path(index);
         self.started.push(Started {
             index,

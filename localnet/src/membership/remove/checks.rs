@@ -6,7 +6,7 @@ use synod_ledger::Amount;
 use synod_node::api::types::AddressQuery;
 
 use super::Plan;
-use crate::description::Description;
+use crate::description::{Description, NodeId};
 use crate::error::{LocalnetError, Refusal};
 use crate::network::Network;
 use crate::query::liveness::{self, Stall};
@@ -43,12 +43,12 @@ pub(super) fn check_validators(network: &Network, plan: &Plan) -> Result<(), Loc
 
 /// The checks that need no running node.
 pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), Refusal> {
-    let name = |index: usize| description.nodes[index].name.clone();
+    let name = |index: NodeId| description.nodes[index].name.clone();
     let nodes = leaving_names(description, plan);
     let Some(&full) = plan.staying.iter().find(|index| !description.nodes[**index].light) else {
         return Err(Refusal::LastFullNode { nodes });
     };
-    let mines = |index: &usize| description.hash_rate(*index) > 0;
+    let mines = |index: &NodeId| description.hash_rate(*index) > 0;
     if needs_work(description) && plan.leaving.iter().any(mines) && !plan.staying.iter().any(mines)
     {
         return Err(Refusal::LastMiner { nodes, other: name(full) });
@@ -120,7 +120,7 @@ fn needs_work(description: &Description) -> bool {
 }
 
 /// Two staying nodes that only the leaving ones connect.
-fn separated(description: &Description, plan: &Plan) -> Option<[usize; 2]> {
+fn separated(description: &Description, plan: &Plan) -> Option<[NodeId; 2]> {
     let nodes = &description.nodes;
     if nodes.values().all(|node| node.neighbours.is_none()) {
         return None;
@@ -128,7 +128,7 @@ fn separated(description: &Description, plan: &Plan) -> Option<[usize; 2]> {
     // A node that discovers peers may find more, but only these links are certain.
     let dials = |one, other| description.known_nodes(one).contains(&other);
     let are_linked = |one, other| dials(one, other) || dials(other, one);
-    let stays = |index: &usize| plan.staying.contains(index);
+    let stays = |index: &NodeId| plan.staying.contains(index);
     // Light clients relay nothing, so each needs a full neighbour.
     let full = nodes.full();
     for group in groups(full.iter().copied(), are_linked) {
@@ -136,7 +136,7 @@ fn separated(description: &Description, plan: &Plan) -> Option<[usize; 2]> {
             return Some([one[0], other[0]]);
         }
     }
-    let is_stranded = |light: &usize| {
+    let is_stranded = |light: &NodeId| {
         let mut servers = full.iter().filter(|other| are_linked(*light, **other)).peekable();
         servers.peek().is_some() && !servers.any(stays)
     };

@@ -18,6 +18,7 @@ use synod_node::config::Config;
 
 use super::{Plan, RemovedNode};
 use crate::control::handover::{branch_payments, submit};
+use crate::description::NodeId;
 use crate::error::{LocalnetError, Refusal};
 use crate::network::Network;
 use crate::poll::Poll;
@@ -28,7 +29,7 @@ use crate::query::witness::{self, connected_groups};
 pub(super) async fn hand_on(
     network: &Network,
     plan: &Plan,
-    index: usize,
+    index: NodeId,
     report: &mut RemovedNode,
 ) -> Result<(), Refusal> {
     let poll = Poll::within(plan.limit).every(RETRY_INTERVAL).for_nodes(plan.staying.len());
@@ -64,7 +65,7 @@ struct Heirs {
 }
 
 impl Heirs {
-    async fn find(network: &Network, plan: &Plan, leaver: usize) -> Self {
+    async fn find(network: &Network, plan: &Plan, leaver: NodeId) -> Self {
         let mut active = network.indices();
         active.retain(|index| network.state(*index).is_active());
         let candidates =
@@ -99,7 +100,7 @@ impl Attempt<'_> {
     /// Returns what was not handed on, and counts the transactions of each heir in `taken`.
     async fn run(
         &self,
-        index: usize,
+        index: NodeId,
         taken: &mut BTreeMap<String, usize>,
     ) -> Result<Vec<Refusal>, LocalnetError> {
         let leaver = reach::reach(&self.network, index).await?;

@@ -28,7 +28,7 @@ use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
 use super::roster::{self, Roster};
-use crate::description::{DATA, is_peer_name};
+use crate::description::{DATA, NodeId, is_peer_name};
 use crate::error::LocalnetError;
 use crate::folder::names::{IDENTITY_FILE, LOG, STORE};
 use crate::folder::{Folder, files};
@@ -350,13 +350,13 @@ pub(crate) enum Keep {
 }
 
 /// The machine that has a node's files now, unless they are in the network's directory.
-pub(crate) fn holder_of(folder: &Folder, index: usize) -> Option<&str> {
+pub(crate) fn holder_of(folder: &Folder, index: NodeId) -> Option<&str> {
     let dir = folder.dir().join(&folder.nodes()[index].name);
     folder.machine_of(index).filter(|_| !dir.join(DATA).exists())
 }
 
 /// Unpacks a node's files, if its supervisor has returned them at the end of its job.
-pub(crate) fn unpack_returned(folder: &Folder, index: usize) -> Result<(), LocalnetError> {
+pub(crate) fn unpack_returned(folder: &Folder, index: NodeId) -> Result<(), LocalnetError> {
     let dir = folder.dir().join(&folder.nodes()[index].name);
     let has_returned = |machine: &&str| self::has_returned(&dir, machine);
     let Some(machine) = holder_of(folder, index).filter(has_returned) else {

@@ -10,7 +10,7 @@ use super::approval::{Approval, is_harmless};
 use super::hosts::Host;
 use super::roster::{self, Roster};
 use crate::description::settings::Transport;
-use crate::description::{Description, Nodes};
+use crate::description::{Description, NodeId, Nodes};
 use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::names::PENDING;
@@ -229,10 +229,10 @@ pub(crate) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
 /// The index of each of these nodes' machines in `machines`, if all are among them.
 pub(crate) fn present_division(
     nodes: &Nodes,
-    indices: &[usize],
+    indices: &[NodeId],
     machines: &[&str],
 ) -> Option<Vec<usize>> {
-    let machine_of = |index: &usize| {
+    let machine_of = |index: &NodeId| {
         let place = nodes[*index].place.as_ref()?;
         machines.iter().position(|name| *name == place.machine)
     };

@@ -13,6 +13,7 @@ use synod_scenario::config::Action;
 
 use super::archive::Keep;
 use super::channel::{Channel, Key, SILENCE_MAX};
+use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::store_task::StoreTask;
 
@@ -22,13 +23,13 @@ pub(crate) enum Request {
     /// Replace these files of the share, which are given by their relative paths.
     Configure(BTreeMap<PathBuf, String>),
     /// What a node has said about its damaged store.
-    Damage(usize),
+    Damage(NodeId),
     /// Delete the folders of these nodes, which have been collected.
     Discard(Vec<String>),
     /// Execute an action as far as it concerns the share.
     Execute(Action),
     /// The last lines of a log. Each further message asks for the lines that have come since.
-    FollowLog { peer: usize, lines_max: usize },
+    FollowLog { peer: NodeId, lines_max: usize },
     /// The nodes whose folders the machine has.
     Held,
     /// Stop the nodes and end when this connection closes.
@@ -36,9 +37,9 @@ pub(crate) enum Request {
     /// Prepare a part of a load. Further messages run it.
     Load(Box<LoadPart>),
     /// The last lines of a log.
-    Log { peer: usize, lines_max: usize },
+    Log { peer: NodeId, lines_max: usize },
     /// The lines of a log that an error shows.
-    LogTail(usize),
+    LogTail(NodeId),
     /// Check that there is room for a node for each two of the `wanted` ports, and return them.
     /// Those in use are replaced by others that are not `reserved`.
     Ports { wanted: Vec<u16>, reserved: Vec<u16> },
@@ -49,23 +50,23 @@ pub(crate) enum Request {
     /// Send the archive of a node's folder.
     Send(String, Keep),
     /// Send the signal with this number to nodes.
-    Signal(Vec<usize>, i32),
+    Signal(Vec<NodeId>, i32),
     /// Start nodes.
-    Start(Vec<usize>),
+    Start(Vec<NodeId>),
     /// The states of the nodes' processes.
     States,
     /// Stop all nodes, and start none again.
     Stop,
     /// Do a task of a switch in a node's data folder.
-    Store(usize, StoreTask),
+    Store(NodeId, StoreTask),
     /// The size of a node's store.
-    StoreBytes(usize),
+    StoreBytes(NodeId),
     /// The machine's time, in milliseconds since the Unix epoch.
     Time,
     /// What the files of nodes tell about their faults.
-    Traces(Vec<usize>),
+    Traces(Vec<NodeId>),
     /// The processor time and memory of nodes.
-    Usage(Vec<usize>),
+    Usage(Vec<NodeId>),
 }
 
 /// A command's connection to a supervisor. Its errors name the machine.
@@ -166,10 +167,10 @@ pub(crate) struct LoadPart {
     pub(crate) plan: LoadPlan,
     pub(crate) clients: ClientCoins,
     /// The targets on this machine.
-    pub(crate) peers: Vec<usize>,
+    pub(crate) peers: Vec<NodeId>,
     /// The targets that get its transactions while none of those answers.
-    pub(crate) others: Vec<usize>,
+    pub(crate) others: Vec<NodeId>,
     /// See [`Targets::added_from`](crate::load::Targets::added_from).
-    pub(crate) added_from: Option<usize>,
+    pub(crate) added_from: Option<NodeId>,
     pub(crate) lists_acknowledged: bool,
 }

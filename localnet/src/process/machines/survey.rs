@@ -14,6 +14,7 @@ use super::channel::{Channel, Key};
 use super::request::{Request, Session};
 use super::roster::{Machine, Roster};
 use super::{Machines, in_parallel, lock};
+use crate::description::NodeId;
 use crate::poll::POLL;
 use crate::process::PeerState;
 
@@ -21,7 +22,7 @@ use crate::process::PeerState;
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     taken_at: Option<Instant>,
-    answers: BTreeMap<String, Result<BTreeMap<usize, PeerState>, Failure>>,
+    answers: BTreeMap<String, Result<BTreeMap<NodeId, PeerState>, Failure>>,
 }
 
 #[derive(Debug)]
@@ -34,7 +35,7 @@ struct Failure {
 
 impl Machines {
     /// The state of a node on another machine. If that does not answer, the node counts as stopped.
-    pub(crate) fn state_of(&self, machine: &str, index: usize) -> PeerState {
+    pub(crate) fn state_of(&self, machine: &str, index: NodeId) -> PeerState {
         let mut survey = lock(&self.survey);
         let states = survey.fresh(&self.dir).answers.get(machine).and_then(|it| it.as_ref().ok());
         states.and_then(|states| states.get(&index).cloned()).unwrap_or(PeerState::Stopped)
@@ -78,7 +79,7 @@ fn ask(
     machine: &Machine,
     key: Key,
     before: Option<Failure>,
-) -> Result<BTreeMap<usize, PeerState>, Failure> {
+) -> Result<BTreeMap<NodeId, PeerState>, Failure> {
     let supervisor = machine.supervisor;
     let failed = |reason| {
         let retry = thread::spawn(move || {

@@ -11,6 +11,7 @@ use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use super::records::{Scope, wait_found};
 use super::{members, pause, table_entries};
+use crate::description::NodeId;
 use crate::network::Network;
 use crate::query::partition;
 use crate::query::reach::ReachablePeer;
@@ -27,7 +28,7 @@ pub async fn wait_formed(network: &Network, limit: Duration) -> BTreeSet<&'stati
 /// records are not waited for where the earlier ones are still at other nodes.
 pub async fn wait_rejoined(
     network: &Network,
-    indices: &[usize],
+    indices: &[NodeId],
     limit: Duration,
 ) -> BTreeSet<&'static str> {
     if !network.has_overlays() {

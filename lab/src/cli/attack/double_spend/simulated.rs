@@ -4,8 +4,8 @@
 use synod_consensus::engine::{self, About, Makers};
 use synod_localnet::LocalnetError;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
-use synod_localnet::description::peer_name;
 use synod_localnet::description::settings::{Consensus, Settings};
+use synod_localnet::description::{NodeId, peer_name};
 use synod_scenario::Watch;
 use synod_scenario::attack::Axis;
 use synod_scenario::attack::script::{Strategy, Target, simulated};
@@ -108,7 +108,7 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
     let scenario = simulated::validators(engine, nodes, Settings::default().block_time)
         .map_err(|error| CommandError::usage(format!("`--nodes {nodes}`: {}", error.unplaced())))?;
     let chain = scenario.chain().map_err(CommandError::usage)?;
-    let names: Vec<String> = (0..nodes).map(peer_name).collect();
+    let names: Vec<String> = NodeId::all().take(nodes).map(peer_name).collect();
     let merchant = args.roles.peer.as_ref().unwrap_or(&names[nodes - 1]);
     let merchant = names.iter().position(|name| name == merchant).ok_or_else(|| {
         CommandError::usage(format!("`--peer {merchant}`: expected peer1 to peer{nodes}"))
