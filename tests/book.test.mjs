@@ -7,8 +7,8 @@ import { join, posix } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { createContext, runInContext } from "node:vm";
-import { Bench } from "../view/tests/harness.js";
-import { PROJECTOR, walk } from "../view/tests/slides.js";
+import { Bench } from "../lab/view/tests/harness.js";
+import { PROJECTOR, walk } from "../lab/view/tests/slides.js";
 
 const { BOOK } = process.env;
 assert.ok(BOOK, "set BOOK to the folder that scripts/book wrote");

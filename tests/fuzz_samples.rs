@@ -3,7 +3,7 @@
 
 #![expect(unreachable_pub, reason = "the module is the root of a library")]
 
-#[path = "../fuzz/src/lib.rs"]
+#[path = "fuzz/src/lib.rs"]
 mod fuzz;
 
 use std::any::type_name;
@@ -69,7 +69,10 @@ fn assert_complete<T: Wire + DeserializeOwned + PartialEq + Debug>(samples: &[T]
     }
     let missing: Vec<&str> =
         (0..all.len()).filter(|tag| !sampled.contains(tag)).map(|tag| all[tag]).collect();
-    assert!(missing.is_empty(), "{name} has variants without a sample in fuzz/src: {missing:?}");
+    assert!(
+        missing.is_empty(),
+        "{name} has variants without a sample in tests/fuzz/src: {missing:?}"
+    );
 }
 
 #[test]
@@ -175,7 +178,7 @@ fn with_seal_of_work(message: &Message) -> Option<Message> {
 
 /// The texts of the files in a folder of `fuzz`, if it exists.
 fn files_in(folder: &str) -> Vec<String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fuzz").join(folder);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fuzz").join(folder);
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.map(|entry| fs::read_to_string(entry.path()).expect("a readable text")).collect()
 }

@@ -28,10 +28,10 @@ use crate::schema::{BUG_VARIABLE, Hunk};
 
 /// The folders whose crates are copied.
 const FOLDERS: [&str; 10] = [
-    "attack-search",
     "consensus",
     "dht",
     "engines",
+    "lab/attack-search",
     "ledger",
     "machine",
     "peer",
@@ -359,7 +359,9 @@ fn write_patched_copy(patches: &[Patch]) -> PathBuf {
 fn collect_files(folder: &Path, files: &mut BTreeMap<PathBuf, Vec<u8>>) {
     for entry in fs::read_dir(folder).expect("a readable folder") {
         let path = entry.expect("a readable folder").path();
-        if path.is_dir() {
+        if path.ends_with("tests/fuzz") {
+            // It is a workspace of its own, and may hold a build.
+        } else if path.is_dir() {
             collect_files(&path, files);
         } else {
             let name = path.strip_prefix(root()).expect("a path in the workspace").to_path_buf();
@@ -373,6 +375,6 @@ fn trim_manifest(manifest: &str) -> String {
     let (head, rest) = manifest.split_once("\nmembers = ").expect("it lists its members");
     let (_, tables) = rest.split_once("\n\n").expect("an empty line ends the table");
     // Cargo adds the crates that these depend on.
-    let members = r#"members = ["attack-search", "engines/*", "scenario"]"#;
+    let members = r#"members = ["engines/*", "lab/attack-search", "scenario"]"#;
     format!("{head}\n{members}\n\n{tables}")
 }

@@ -16,7 +16,7 @@ use std::path::{Component, Path, PathBuf};
 const EDGES: [(&str, &[&str]); 45] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
-        "classics",
+        "lab/classics",
         &[
             "dht", "ledger", "machine", "ordering", "parallel", "scenario", "sim", "snowman",
             "tables", "text",
@@ -53,7 +53,7 @@ const EDGES: [(&str, &[&str]); 45] = [
     ("engines/snowman", &["ordering"]),
     ("engines/tendermint", &["consensus"]),
     (
-        "experiment",
+        "lab/experiment",
         &[
             "consensus",
             "dht",
@@ -70,9 +70,9 @@ const EDGES: [(&str, &[&str]); 45] = [
             "text",
         ],
     ),
-    ("experiment/plots", &["consensus", "text"]),
-    ("experiment/records", &["formats", "machine", "plots", "scenario", "text"]),
-    ("experiment/report", &["experiment", "plots", "records", "scenario", "text"]),
+    ("lab/experiment/plots", &["consensus", "text"]),
+    ("lab/experiment/records", &["formats", "machine", "plots", "scenario", "text"]),
+    ("lab/experiment/report", &["experiment", "plots", "records", "scenario", "text"]),
     (
         "lab",
         &[
@@ -104,7 +104,7 @@ const EDGES: [(&str, &[&str]); 45] = [
     ),
     ("ledger", &["machine"]),
     (
-        "localnet",
+        "lab/localnet",
         &[
             "consensus",
             "crash",
@@ -123,7 +123,7 @@ const EDGES: [(&str, &[&str]); 45] = [
             "text",
         ],
     ),
-    ("localnet/load", &["consensus", "experiment", "ledger", "machine", "node", "scenario"]),
+    ("lab/localnet/load", &["consensus", "experiment", "ledger", "machine", "node", "scenario"]),
     ("machine", &[]),
     (
         "node",
@@ -172,14 +172,14 @@ const EDGES: [(&str, &[&str]); 45] = [
             "text",
         ],
     ),
-    ("attack-search", &["consensus", "machine", "parallel", "peer", "scenario", "sim", "text"]),
+    ("lab/attack-search", &["consensus", "machine", "parallel", "peer", "scenario", "sim", "text"]),
     ("sim", &["formats", "machine", "tables"]),
     ("support/text", &[]),
     ("support/files", &[]),
     ("support/tables", &["text"]),
     ("tests", &[]),
     (
-        "view",
+        "lab/view",
         &[
             "consensus",
             "dht",
@@ -463,7 +463,7 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
     for engine in ["raft", "tendermint"] {
         let names_it = |(path, text): &(PathBuf, String)| {
             // One classic is Raft's election.
-            let outside = ["classics", "engines", "lab/src/cli/classic.rs", "tests"];
+            let outside = ["engines", "lab/classics", "lab/src/cli/classic.rs", "tests"];
             let is_core = !outside.iter().any(|part| path.starts_with(root().join(part)));
             is_core
                 && text
@@ -486,19 +486,18 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
 const MAY_NAME_ENGINES: [&str; 27] = [
-    "classics/src/state/ledger_snapshot.rs",
+    "lab/classics/src/state/ledger_snapshot.rs",
     "consensus",
-    "fuzz",
     "ledger",
-    "localnet/src/bench",
-    "localnet/src/control/episode/description.rs",
-    "localnet/src/control/episode/export/makers.rs",
-    "localnet/src/description/chain.rs",
-    "localnet/src/description/check.rs",
-    "localnet/src/description/to_scenario.rs",
-    "localnet/src/setup/reset/genesis.rs",
-    "localnet/src/setup/settings.rs",
-    "localnet/src/setup/settings",
+    "lab/localnet/src/bench",
+    "lab/localnet/src/control/episode/description.rs",
+    "lab/localnet/src/control/episode/export/makers.rs",
+    "lab/localnet/src/description/chain.rs",
+    "lab/localnet/src/description/check.rs",
+    "lab/localnet/src/description/to_scenario.rs",
+    "lab/localnet/src/setup/reset/genesis.rs",
+    "lab/localnet/src/setup/settings.rs",
+    "lab/localnet/src/setup/settings",
     "node/src/testing.rs",
     "peer/benches",
     "scenario/src/attack",

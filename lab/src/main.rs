@@ -1,4 +1,4 @@
-//! The `synod` program. It has the engines of `engines/` and the overlays of `classics/`, which are
+//! The `synod` program. It has the engines of `engines/` and the overlays of `lab/classics`, which are
 //! added as in any other program.
 
 use std::process::ExitCode;

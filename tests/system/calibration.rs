@@ -21,8 +21,8 @@ type Figure = fn(&MessageCosts) -> Option<f64>;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payment() {
-    let scenario =
-        Scenario::parse(include_str!("../../scenarios/pow-small.toml")).expect("a scenario");
+    let scenario = Scenario::parse(include_str!("../../scenario/scenarios/pow-small.toml"))
+        .expect("a scenario");
     let with_seed = |seed| {
         RealScenario::new(&scenario, seed, |_| unreachable!("it has no files"))
             .expect("real nodes can run it")

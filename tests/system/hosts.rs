@@ -249,8 +249,10 @@ fn every_command_that_reads_a_table_names_an_unused_column_once() {
 #[test]
 fn tendermint_commits_as_fast_as_the_delays_between_five_regions_allow() {
     let folder = Folder::new();
-    folder
-        .write("hosts.toml", &include_str!("../../experiment/hosts.toml").replace("12 s", "2 min"));
+    folder.write(
+        "hosts.toml",
+        &include_str!("../../lab/experiment/hosts.toml").replace("12 s", "2 min"),
+    );
     folder.json(
         "run @hosts.toml --only engine=tendermint --only crashed=0 --repetitions 2 --results @runs",
     );

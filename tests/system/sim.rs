@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::support::program;
 
 fn scenarios() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenario/scenarios")
 }
 
 fn sim(arguments: &[&str]) -> Output {

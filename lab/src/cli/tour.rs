@@ -195,7 +195,7 @@ mod tests {
 
     use super::*;
 
-    /// `view/tests/tour.test.js` checks the steps against the runs.
+    /// `lab/view/tests/tour.test.js` checks the steps against the runs.
     #[test]
     fn each_lesson_ends_with_a_command_that_parses() {
         let _ = crate::cli::manual_tests::program::program();

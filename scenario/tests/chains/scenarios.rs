@@ -27,7 +27,7 @@ const FAILING: [&str; 1] = ["pbft-colluders"];
 
 /// All scenarios, with the paths of their files.
 fn scenarios() -> Vec<(PathBuf, Scenario)> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let files = fs::read_dir(&folder).expect("the folder `scenarios` exists");
     let mut paths: Vec<PathBuf> =
         files.map(|file| file.expect("the folder is readable").path()).collect();

@@ -114,7 +114,7 @@ fn validators_keep_their_stakes_and_a_new_one_gets_the_smallest() {
 
 #[test]
 fn slashed_stake_does_not_count_for_the_next_difficulty() {
-    let slasher = include_str!("../../../scenarios/slasher.toml");
+    let slasher = include_str!("../../../scenario/scenarios/slasher.toml");
     let switch = "[[actions]]\ndo = 'switch'\nat = '8 min'\n[stop]\ntime = '9 min'";
     let (start, _) = slasher.split_once("[stop]").expect("the scenario ends");
     let mut world = Trial::world(plan(&format!("{start}{switch}")));

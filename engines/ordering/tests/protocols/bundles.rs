@@ -60,7 +60,7 @@ const FIGURES: [&str; 3] = ["latency_mean", "payments_per_second", "bytes_per_pa
 #[test]
 fn bundles_of_20_give_the_latency_throughput_and_bytes_of_single_transactions() {
     synod_engines::register_all();
-    // `experiment/bundles.toml` also has the engines whose blocks come at random.
+    // `lab/experiment/bundles.toml` also has the engines whose blocks come at random.
     for about in engine::all().filter(|about| about.is_final()) {
         assert_alike(about, 24, 2_000, 20, "", &FIGURES);
     }

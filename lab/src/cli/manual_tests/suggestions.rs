@@ -9,7 +9,8 @@ use super::{Kind, Review, commands, files_in, root, shell};
 #[test]
 fn every_command_that_the_program_suggests_exists_and_stands_alone() {
     let mut review = Review::new();
-    let crates = ["classics", "experiment", "lab", "localnet", "node", "scenario", "view"];
+    let crates =
+        ["lab", "lab/classics", "lab/experiment", "lab/localnet", "lab/view", "node", "scenario"];
     for path in crates.into_iter().flat_map(|name| files_in(&Path::new(name).join("src"))) {
         let name = path.to_string_lossy();
         if name.ends_with(".rs") && !name.contains("tests") {

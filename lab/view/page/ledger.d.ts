@@ -1,4 +1,4 @@
-// The answers of the routes below `/v1/ledger`, which `localnet/src/explorer` makes. A value that
+// The answers of the routes below `/v1/ledger`, which `lab/localnet/src/explorer` makes. A value that
 // is not known is null. A refusal is `{ error: { code, message } }`.
 
 /** Base units in decimal digits, because they can exceed 2^53. A coin has 10^8. */

@@ -1,5 +1,5 @@
 // Measures the page: the time to its first picture, its frames a second, and what it costs the nodes and its server.
-// Usage, on Linux: SYNOD=target/release/synod CHROMIUM=$(scripts/support/chromium) node view/tests/speed.js
+// Usage, on Linux: SYNOD=target/release/synod CHROMIUM=$(scripts/support/chromium) node lab/view/tests/speed.js
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -4,7 +4,7 @@ use futures::FutureExt as _;
 use futures::io::Cursor;
 
 // A dependency on the node would build all of libp2p.
-#[path = "../../../node/src/net/frame.rs"]
+#[path = "../../../../node/src/net/frame.rs"]
 #[allow(unreachable_pub, reason = "the node exports it")]
 mod reader;
 

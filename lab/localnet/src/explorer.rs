@@ -1,7 +1,7 @@
 //! The explorer's queries: what all nodes say of a block, a transaction, an address or the mempool.
 //!
 //! A query asks the nodes concurrently, groups those that give the same answer, and names those
-//! that give none. `view/page/ledger.d.ts` describes the JSON of the answers.
+//! that give none. `lab/view/page/ledger.d.ts` describes the JSON of the answers.
 
 mod address;
 mod block;

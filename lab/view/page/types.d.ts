@@ -45,7 +45,7 @@ interface NodeFacts {
   role?: "validator" | "light" | "attacker" | "traitor" | "removed" | null;
 }
 
-/** See view/src/narration.rs. */
+/** See lab/view/src/narration.rs. */
 interface Narration {
   question: string;
   remember: string[];

@@ -1,6 +1,6 @@
 // Measures a balance on a long chain, what the nodes' indexes cost under load, and how fast a full block opens.
 // Usage, on an idle machine:
-//   SYNOD=$PWD/target/release/synod CHROMIUM=$(scripts/support/chromium) node view/tests/explorer-speed.js [PART...]
+//   SYNOD=$PWD/target/release/synod CHROMIUM=$(scripts/support/chromium) node lab/view/tests/explorer-speed.js [PART...]
 // The parts are `balance`, `load` and `block`. `--baseline FILE` compares the load with another build of synod.
 // `--transactions`, `--rounds` and `--seconds` set the sizes. The exit code is 1 if a ratio is beyond its limit.
 
@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs, promisify } from "node:util";
-import { Node, Wallet } from "../../clients/javascript/src/index.js";
+import { Node, Wallet } from "../../../clients/javascript/src/index.js";
 import { Bench } from "./harness.js";
 
 const { values: options, positionals } = parseArgs({
