@@ -10,9 +10,9 @@ use synod_machine::Time;
 
 use crate::config::STAKES;
 use crate::measure::{MeasureParams, measure};
-use crate::observe::FORK;
 use crate::oracle::Verdict;
 use crate::overlay::Overlay;
+use crate::run::observe::FORK;
 use crate::swarm::validators::with_twins;
 use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, run_scenario};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};

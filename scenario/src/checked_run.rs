@@ -12,8 +12,8 @@ use synod_machine::Time;
 use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 
 use crate::config::Check;
-use crate::observe::FORK;
 use crate::oracle;
+use crate::run::observe::FORK;
 use crate::run::{EVENTS_PER_REPORT, progress};
 use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
 

@@ -43,8 +43,9 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Links, Processor, Regions, Span, Topology};
 
 use crate::overlay::OverlayPlan;
+use crate::plan::twins;
 use crate::plan::{Roster, Workload};
-use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input, twins};
+use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input};
 
 pub use crate::compat::config::*;
 pub(crate) use actions::Impact;

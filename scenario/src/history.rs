@@ -8,7 +8,7 @@ use std::time::Duration;
 use synod_ledger::{BlockId, Height};
 use synod_machine::Time;
 
-use crate::observe::FORK;
+use crate::run::observe::FORK;
 
 /// The history of a run. Rounds are followed only if the run has a schedule or
 /// [keeps arrivals](crate::Trial::keep_arrivals).

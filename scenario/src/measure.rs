@@ -50,8 +50,8 @@ pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
 use crate::metrics::{ChainMetric, EraFigures, Figures};
 use crate::overlay::compare::SearchMeter;
-use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
+use crate::run::reach::Reach;
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.

@@ -43,10 +43,10 @@ use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
-use crate::chain_experiment::FullPeers;
 pub use crate::compat::oracle::*;
 use crate::config::Action;
 use crate::payer::signer;
+use crate::run::chain_experiment::FullPeers;
 use crate::{ScenarioPlan, Trial};
 
 /// The oracles, by the property that each of them checks.

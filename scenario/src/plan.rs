@@ -1,6 +1,12 @@
 //! A [`ScenarioPlan`] is a validated scenario for one seed, with all random choices of the setup
 //! already made. Both the simulator and real nodes run it.
 
+pub(crate) mod arrival_schedule;
+pub(crate) mod by_role;
+pub(crate) mod churn_schedule;
+pub(crate) mod twins;
+pub(crate) mod validator_nodes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,10 +18,10 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 
 use crate::ChurnSchedule;
-use crate::arrival_schedule::{Pace, exponential, wait};
 use crate::config::{Action, Arrivals, EraPlan, Impact, Move};
 use crate::overlay::OverlayPlan;
-use crate::validator_nodes::ValidatorNodes;
+use crate::plan::arrival_schedule::{Pace, exponential, wait};
+use crate::plan::validator_nodes::ValidatorNodes;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]

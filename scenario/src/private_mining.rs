@@ -18,9 +18,11 @@ use synod_consensus::Chain;
 use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
 
-use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, chain, exchange_chains, race};
-use crate::mining_process::Race;
 use crate::payer::key;
+use crate::run::direct_replica::{
+    BLOCK_TIME, BLOCKS_MAX, DirectReplica, chain, exchange_chains, race,
+};
+use crate::run::mining_process::Race;
 
 /// The parameters of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

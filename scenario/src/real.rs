@@ -5,14 +5,14 @@ use synod_consensus::engine::Makers;
 use synod_dht::content_routing::Wiring;
 use synod_sim::model::Span;
 
-pub use crate::by_role::{Roles, Standing};
-pub use crate::chain_experiment::START_SPREAD;
 pub use crate::compat::real::*;
 use crate::config::{
     Action, Certificates, Check, GossipConfig, PeerBehaviour, PeerSelection, Relay, SCHEDULED,
     Tail, ValidatorBehaviour,
 };
-use crate::twins::TWINS;
+pub use crate::plan::by_role::{Roles, Standing};
+use crate::plan::twins::TWINS;
+pub use crate::run::chain_experiment::START_SPREAD;
 use crate::{Scenario, ScenarioPlan, padding};
 
 /// The maximum number of nodes on one machine. Each needs about 40 MB of memory.

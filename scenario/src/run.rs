@@ -1,5 +1,13 @@
 //! Runs a plan to its end and reports progress.
 
+pub(crate) mod chain_experiment;
+pub(crate) mod direct_replica;
+pub(crate) mod memory_peak;
+pub(crate) mod mining_process;
+pub(crate) mod observe;
+pub(crate) mod outcome;
+pub(crate) mod reach;
+
 use std::any::Any;
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};

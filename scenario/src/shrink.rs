@@ -256,7 +256,7 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     let mut candidate = Scenario { peers, ..scenario.clone() };
     let remove_others = |selection: &mut PeerSelection| {
         if let PeerSelection::Listed(ranges) = selection {
-            let stays = |peer: &PeerId| peer.0 < peers || crate::by_role::is_role(*peer);
+            let stays = |peer: &PeerId| peer.0 < peers || crate::plan::by_role::is_role(*peer);
             *selection = PeerSelection::of(peers_in(ranges).map(PeerId).filter(stays));
         }
     };

@@ -14,9 +14,9 @@ use std::time::Duration;
 
 use synod_machine::{PeerId, Rng, Time};
 
-use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
-use crate::mining_process::Race;
 use crate::private_mining::{DuelOutcome, DuelParams, DuelSetup};
+use crate::run::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
+use crate::run::mining_process::Race;
 
 /// The number of replicas that represent the honest miners. At the longest permitted delay, one
 /// block time, the probability of nine or more blocks in transit is about one in a million.

@@ -32,8 +32,8 @@ use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::selfish::MAIN_BLOCKS;
 use super::tally::Tally;
-use crate::direct_replica::chain;
 use crate::payer::signer;
+use crate::run::direct_replica::chain;
 use crate::stats::Counts;
 
 pub(super) static MODEL: Model = Model {

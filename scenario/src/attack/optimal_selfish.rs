@@ -23,7 +23,7 @@ use super::model::{Measure, Model, Prepared};
 use super::selfish::{self, POOL};
 use super::tally::Tally;
 use super::theory;
-use crate::direct_replica::{DirectReplica, chain, race};
+use crate::run::direct_replica::{DirectReplica, chain, race};
 
 pub(super) static MODEL: Model = Model {
     name: "optimal",

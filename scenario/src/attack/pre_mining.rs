@@ -14,8 +14,8 @@ use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
 use super::theory;
-use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
+use crate::run::direct_replica::{DirectReplica, race};
 
 pub(super) static MODEL: Model = Model {
     name: "pre-mining",

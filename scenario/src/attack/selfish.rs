@@ -35,8 +35,8 @@ use super::grid::Axis;
 use super::model::{Figure, Measure, Model, Prepared, Run, Runs};
 use super::tally::Tally;
 use super::theory::{selfish_revenue, selfish_threshold};
-use crate::direct_replica::{DirectReplica, chain};
 use crate::payer::unspendable_reward_address;
+use crate::run::direct_replica::{DirectReplica, chain};
 use crate::stats::Counts;
 
 pub(super) static MODEL: Model = Model {

@@ -37,9 +37,9 @@ use super::grid::Axis;
 use super::model::{FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
 use super::theory;
-use crate::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 use crate::payer::{balances, signer};
 use crate::private_mining::{DuelParams, DuelSetup};
+use crate::run::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 
 pub(super) static MODEL: Model = Model {
     name: "stake",

@@ -18,8 +18,8 @@ use super::{
     SwitchContext, stakes,
 };
 use crate::ScenarioPlan;
-use crate::twins::{TWINS, twins_in};
-use crate::validator_nodes::ValidatorNodes;
+use crate::plan::twins::{TWINS, twins_in};
+use crate::plan::validator_nodes::ValidatorNodes;
 
 /// An era after the first.
 #[derive(Clone, Debug)]

@@ -14,8 +14,8 @@ use synod_machine::Time;
 use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
-use crate::arrival_schedule::Pace;
 use crate::plan::Workload;
+use crate::plan::arrival_schedule::Pace;
 use crate::{Clients, Load, padding};
 
 pub use bundle::Bundle;

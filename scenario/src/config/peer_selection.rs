@@ -11,7 +11,7 @@ use synod_collections::Collect;
 use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
-use crate::by_role::{self, FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER};
+use crate::plan::by_role::{self, FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER};
 
 /// A selection of nodes: `"all"`; a list of node numbers and ranges, as in `[3, "10-19"]`; or a
 /// random selection, as in `{ share = 0.3 }` or `{ count = 5 }`.

@@ -17,7 +17,7 @@ use synod_sim::model::Span;
 
 pub use self::lies::Mutation;
 use super::{Scenario, ScenarioError};
-use crate::twins::{self, TWINS};
+use crate::plan::twins::{self, TWINS};
 
 /// A move of an attacker, which lasts some rounds. A round begins when the first validator enters
 /// it. Ordering protocols number their rounds themselves. With other engines, each new block, view

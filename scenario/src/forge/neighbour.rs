@@ -6,7 +6,7 @@ use synod_ledger::{BlockId, BlockNode, Header, Height, Seal, SharedHeader, U256}
 use synod_machine::{Bytes, PeerId};
 
 use crate::payer::signer;
-use crate::validator_nodes::ValidatorNodes;
+use crate::plan::validator_nodes::ValidatorNodes;
 
 /// A greeting of a validator other than `sender`. Validators of the first release signed greetings,
 /// which anybody can repeat. `None` if the chain has no validators.

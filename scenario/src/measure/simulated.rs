@@ -14,10 +14,10 @@ use super::switches::CommitRule;
 use super::totals::Totals;
 use super::{LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs};
 use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
-use crate::chain_experiment::FullPeers;
 use crate::metrics::Figure;
-use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
+use crate::run::chain_experiment::FullPeers;
+use crate::run::outcome::{main_chain_blocks, stakes};
 use crate::{Found, REACHES, Trial};
 
 /// A simulated run, seen through a window.

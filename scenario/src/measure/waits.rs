@@ -14,9 +14,9 @@ use synod_sim::{RunStatus, World};
 use super::MeasureParams;
 use super::simulated::payment_heights;
 use crate::ScenarioPlan;
-use crate::chain_experiment::Trial;
 use crate::config::Action;
-use crate::observe::Found;
+use crate::run::chain_experiment::Trial;
+use crate::run::observe::Found;
 use crate::run::{EVENTS_PER_REPORT, Watch, advance};
 
 /// The transactions that are explained, by the share of those that were faster.

@@ -11,8 +11,8 @@ use super::coins::{Digest, ModelCoin};
 use super::headers::Wide;
 use super::{CheckResult, Oracle, Oracles, Scope, Verdict, has_body};
 use crate::Trial;
-use crate::chain_experiment::body;
 use crate::config::Action;
+use crate::run::chain_experiment::body;
 
 impl Oracles {
     /// Checks the blocks that a node has accepted or refused since the last check.

@@ -9,7 +9,7 @@ use synod_machine::PeerId;
 use synod_sim::{NetOf, World};
 
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork};
-use crate::chain_experiment::{FullPeers, body};
+use crate::run::chain_experiment::{FullPeers, body};
 use crate::{ObservedEra, ScenarioPlan, Trial};
 
 impl Oracles {

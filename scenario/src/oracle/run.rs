@@ -41,10 +41,10 @@ pub(crate) use self::tolerance::stretch_min;
 use super::eras::is_past_lost;
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork, is_idle, never_rests};
-use crate::chain_experiment::FullPeers;
 use crate::config::Action;
-use crate::outcome::peer_at_common_tip;
 use crate::payer::signer;
+use crate::run::chain_experiment::FullPeers;
+use crate::run::outcome::peer_at_common_tip;
 use crate::{Broken, ScenarioPlan, Trial, advance};
 
 /// The result of a run under the oracles.

@@ -10,7 +10,7 @@ use synod_sim::{NetOf, World};
 
 use super::{CheckResult, Oracle, Verdict};
 use crate::Trial;
-use crate::chain_experiment::FullPeers;
+use crate::run::chain_experiment::FullPeers;
 
 type VoteRecord = pbft::Record<Block>;
 

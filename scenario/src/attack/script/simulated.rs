@@ -15,10 +15,10 @@ use super::{
     Answer, Attack, BlocksFound, Branch, Ended, Family, NodeState, PaymentStatus, Payments, Play,
     Power, Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
-use crate::chain_experiment::FullPeers;
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
 use crate::payer::signer;
-use crate::twins::TWINS;
+use crate::plan::twins::TWINS;
+use crate::run::chain_experiment::FullPeers;
 use crate::{Found, Scenario, ScenarioError, ScenarioPlan, Trial, advance};
 
 /// The [`finality_wait_min`](super::Params::finality_wait_min) of simulated networks, whose time is

@@ -16,8 +16,8 @@ use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
 use crate::attack::theory;
-use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::private_mining::DuelSetup;
+use crate::run::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "eclipse",

@@ -22,8 +22,8 @@ use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
 use crate::attack::theory;
-use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
+use crate::run::direct_replica::{DirectReplica, race};
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "vector76",

@@ -11,8 +11,8 @@ use synod_machine::{PeerId, Time};
 use synod_sim::{BusyShare, BusyTimes, NetOf, Resource, World};
 
 use super::{Bound, Busiest, Saturation};
-use crate::chain_experiment::LimitLog;
 use crate::measure::{RunLog, log_so_far, ratio};
+use crate::run::chain_experiment::LimitLog;
 use crate::{Found, Observed, Trial};
 
 /// The totals of a run at one moment. The default is its start.

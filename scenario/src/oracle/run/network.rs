@@ -7,10 +7,10 @@ use synod_peer::Peer;
 use synod_sim::World;
 
 use crate::Trial;
-use crate::chain_experiment::FullPeers;
 use crate::config::Action;
 use crate::oracle::tip_of;
 use crate::payer::signer;
+use crate::run::chain_experiment::FullPeers;
 
 /// The time from which all nodes can take part again after their clocks were corrected.
 ///

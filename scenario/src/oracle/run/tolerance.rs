@@ -12,9 +12,9 @@ use synod_machine::{PeerId, Time};
 use synod_sim::{RunStatus, World};
 
 use super::OracleRun;
-use crate::chain_experiment::FullPeers;
 use crate::config::{Action, Impact};
 use crate::oracle::{CheckResult, Verdict, pause_max};
+use crate::run::chain_experiment::FullPeers;
 use crate::{ScenarioPlan, Trial};
 
 /// How much later than the last faults an era may begin.

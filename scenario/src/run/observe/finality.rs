@@ -11,7 +11,7 @@ use super::Found;
 use crate::ScenarioPlan;
 use crate::history::{Decision, Fork};
 use crate::oracle::partitions::has_outlasted_partition;
-use crate::validator_nodes::ValidatorNodes;
+use crate::plan::validator_nodes::ValidatorNodes;
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";

@@ -10,10 +10,10 @@ use synod_peer::{Command, Peer};
 use synod_sim::NetOf;
 
 use super::{Acknowledged, Alarm, Trial};
-use crate::chain_experiment::FullPeers;
 use crate::config::SCHEDULED;
 use crate::forge::spend_confirmed;
 use crate::payer::{CONFLICT_DELAY, PaymentOrder, SUBMISSION_DRAWS};
+use crate::run::chain_experiment::FullPeers;
 
 impl Trial {
     pub(super) fn on_pay(&mut self, net: &mut NetOf<Self>) {

@@ -16,8 +16,8 @@ use synod_ledger::{
 };
 use synod_machine::{Effect, Host, Input, PeerId, Protocol, Time};
 
-use crate::mining_process::Race;
 use crate::payer::{balances, unspendable_reward_address};
+use crate::run::mining_process::Race;
 
 /// Bitcoin's block time.
 pub(crate) const BLOCK_TIME: Duration = Duration::from_secs(600);

@@ -13,13 +13,13 @@ use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
-use crate::by_role::{Roles, Standing};
-use crate::chain_experiment::FullPeers;
 use crate::config::{Action, PeerSelection};
 use crate::forge::{
     CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
 };
 use crate::payer::signer;
+use crate::plan::by_role::{Roles, Standing};
+use crate::run::chain_experiment::FullPeers;
 
 /// The time in which a node gives up a connection that has stalled: three pings.
 const PARTITION_NOTICE: Option<Duration> = Some(Duration::from_secs(15));

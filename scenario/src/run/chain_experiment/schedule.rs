@@ -1,5 +1,5 @@
 //! Follows the validators' rounds, and plays a schedule of moves: the scenario's, or else the
-//! random splits of [`Twins`](crate::twins::Twins).
+//! random splits of [`Twins`](crate::plan::twins::Twins).
 
 mod senders;
 #[cfg(test)]

@@ -38,17 +38,17 @@ use self::engine_log::EngineLog;
 pub(crate) use self::limits::LimitLog;
 use self::schedule::Schedule;
 use self::starts::Starts;
-use crate::by_role::Roles;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
 use crate::measure::{LoadSamples, RunLog, SwitchLog};
-use crate::mining_process::Race;
-use crate::observe::Observed;
 use crate::oracle::{check_disk_loss, check_mining_tip, check_view_start};
 use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
-use crate::reach::Reach;
-use crate::twins::Twins;
+use crate::plan::by_role::Roles;
+use crate::plan::twins::Twins;
+use crate::run::mining_process::Race;
+use crate::run::observe::Observed;
+use crate::run::reach::Reach;
 use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
 
 /// The simulated time that a node needs to read a record from its disk.

@@ -10,9 +10,9 @@ use synod_machine::{MessageCount, PeerId};
 use synod_peer::Record;
 use synod_sim::{RunStatus, World};
 
-use crate::chain_experiment::FullPeers;
 use crate::measure::{RunLog, Throughput, log_so_far, sent_by_kind};
 use crate::payer::signer;
+use crate::run::chain_experiment::FullPeers;
 use crate::{Found, REACHES, Trial};
 
 /// The results of a run. A figure that the run does not have, such as the delay of blocks in a run
@@ -207,7 +207,7 @@ fn cost(world: &World<Trial>, wall: Duration) -> Cost {
         delivered_per_second: (stats.delivered as f64 / secs).round(),
         node_blocks,
         node_blocks_per_second: (node_blocks as f64 / secs).round(),
-        memory_peak_bytes: crate::memory_peak::bytes(),
+        memory_peak_bytes: crate::run::memory_peak::bytes(),
     }
 }
 

@@ -7,8 +7,8 @@ use synod_machine::PeerId;
 use synod_sim::NetOf;
 
 use super::{Progress, Schedule, counts_on};
-use crate::chain_experiment::{FullPeers, Trial};
 use crate::config::{Move, MoveKind};
+use crate::run::chain_experiment::{FullPeers, Trial};
 
 /// A move waits for this many rounds for senders that are behind. One that it mutes might never
 /// catch up otherwise.
@@ -46,7 +46,7 @@ impl Schedule {
 
 impl Trial {
     /// A validator has counted a new round, amid the messages of its step.
-    pub(in crate::chain_experiment) fn on_round_counted(
+    pub(in crate::run::chain_experiment) fn on_round_counted(
         &mut self,
         net: &NetOf<Self>,
         peer: PeerId,
@@ -59,7 +59,7 @@ impl Trial {
     }
 
     /// The round in which a node sends now. `None` if no move depends on it.
-    pub(in crate::chain_experiment) fn sending_round(
+    pub(in crate::run::chain_experiment) fn sending_round(
         &self,
         net: &NetOf<Self>,
         peer: PeerId,
@@ -77,7 +77,7 @@ impl Trial {
     }
 
     /// The nodes that miss a message of this kind, which a node sends in this round.
-    pub(in crate::chain_experiment) fn deaf_to(
+    pub(in crate::run::chain_experiment) fn deaf_to(
         &self,
         net: &NetOf<Self>,
         from: PeerId,
