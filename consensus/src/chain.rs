@@ -16,7 +16,7 @@ use synod_ledger::{
 use synod_machine::Time;
 
 use crate::adversary::Behaviour;
-use crate::engine::{About, EngineError, OtherRule, Stakes};
+use crate::engine::{About, EngineError, OtherRule, PlannedQuorum, Stakes};
 use crate::other::{Lie, Selections};
 use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
@@ -447,6 +447,11 @@ impl Chain {
     #[doc(hidden)]
     pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
         self.other().is_none_or(|rule| rule.has_enough_leaders(is_live))
+    }
+
+    /// See [`Engine::planned_quorums`](crate::engine::Engine::planned_quorums).
+    pub fn planned_quorums(&self) -> Vec<PlannedQuorum> {
+        self.other().map(|rule| rule.erased.planned_quorums()).unwrap_or_default()
     }
 
     /// See [`Engine::slot_proposer`](crate::engine::Engine::slot_proposer).

@@ -22,13 +22,26 @@ use crate::{
     Rule, Timer, TxStatus, ValidatorTimer,
 };
 
-/// The defaults of renamed methods of traits.
+/// The defaults of new and renamed methods of traits.
 #[expect(deprecated, reason = "implementations of the old methods still take effect")]
 pub(crate) mod old_methods {
+    use alloc::string::String;
+
     use synod_machine::Reject;
 
     use crate::adversary::Equivocable;
+    use crate::engine::Parameters;
     use crate::pbft::{Proposal, Statement, ValidatorId, VotingRules};
+
+    /// Released plugins name such a parameter only in the text of their refusal.
+    pub(crate) fn param_without_effect(
+        params: &impl Parameters,
+        validators: usize,
+    ) -> Option<String> {
+        let refusal = params.check(validators).err()?;
+        let (before, _) = refusal.split_once("` has no effect")?;
+        Some(before.rsplit_once('`')?.1.into())
+    }
 
     pub(crate) fn sibling<P: Equivocable>(proposal: &P) -> P {
         proposal.sibling()

@@ -14,6 +14,7 @@ pub(crate) mod built_in;
 mod context;
 mod description;
 mod profile;
+mod quorum;
 mod state;
 
 use alloc::boxed::Box;
@@ -37,6 +38,7 @@ pub use self::description::{
     BranchWeight, Description, LogEntryFacts, Mark, VertexFacts, VoteCount,
 };
 pub use self::profile::{BlockRoute, Family, Profile};
+pub use self::quorum::PlannedQuorum;
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 #[doc(hidden)]
@@ -204,6 +206,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// `Some(validators - (validators - 1) / 5)`. There is at least one validator.
     fn quorum(_validators: usize) -> Option<usize> {
         None
+    }
+
+    /// The changes of the quorum that the parameters plan, in ascending order of height. Commands
+    /// read them to tell whether the running validators can decide a block.
+    fn planned_quorums(_: &Self::Rule) -> Vec<PlannedQuorum> {
+        Vec::new()
     }
 
     /// How many of these validators may be faulty, if that is fewer than [`About::faults`] and the

@@ -60,7 +60,9 @@ pub(crate) use self::validator::Validator;
 pub use self::variant::Variant;
 pub use self::verified::Verified;
 use crate::adversary::Behaviour;
-use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
+use crate::engine::{
+    ChainEvent, Context, Description, Engine, EngineState, PlannedQuorum, ValidatorId,
+};
 use crate::rule::{FUTURE_MIN, check_successor};
 use crate::{HeaderError, Params, Record};
 
@@ -235,6 +237,7 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
     fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64>;
     fn leader_timeout(&self) -> Option<Duration>;
     fn partition_time_max(&self) -> Option<Duration>;
+    fn planned_quorums(&self) -> Vec<PlannedQuorum>;
     fn empty_blocks_param(&self) -> Option<&'static str>;
     fn request_interval(&self) -> Option<Duration>;
     fn restore(
@@ -294,6 +297,10 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn failover_time(&self, faulty: u32, disturbed: Duration) -> Option<Duration> {
         E::failover_time(&self.0, faulty, disturbed)
+    }
+
+    fn planned_quorums(&self) -> Vec<PlannedQuorum> {
+        E::planned_quorums(&self.0)
     }
 
     fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {

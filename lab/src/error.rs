@@ -76,6 +76,12 @@ pub enum CommandError {
     },
 }
 
+/// Whether a scenario's field has the regions, or names one of them.
+fn is_about_regions(field: &str) -> bool {
+    let path = Vec::from_iter(field.split('.'));
+    matches!(path[..], ["links", "regions", ..] | [.., "region"])
+}
+
 impl From<ViewError> for CommandError {
     fn from(source: ViewError) -> Self {
         Self::View { path: None, source }
@@ -167,7 +173,9 @@ impl CommandError {
             }
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
-            Self::Scenario { source, .. } if source.to_string().contains("links.regions") => {
+            Self::Scenario { source: ScenarioError::Field { field, .. }, .. }
+                if is_about_regions(field) =>
+            {
                 "docs/reference/tables.md has the formats of latencies, \
                  under \"Your own measurements\""
             }

@@ -10,11 +10,11 @@ use synod_machine::Time;
 
 use crate::config::STAKES;
 use crate::measure::{MeasureParams, measure};
-use crate::oracle::Verdict;
+use crate::oracle::{Verdict, run_to_fork};
 use crate::overlay::Overlay;
 use crate::run::observe::FORK;
 use crate::swarm::validators::with_twins;
-use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, run_scenario};
+use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, plan_of, run_scenario};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 
 /// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
@@ -65,8 +65,7 @@ pub fn twins_with_stakes(
         if !weights.are_equal() {
             scenario.chain.params.insert(STAKES.into(), stakes.into());
         }
-        let verdict = run_scenario(&scenario, *seed).verdict;
-        let is_fork = matches!(&verdict, Verdict::Unsafe(_, reason) if reason.starts_with(FORK));
+        let (verdict, is_fork) = run_to_fork(plan_of(&scenario, *seed));
         assert!(verdict.is_pass() || is_fork || !is_tolerated, "{verdict}\n{}", scenario.to_toml());
         is_fork
     })

@@ -12,7 +12,7 @@ use synod_machine::Time;
 use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 
 use crate::config::Check;
-use crate::oracle;
+use crate::oracle::{self, Verdict, VerdictKind};
 use crate::run::observe::FORK;
 use crate::run::{EVENTS_PER_REPORT, progress};
 use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
@@ -82,7 +82,41 @@ pub fn examine_observed(
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> CheckedRun {
-    examine_plan(plan.into(), options, prepare, watch)
+    examine_plan(plan.into(), options, prepare, watch).0
+}
+
+/// Like [`examine`], and also returns the kind of the check that has failed. A panic and
+/// conflicting commits have no kind.
+#[doc(hidden)]
+pub fn examine_with_kind(
+    plan: ScenarioPlan,
+    options: &RunOptions,
+    watch: &mut dyn FnMut(Progress) -> Watch,
+) -> (CheckedRun, Option<VerdictKind>) {
+    examine_plan(plan, options, &mut |_| {}, watch)
+}
+
+/// Why a run has failed.
+struct Failure {
+    broken: Broken,
+    kind: Option<VerdictKind>,
+}
+
+impl From<Broken> for Failure {
+    fn from(broken: Broken) -> Self {
+        Self { broken, kind: None }
+    }
+}
+
+fn finish(
+    world: World<Trial>,
+    outcome: Outcome,
+    failure: Option<Failure>,
+    is_interrupted: bool,
+) -> (CheckedRun, Option<VerdictKind>) {
+    let kind = failure.as_ref().and_then(|failure| failure.kind);
+    let broken = failure.map(|failure| failure.broken);
+    (CheckedRun { world, outcome, broken, is_interrupted }, kind)
 }
 
 /// Like [`examine_observed`], but compiled once, in this crate.
@@ -91,7 +125,7 @@ fn examine_plan(
     options: &RunOptions,
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,
-) -> CheckedRun {
+) -> (CheckedRun, Option<VerdictKind>) {
     let started_at = Instant::now();
     let mut world = Trial::world(plan);
     if options.steps_max.is_some() || options.record.is_some() {
@@ -104,14 +138,14 @@ fn examine_plan(
     let until = world.experiment().scenario_plan().stop.time;
     let mut pending_trace = options.record.clone();
     let driven = drive(&mut world, until, options.steps_max, &mut pending_trace, started_at, watch);
-    let (status, is_interrupted, broken) = match driven {
+    let (status, is_interrupted, failure) = match driven {
         Ok(End::Interrupted) => (RunStatus::Stopped, true, None),
         Ok(End::Steps) => (RunStatus::Paused, false, None),
         Ok(End::World(status)) => (status, false, failed_check(&world, &options.checks)),
-        Err(broken) => (RunStatus::Paused, false, Some(broken)),
+        Err(broken) => (RunStatus::Paused, false, Some(broken.into())),
     };
     let outcome = Outcome::of(&world, status, started_at.elapsed());
-    CheckedRun { world, outcome, broken, is_interrupted }
+    finish(world, outcome, failure, is_interrupted)
 }
 
 /// Runs a plan with the oracles' checks.
@@ -120,7 +154,7 @@ fn run_with_oracles(
     options: &RunOptions,
     started_at: Instant,
     watch: &mut dyn FnMut(Progress) -> Watch,
-) -> CheckedRun {
+) -> (CheckedRun, Option<VerdictKind>) {
     let mut pending_trace = options.record.clone();
     let mut end = End::World(RunStatus::Until);
     let verdict = oracle::run_world_with_oracles(&mut world, |world, until| {
@@ -139,13 +173,16 @@ fn run_with_oracles(
         End::World(_) => (RunStatus::Until, failed_check(&world, &options.checks)),
     };
     let net = world.net();
-    let reason = verdict.to_string();
-    let violation =
-        (!verdict.is_pass()).then(|| Broken { step: net.stats().steps, at: net.now(), reason });
-    let violation = world.experiment().stopping_conflict().cloned().or(violation);
+    let broken = Broken { step: net.stats().steps, at: net.now(), reason: verdict.to_string() };
+    let violation = match (world.experiment().stopping_conflict(), verdict) {
+        (Some(conflict), _) => Some(conflict.clone().into()),
+        (None, Verdict::Pass) => None,
+        (None, Verdict::Broken(_)) => Some(broken.into()),
+        (None, verdict) => Some(Failure { broken, kind: Some(verdict.kind()) }),
+    };
     let outcome = Outcome::of(&world, status, started_at.elapsed());
     let is_interrupted = matches!(end, End::Interrupted);
-    CheckedRun { world, outcome, broken: violation.or(failed), is_interrupted }
+    finish(world, outcome, violation.or(failed), is_interrupted)
 }
 
 /// Why a run ended.
@@ -202,38 +239,43 @@ fn events_for_steps(steps: u64) -> u64 {
 const STEPS_PER_EVENT: u64 = 16;
 
 /// The first of the checks that fails at the end of a run.
-fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken> {
+fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Failure> {
     let net = world.net();
     let trial = world.experiment();
-    let broken = |reason: String| Some(Broken { step: net.stats().steps, at: net.now(), reason });
+    let broken = |reason: String| Broken { step: net.stats().steps, at: net.now(), reason };
+    let failure = |kind, reason| Some(Failure { broken: broken(reason), kind: Some(kind) });
     if let Some(reason) = trial.refused_switch() {
-        return broken(reason.to_owned());
+        return Some(broken(reason.to_owned()).into());
     }
     for check in checks {
         match check {
             Check::Agreement => {
                 if let Some(reason) = trial.conflicting_commits() {
                     let dated = trial.conflict().filter(|it| it.reason == reason);
-                    return dated.cloned().or_else(|| broken(reason));
+                    return Some(dated.cloned().unwrap_or_else(|| broken(reason)).into());
                 }
                 let expected = trial.scenario_plan().stop.blocks;
                 let height = trial.observed().height();
                 if expected != u64::MAX && height < expected {
-                    return broken(format!(
-                        "no progress: the chain has height {height}, expected {expected}"
-                    ));
+                    return failure(
+                        VerdictKind::NoProgress,
+                        format!("no progress: the chain has height {height}, expected {expected}"),
+                    );
                 }
                 if expected != u64::MAX && !trial.observed().is_agreed() {
-                    return broken(format!(
-                        "no agreement: nodes have several tips, the highest at height {height}"
-                    ));
+                    return failure(
+                        VerdictKind::Diverged,
+                        format!(
+                            "no agreement: nodes have several tips, the highest at height {height}"
+                        ),
+                    );
                 }
             }
             // The oracles check during the run.
             Check::Oracles => {}
         }
     }
-    broken(trial.deadlock(net)?.to_string())
+    failure(VerdictKind::NoProgress, trial.deadlock(net)?.to_string())
 }
 
 /// A CSV table of all blocks: finder, time, parent, and the times at which given shares of the

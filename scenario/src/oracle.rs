@@ -37,7 +37,7 @@ use self::headers::Wide;
 use self::model::Model;
 #[doc(hidden)]
 pub use self::pause::{notable_pause, pause_max};
-pub(crate) use self::run::{CUT_SHORT, run_with_budget, stretch_min};
+pub(crate) use self::run::{CUT_SHORT, run_to_fork, run_with_budget, stretch_min};
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
 use self::scope::Scope;
 use self::validators::check_identities;

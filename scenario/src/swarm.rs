@@ -114,7 +114,7 @@ fn vary(mut scenario: Scenario, gossip: Option<&GossipConfig>) -> Scenario {
     trees::vary(scenario, gossip)
 }
 
-fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {
+pub(crate) fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {
     let no_files = |_: &str| Err(std::io::Error::other("a generated scenario refers to no files"));
     scenario.draw(seed, no_files).expect("a generated scenario is valid")
 }

@@ -22,6 +22,7 @@ pub struct SharedParams {
     names: fn() -> Vec<String>,
     complete: fn(&EngineFields) -> Result<EngineFields, String>,
     check: fn(&EngineFields, usize) -> Result<(), String>,
+    without_effect: fn(&EngineFields, usize) -> Option<String>,
     for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
 }
 
@@ -39,6 +40,9 @@ impl SharedParams {
             names: names_of::<S>,
             complete: |given| Ok(fields_of(&parse_own::<S>(given)?)),
             check: |given, validators| parse_own::<S>(given)?.check(validators),
+            without_effect: |given, validators| {
+                parse_own::<S>(given).ok()?.without_effect(validators)
+            },
             for_swarm: |setting, rng| fields_of(&S::for_swarm(setting, rng)),
         }
     }
@@ -76,6 +80,11 @@ impl Schema {
             shared: E::SHARED_PARAMS,
             weighs_stakes: variant.weighs_stakes(),
         }
+    }
+
+    /// See [`Parameters::without_effect`].
+    pub(super) fn shared_without_effect(&self, given: &Given, validators: usize) -> Option<String> {
+        (self.shared.without_effect)(&given.shared, validators)
     }
 
     /// Hands the engine's own parameters to `parse_own`, and returns the others.

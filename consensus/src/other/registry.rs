@@ -220,6 +220,11 @@ impl EngineType {
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
+    /// See [`Parameters::without_effect`].
+    pub fn param_without_effect(&self, given: &EngineFields, validators: usize) -> Option<String> {
+        self.definition.without_effect(given, validators)
+    }
+
     /// See [`Engine::CHOOSES_HEAD`](crate::engine::Engine::CHOOSES_HEAD).
     pub const fn chooses_head(&self) -> bool {
         self.chooses_head
@@ -305,6 +310,7 @@ pub(super) trait Definition: Send + Sync + UnwindSafe + RefUnwindSafe {
     fn quorum(&self, validators: usize) -> Option<usize>;
     fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, String>;
     fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String>;
+    fn without_effect(&self, given: &EngineFields, validators: usize) -> Option<String>;
 }
 
 struct Defined<E: Addable>(&'static dyn Variant<E::Params>);
@@ -376,5 +382,13 @@ impl<E: Addable> Definition for Defined<E> {
     fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, String> {
         let (params, others) = self.parse(&self.schema(), given)?;
         Ok(E::shared_in_effect(&Config::without_validators(params, others)))
+    }
+
+    fn without_effect(&self, given: &EngineFields, validators: usize) -> Option<String> {
+        let schema = self.schema();
+        let (params, others) = self.parse(&schema, given).ok()?;
+        params
+            .without_effect(validators)
+            .or_else(|| schema.shared_without_effect(&others, validators))
     }
 }

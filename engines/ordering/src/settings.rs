@@ -213,7 +213,7 @@ impl Settings {
         }
     }
 
-    /// A parameter that is set in vain, and why.
+    /// A parameter that is set but has no effect, with the reason.
     fn without_effect(&self, traits: Traits) -> Option<(&'static str, &'static str)> {
         let batch_delay = self.batch_delay_ms.map(|_| "batch_delay_ms");
         let header_batches = self.header_batches.map(|_| "header_batches");
@@ -239,6 +239,10 @@ impl Settings {
 impl<P: Ordering> Parameters for SettingsOf<P> {
     fn check(&self, _: usize) -> Result<(), String> {
         self.settings.check(Traits::of::<P>())
+    }
+
+    fn without_effect(&self, _: usize) -> Option<String> {
+        self.settings.without_effect(Traits::of::<P>()).map(|(name, _)| name.into())
     }
 
     fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {

@@ -36,7 +36,8 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     self, About, Block, BlockTree, ChainEvent, Config, Context, Description, Engine, EngineState,
     EventOf, Family, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params,
-    Profile, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, ValidatorSet, seal_of,
+    PlannedQuorum, Profile, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, ValidatorSet,
+    seal_of,
 };
 
 use self::log::{Entry, Log, Position};
@@ -193,6 +194,10 @@ impl Engine for Raft {
         } else {
             Err(HeaderError::Seal)
         }
+    }
+
+    fn planned_quorums(config: &Self::Rule) -> Vec<PlannedQuorum> {
+        config.params.changes.iter().map(Change::quorum).collect()
     }
 
     fn restore(

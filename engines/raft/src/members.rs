@@ -5,7 +5,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Height, Rng, SwarmSetting, ValidatorId, ValidatorSet};
+use synod_consensus::engine::{
+    Height, PlannedQuorum, Rng, SwarmSetting, ValidatorId, ValidatorSet,
+};
 
 /// A change of members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +17,13 @@ pub struct Change {
     pub height: u64,
     /// The new members, by their index among the validators.
     pub members: Vec<u8>,
+}
+
+impl Change {
+    pub(crate) fn quorum(&self) -> PlannedQuorum {
+        let members = self.members.iter().copied().map(ValidatorId).collect();
+        PlannedQuorum::majority(Height(self.height), members)
+    }
 }
 
 /// A configuration. It is joint if its two sets differ.

@@ -103,14 +103,12 @@ impl Quorum {
         let heaviest = stakes.heaviest_first();
         let leaves_quorum = |count: &usize| stakes.sum(heaviest[*count..].iter().copied()) >= stake;
         let crashes_max = (1..heaviest.len()).take_while(leaves_quorum).count();
-        let params = params_of(chain.genesis());
-        let changes = params.get("changes").and_then(Value::as_array);
         Some(Self {
             stake: as_given(chain, stake),
             total_stake: as_given(chain, stakes.total()),
             crashes_max,
             validators,
-            has_planned_changes: changes.is_some_and(|changes| !changes.is_empty()),
+            has_planned_changes: !chain.planned_quorums().is_empty(),
         })
     }
 }

@@ -169,10 +169,24 @@ pub(crate) const CUT_SHORT: &str = "cut short";
 
 /// Runs a plan, and ends with [`Verdict::OverBounds`] after `events_max` events.
 pub(super) fn run_with_limit(plan: ScenarioPlan, budget: u64, events_max: u64) -> RunReport {
+    judge(&mut world(plan), budget, events_max)
+}
+
+/// Like [`run_with_oracles`]. Also returns whether the run has failed because two blocks of one
+/// height are final.
+pub(crate) fn run_to_fork(plan: ScenarioPlan) -> (Verdict, bool) {
     let mut world = world(plan);
+    let verdict = judge(&mut world, u64::MAX, EVENTS_MAX).verdict;
+    let finality = &world.experiment().observed().finality;
+    let has_fork = finality.violation.is_some() || finality.fork.is_some();
+    let is_fork = has_fork && matches!(verdict, Verdict::Unsafe(Oracle::Agreement, _));
+    (verdict, is_fork)
+}
+
+fn judge(world: &mut World<Trial>, budget: u64, events_max: u64) -> RunReport {
     let mut is_cut_short = false;
     let mut height = 0;
-    let mut verdict = run_world_with_oracles(&mut world, |world, until| {
+    let mut verdict = run_world_with_oracles(world, |world, until| {
         // An engine that is busy without making blocks must get its verdict. And the cut adds no
         // check, so that a replay, which runs whole, finds the same failures.
         let before = std::mem::replace(&mut height, world.experiment().observed().height());
@@ -186,7 +200,7 @@ pub(super) fn run_with_limit(plan: ScenarioPlan, budget: u64, events_max: u64) -
     if world.net().stats().events >= events_max {
         verdict = Verdict::OverBounds(format!("the run has not ended after {events_max} events"));
     }
-    let mut report = report(&world, verdict);
+    let mut report = report(world, verdict);
     report.met.extend(is_cut_short.then_some((CUT_SHORT, 1)));
     report
 }

@@ -7,7 +7,8 @@ use clap::Args;
 use serde::Serialize;
 use synod_localnet::LocalnetError;
 use synod_scenario::Scenario;
-use synod_scenario::checked_run::{RunOptions, examine};
+use synod_scenario::checked_run::{RunOptions, examine_with_kind};
+use synod_scenario::oracle::VerdictKind;
 use synod_scenario::shrink::shrink;
 
 use super::Overrides;
@@ -69,7 +70,7 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
         args.out.clone().unwrap_or_else(|| default_output(args.scenario.file.as_deref(), seed));
     let default = args.out.is_none().then(|| path.clone());
     file.protect(&context.outputs.clone().writing("--out", default))?;
-    let Some(reason) = failure_reason(file.clone(), seed)? else {
+    let Some(original) = failure_of(file.clone(), seed)? else {
         if is_interrupted() {
             return Err(LocalnetError::Interrupted.into());
         }
@@ -77,7 +78,6 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
         return Err(CommandError::Usage { message });
     };
     let spinner = shell.spinner("shrinking");
-    let original_kind = failure_kind(&reason);
     let mut tries = 0;
     let shrunk = shrink(&file.scenario, args.tries, |scenario| {
         if is_interrupted() {
@@ -91,8 +91,7 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
         ));
         let candidate = ScenarioFile { scenario: scenario.clone(), ..file.clone() };
         // An invalid candidate does not count as the same failure.
-        failure_reason(candidate, seed)
-            .is_ok_and(|reason| reason.is_some_and(|reason| failure_kind(&reason) == original_kind))
+        matches!(failure_of(candidate, seed), Ok(Some(failure)) if failure.is_like(&original))
     });
     spinner.finish_and_clear();
     let mut scenario = shrunk.scenario;
@@ -103,43 +102,44 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
     fs::write(&path, scenario.to_toml()).map_err(|error| CommandError::io(&path, error))?;
     let smaller =
         ScenarioFile { path: path.clone(), swarm: None, scenario, overrides: Overrides::default() };
-    let report = shrink_report(&file.scenario, &smaller, seed, tries, reason);
+    let report = shrink_report(&file.scenario, &smaller, seed, tries, original.reason);
     shell.result(&report, || text(&report));
     Ok(if report.interrupted { Exit::Interrupted } else { Exit::Ok })
 }
 
-/// The reason why a seed fails. `None` if it passes, or if a signal interrupted its run.
-fn failure_reason(file: ScenarioFile, seed: u64) -> Result<Option<String>, CommandError> {
+/// How a seed fails. `None` if it passes, or if a signal interrupted its run.
+fn failure_of(file: ScenarioFile, seed: u64) -> Result<Option<Failure>, CommandError> {
     let options = RunOptions { checks: file.scenario.checks.clone(), ..RunOptions::default() };
     let run = move |seed| {
         file.plan(seed).map(|plan| {
-            let run = examine(plan, &options, |_| workers::watch());
+            let (run, kind) = examine_with_kind(plan, &options, &mut |_| workers::watch());
             synod_scenario::Trial::discard(run.world);
-            run.broken
+            run.broken.map(|broken| Failure { kind, reason: broken.reason })
         })
     };
-    let broken = match single(seed, run) {
-        Some(Ok(broken)) => broken?,
-        Some(Err(panic)) => Some(panic),
-        None => None,
-    };
-    Ok(broken.map(|broken| broken.reason))
+    match single(seed, run) {
+        Some(Ok(failure)) => failure,
+        Some(Err(panic)) => Ok(Some(Failure { kind: None, reason: panic.reason })),
+        None => Ok(None),
+    }
 }
 
-/// The kind of a failure, by which two failures are compared: the reason without its details and
-/// digits.
-///
-/// The kind is read from the text because a run reports a failed check and a panic alike as a
-/// `Broken`, which has only a message. That struct is exported with public fields, so a field for
-/// the kind would break programs that construct or destructure it.
-fn failure_kind(reason: &str) -> String {
-    let line = reason.lines().next().unwrap_or_default();
-    // A failed check starts with one of these kinds, and details follow after a colon. Other
-    // reasons are messages of broken invariants, which are compared as a whole.
-    let kinds = ["diverged", "no agreement", "no progress", "over bounds", "unsafe ("];
-    let has_kind = kinds.iter().any(|kind| line.starts_with(kind));
-    let part = if has_kind { line.split(": ").next().unwrap_or(line) } else { line };
-    part.chars().filter(|c| !c.is_ascii_digit()).collect()
+/// Why a run has failed.
+struct Failure {
+    /// The kind of the failed check. A broken invariant has none.
+    kind: Option<VerdictKind>,
+    reason: String,
+}
+
+impl Failure {
+    /// Whether both have failed the same check, or have the same first line apart from its numbers.
+    fn is_like(&self, other: &Self) -> bool {
+        let wording = |failure: &Self| {
+            let line = failure.reason.lines().next().unwrap_or_default();
+            line.replace(|letter: char| letter.is_ascii_digit(), "")
+        };
+        self.kind == other.kind && (self.kind.is_some() || wording(self) == wording(other))
+    }
 }
 
 /// The default path of the smaller scenario: beside the original file, or in the current folder if
@@ -190,23 +190,23 @@ fn text(report: &ShrinkReport) -> String {
 
 #[cfg(test)]
 mod tests {
+    use synod_scenario::oracle::Oracle;
     use synod_sim::model::Topology;
 
     use super::*;
 
     #[test]
     fn the_kind_of_a_failure_ignores_numbers_and_details() {
-        assert_eq!(
-            failure_kind("no progress: the chain has height 3"),
-            failure_kind("no progress: the chain has height 17")
-        );
-        assert_eq!(failure_kind("unsafe (coins): peer 3 has 7"), "unsafe (coins)");
-        assert_ne!(failure_kind("unsafe (coins): peer 3"), failure_kind("unsafe (block): peer 3"));
-        assert_eq!(
-            failure_kind("height 3 is above 2\n left: 3"),
-            failure_kind("height 30 is above 7\n left: 30")
-        );
-        assert_ne!(failure_kind("a lock is kept"), failure_kind("a lock is lost"));
+        let are_alike = |kinds: [Option<VerdictKind>; 2], reasons: [&str; 2]| {
+            let [one, other] =
+                [0, 1].map(|index| Failure { kind: kinds[index], reason: reasons[index].into() });
+            one.is_like(&other)
+        };
+        let [coins, block] = [Oracle::Coins, Oracle::Block].map(|it| Some(VerdictKind::Unsafe(it)));
+        assert!(are_alike([coins, coins], ["peer 3 has 7", "a UTXO is missing"]));
+        assert!(!are_alike([coins, block], ["peer 3", "peer 3"]));
+        assert!(are_alike([None; 2], ["height 3 is above 2\n left: 3", "height 30 is above 7"]));
+        assert!(!are_alike([None; 2], ["a lock is kept", "a lock is lost"]));
     }
 
     #[test]

@@ -143,17 +143,16 @@ impl Switch {
         Ok(())
     }
 
-    /// Drops the inherited parameters of which a plugin says that they no longer have an effect.
-    /// It would ask the user to leave them out, who has not named them.
+    /// Drops inherited parameters that no longer have an effect. The plugin would refuse them,
+    /// although the user has not set them.
     fn drop_useless(&self, about: &About, params: &mut EngineFields) {
         let Ok(engine) = EngineType::named(about.name) else { return };
         let count = Vec::from_iter(self.validator_nodes()).len();
         let is_given = |name: &str| self.params.keys().any(|it| it.replace('-', "_") == name);
-        while let Err(error) = engine.check(params, count) {
-            let is_useless = |name| error.to_string().contains(&format!("`{name}` has no effect"));
-            let useless = params.keys().find(|name| !is_given(name) && is_useless(*name)).cloned();
-            let Some(name) = useless else { return };
-            params.remove(&name);
+        while let Some(name) = engine.param_without_effect(params, count) {
+            if is_given(&name) || params.remove(&name).is_none() {
+                return;
+            }
         }
     }
 }
