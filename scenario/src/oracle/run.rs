@@ -104,9 +104,10 @@ const IDLE_RUNS_MAX: u32 = 1 << 14;
 const CHECKS: u64 = 24;
 /// The number of blocks by which the chain must grow after the faults.
 const GROWTH: u64 = 5;
-/// The time limit for this growth, in block times. After a fault of the clocks, blocks can be ten
-/// times too difficult, and the difficulty recovers only after some of these slow blocks.
-const GROWTH_BLOCK_TIMES: u32 = 400;
+/// After a fault of the clocks, a block can take this many block times.
+const SLOW_BLOCK_TIMES: u32 = 10;
+/// The time limit for the growth, in such slow blocks. The difficulty recovers only after several.
+const GROWTH_SLOW_BLOCKS: u32 = 40;
 /// After the growth, all nodes must agree within this time plus [`AGREEMENT_BLOCK_TIMES`]. A node
 /// announces its tip every half minute, and announcements can be lost.
 const AGREEMENT: Duration = Duration::from_secs(900);
@@ -532,7 +533,11 @@ impl OracleRun<'_> {
     fn grow(&mut self, start: Time, growth: u64) -> CheckResult {
         let block_time = self.plan.chain.block_time();
         let height_min = self.height() + growth;
-        let deadline = start.max(clocks_agree_at(self.world)) + block_time * GROWTH_BLOCK_TIMES;
+        let start = start.max(clocks_agree_at(self.world));
+        // While the clocks stand still, all blocks have the same time. The retarget then raises the
+        // difficulty until a block takes about as long as the standstill.
+        let slow_block = (block_time * SLOW_BLOCK_TIMES).max(start.since(self.now()));
+        let deadline = start + slow_block * GROWTH_SLOW_BLOCKS;
         // The simulation's own time stands still once no event is scheduled.
         let mut now = self.now();
         self.checks_in_row = 0;

@@ -118,6 +118,11 @@ fn a_validator_that_enters_an_era_late_does_not_blame_the_primary() {
 }
 
 #[test]
+fn work_may_be_slow_for_long_after_all_clocks_have_stood_still() {
+    run_all(Swarm::Pow, 640_272_479..640_272_480);
+}
+
+#[test]
 fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
     let test = SwarmTest::of_engine(Swarm::Pbft);
     let mut engines = BTreeSet::new();
