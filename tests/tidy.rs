@@ -4,6 +4,8 @@
 mod book;
 #[path = "tidy/crash_points.rs"]
 mod crash_points;
+#[path = "tidy/layers.rs"]
+mod layers;
 #[path = "tidy/versions.rs"]
 mod versions;
 
@@ -485,19 +487,19 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
-const MAY_NAME_ENGINES: [&str; 27] = [
+const MAY_NAME_ENGINES: [&str; 26] = [
     "lab/classics/src/state/ledger_snapshot.rs",
     "consensus",
     "ledger",
     "lab/localnet/src/bench",
-    "lab/localnet/src/control/episode/description.rs",
-    "lab/localnet/src/control/episode/export/makers.rs",
+    "lab/localnet/src/export/description.rs",
+    "lab/localnet/src/export/makers.rs",
     "lab/localnet/src/description/chain.rs",
     "lab/localnet/src/description/check.rs",
     "lab/localnet/src/description/to_scenario.rs",
-    "lab/localnet/src/setup/reset/genesis.rs",
-    "lab/localnet/src/setup/settings.rs",
-    "lab/localnet/src/setup/settings",
+    "lab/localnet/src/reset/genesis.rs",
+    "lab/localnet/src/description/settings.rs",
+    "lab/localnet/src/description/settings",
     "node/src/testing.rs",
     "peer/benches",
     "scenario/src/attack",
