@@ -10,11 +10,10 @@ use synod_machine::Time;
 
 use crate::config::STAKES;
 use crate::measure::{MeasureParams, measure};
-use crate::oracle::{Verdict, run_to_fork};
+use crate::oracle::run_to_fork;
 use crate::overlay::Overlay;
-use crate::run::observe::FORK;
 use crate::swarm::validators::with_twins;
-use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, plan_of, run_scenario};
+use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, plan_of};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 
 /// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as

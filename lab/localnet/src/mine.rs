@@ -38,7 +38,7 @@ pub async fn mine(
     let mut refusal = None;
     for peer in side.peers() {
         if !has_validators {
-            handover::gather(&side, peer).await?;
+            handover::gather(side, peer).await?;
         }
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
@@ -136,7 +136,7 @@ async fn pay_from_any(
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
     if network.validators().is_empty() {
-        handover::gather(&side, peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
+        handover::gather(side, peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
     }
     let mut refusal = None;
     for payer in &network.description().chain.wallets {

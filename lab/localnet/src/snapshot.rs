@@ -205,7 +205,7 @@ async fn while_suspended(
 ) -> Result<(), LocalnetError> {
     let mut indices = indices.to_vec();
     indices.retain(|index| network.state(*index).is_active());
-    let suspended = Suspended { network: network, indices };
+    let suspended = Suspended { network, indices };
     network.signal(&suspended.indices, Signal::SIGSTOP)?;
     faults::wait_paused(network, &suspended.indices).await?;
     work()

@@ -203,7 +203,7 @@ async fn begin_era(
     synod_crash::point("switch/blocks-copied");
     tokio::task::yield_now().await;
     if request.at.is_some() {
-        journal::note_chosen_terminal(&network, genesis.era_id())?;
+        journal::note_chosen_terminal(network, genesis.era_id())?;
     }
     let stale = pause.commit(lock, plan, &genesis).await?;
 

@@ -4,7 +4,6 @@ use std::fmt;
 
 use clap::Subcommand;
 use serde::Serialize;
-use serde_json::Value;
 use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Role, ValidatorId, params_of};

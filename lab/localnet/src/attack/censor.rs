@@ -188,7 +188,7 @@ impl<'a> Censorship<'a> {
     async fn run(&mut self) -> Result<(), LocalnetError> {
         let timeout = format_duration(self.options.timeout);
         self.tell(format!("an honest publisher joins; each step is given up after {timeout}"));
-        overlays::wait_formed(&self.network, self.options.timeout).await;
+        overlays::wait_formed(self.network, self.options.timeout).await;
         let key = NodeKey::from_secret(random()?);
         let starting = self.guests.start_publisher(&key, self.overlays.clone());
         let publisher = within(self.options.timeout, "starting the publisher", starting).await?;

@@ -102,7 +102,7 @@ async fn run(
             tokio::select! {
                 report = &mut load => return Ok((report?, bytes_max as f64 / 1e6)),
                 _ = samples.tick() => {
-                    let usage = processes::resource_usage(&network);
+                    let usage = processes::resource_usage(network);
                     bytes_max = usage.iter().map(|it| it.memory_bytes).fold(bytes_max, u64::max);
                 }
             }

@@ -38,7 +38,7 @@ pub async fn run(
     };
     on_network(real_scenario, options, on_start, async |network| {
         // Nodes make blocks while the others start.
-        let first_height = status::status(&network).await.height_max.map_or(0, |height| height.0);
+        let first_height = status::status(network).await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
         let before = run.runner.meter.total(run.network).await;
         let from = run.now();
@@ -62,7 +62,7 @@ pub async fn run(
         let ends = [before, run.runner.meter.total(run.network).await];
         let searches = RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default();
         let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
-        let status = status::status(&run.network).await;
+        let status = status::status(run.network).await;
         let violation = violation(&run, &status);
         let scope =
             Scope::Whole { is_drained: status.ready_count() > 0 && status.mempool_max() == 0 };
@@ -100,7 +100,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
         return Some(format!("no progress: the chain has height {height}, expected {expected}"));
     }
     run.end_load();
-    let status = status::status(&run.network).await;
+    let status = status::status(run.network).await;
     let honest = NodeId::all().zip(&status.peers).filter(|(index, _)| is_honest(run, *index));
     let running: Vec<_> = honest.map(|(_, peer)| peer).filter(|peer| peer.pid.is_some()).collect();
     let full =

@@ -176,7 +176,7 @@ impl Handover<'_> {
         synod_crash::point("remove/stopped");
         faults::forget_links(network, staying, leaving).await;
         self.awake.undo();
-        self.removal.stale = change::commit(&mut self.awake.network, &self.lock, new).await?;
+        self.removal.stale = change::commit(self.awake.network, &self.lock, new).await?;
         Ok(self.removal)
     }
 

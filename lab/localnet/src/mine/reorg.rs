@@ -42,7 +42,7 @@ pub async fn reorganise(
         return Err(LocalnetError::Check { what });
     }
     if replaced.is_some() {
-        handover::gather(&side, first).await?;
+        handover::gather(side, first).await?;
     }
     let height = first.status_now().await?.height;
     if let Some(era) = &first.status.era

@@ -21,7 +21,7 @@ impl Minters {
         let mut minters = Self::default();
         let mut answers = Vec::new();
         if let Some(network) = network.filter(|it| it.description().chain.id == chain) {
-            answers.extend(reach::reach_all(&network).await.into_iter().flatten().flatten());
+            answers.extend(reach::reach_all(network).await.into_iter().flatten().flatten());
             minters.silent.extend(network.nodes().values().map(|it| (it.name.clone(), it.miner)));
         }
         if answers.iter().all(|other| other.status.peer_id != peer.status.peer_id) {

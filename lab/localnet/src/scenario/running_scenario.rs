@@ -128,7 +128,7 @@ impl<'a> RunningScenario<'a> {
             |index: &NodeId| !self.plan.has_chain() || self.seen().tips.get(index.0) == Some(&None);
         let silent: Vec<NodeId> = self.runner.started.iter().copied().filter(is_silent).collect();
         match silent.into_iter().find(|index| self.network.has_ended(*index)) {
-            Some(index) => Err(processes::stopped_error(&self.network, index)),
+            Some(index) => Err(processes::stopped_error(self.network, index)),
             None => Ok(()),
         }
     }

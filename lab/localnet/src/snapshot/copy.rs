@@ -71,8 +71,8 @@ pub(crate) async fn copy_running(
     let gathered = Draft::create(scratch.with_extension("gathered"))?;
     let origin =
         if network.spans_machines() { &gather(network, gathered.path()).await? } else { network };
-    crate::snapshot::copy_state(&origin, state.path()).await?;
-    create::create_with(dir, |draft| fill_copy(&origin, state.path(), None, draft)).map(drop)
+    crate::snapshot::copy_state(origin, state.path()).await?;
+    create::create_with(dir, |draft| fill_copy(origin, state.path(), None, draft)).map(drop)
 }
 
 /// Copies a network that spans machines into `dir`, as if it had been stopped on this one.

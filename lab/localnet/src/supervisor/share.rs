@@ -111,7 +111,7 @@ impl Share {
                 channel.answer(self.with(&[peer]).map(|it| processes::damage_report(&it, peer)))
             }
             Request::LogTail(peer) => channel.answer(
-                self.change(&[peer], async |network| Ok(processes::log_tail(&network, peer))),
+                self.change(&[peer], async |network| Ok(processes::log_tail(network, peer))),
             ),
             Request::Ports { wanted, reserved } => channel.answer(self.ports(wanted, reserved)),
             Request::Receive(peer) => {
@@ -124,7 +124,7 @@ impl Share {
                 channel.answer(self.with(&[]).and_then(|it| it.signal(&peers, signal)))
             }
             Request::Start(peers) => channel.answer(self.change(&peers, async |network| {
-                configs::wait_for_ports(&network, &peers).await;
+                configs::wait_for_ports(network, &peers).await;
                 network.start_each(&peers, true).await
             })),
             Request::States => channel.answer(io::Result::Ok(self.states())),

@@ -171,7 +171,7 @@ impl Sources<'_> {
         if let Some(known) = self.has_body.get(&(index, block)) {
             return Ok(*known);
         }
-        let answer = stores::on_store(&self.network, index, &StoreTask::HasBody(block))?;
+        let answer = stores::on_store(self.network, index, &StoreTask::HasBody(block))?;
         let has_body = matches!(answer, StoreAnswer::HasBody(true));
         self.has_body.insert((index, block), has_body);
         Ok(has_body)

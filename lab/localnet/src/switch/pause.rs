@@ -74,7 +74,7 @@ impl<'a> Pause<'a> {
     ) -> Result<Vec<StaleNode>, LocalnetError> {
         self.check_stopped()?;
         save_genesis(&lock.staging()?, genesis)?;
-        let committed = change::commit(&mut self.network, lock, plan.new.clone()).await;
+        let committed = change::commit(self.network, lock, plan.new.clone()).await;
         let is_new = self.network.description().chain.era == plan.new.chain.era;
         if is_new || self.network.has_pending_change() {
             // A node that has not got all new files would go on in the old era.
@@ -95,13 +95,13 @@ impl<'a> Pause<'a> {
     /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
     pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<NodeId>, LocalnetError> {
         let started = self.to_start.clone();
-        configs::wait_for_ports(&self.network, &started).await;
+        configs::wait_for_ports(self.network, &started).await;
         self.start()?;
-        restart::wait_ready(&mut self.network, &started, limit, |_| {}).await?;
+        restart::wait_ready(self.network, &started, limit, |_| {}).await?;
         while let Some(&index) = self.to_pause.last() {
-            restart::start_to_pause(&mut self.network, index)?;
-            restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await?;
-            faults::pause(&self.network, &[index]).await?;
+            restart::start_to_pause(self.network, index)?;
+            restart::wait_ready(self.network, &[index], limit, |_| {}).await?;
+            faults::pause(self.network, &[index]).await?;
             self.to_pause.pop();
         }
         Ok(started)
@@ -175,12 +175,12 @@ impl Drop for Pause<'_> {
         let poll = Poll::within(STOP_GRACE);
         for index in mem::take(&mut self.stopping) {
             poll.until_blocking(|| self.network.has_ended(index));
-            let _ = change::kill_own(&mut self.network, index);
+            let _ = change::kill_own(self.network, index);
         }
         let _ = self.start();
         for index in mem::take(&mut self.to_pause) {
             if self.network.state(index).pid().is_none() {
-                let _ = restart::start_to_pause(&mut self.network, index);
+                let _ = restart::start_to_pause(self.network, index);
             }
             let _ = self.network.signal(&[index], Signal::SIGSTOP);
         }

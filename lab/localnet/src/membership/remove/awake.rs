@@ -54,15 +54,15 @@ impl<'a> Awake<'a> {
         if let Some(lock) = &mut self.lock {
             lock.note_start(false).map_err(|error| LocalnetError::io(self.network.dir(), error))?;
         }
-        configs::follow_ports(&self.network)?;
-        configs::wait_for_ports(&self.network, &self.network.indices()).await;
-        reconfigure::replace_used_ports(&mut self.network)?;
+        configs::follow_ports(self.network)?;
+        configs::wait_for_ports(self.network, &self.network.indices()).await;
+        reconfigure::replace_used_ports(self.network)?;
         for &index in indices {
             self.start(index).await?;
         }
         for &index in indices {
             // The handover refuses if it needs a node that has failed.
-            let _ = restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await;
+            let _ = restart::wait_ready(self.network, &[index], limit, |_| {}).await;
         }
         Ok(())
     }
@@ -77,16 +77,16 @@ impl<'a> Awake<'a> {
         match self.network.state(index) {
             PeerState::Paused { .. } => {
                 self.resumed.push(index);
-                faults::resume(&self.network, &[index]).await?;
+                faults::resume(self.network, &[index]).await?;
             }
             PeerState::Ready(_) | PeerState::Starting { .. } => {}
             PeerState::Stopped => {
-                configs::check_files(&self.network, &[index])?;
-                configs::wait_for_ports(&self.network, &[index]).await;
+                configs::check_files(self.network, &[index])?;
+                configs::wait_for_ports(self.network, &[index]).await;
                 self.start(index).await?;
             }
         }
-        restart::wait_ready(&mut self.network, &[index], limit, |_| {}).await
+        restart::wait_ready(self.network, &[index], limit, |_| {}).await
     }
 
     /// Pauses and stops the nodes again. Errors are ignored, because a started node also ends with

@@ -103,7 +103,7 @@ impl Attempt<'_> {
         index: NodeId,
         taken: &mut BTreeMap<String, usize>,
     ) -> Result<Vec<Refusal>, LocalnetError> {
-        let leaver = reach::reach(&self.network, index).await?;
+        let leaver = reach::reach(self.network, index).await?;
         let node = || leaver.name.clone();
         let Some(first_heir) = self.heirs.first() else {
             return Ok(vec![Refusal::NoHeir { node: node() }]);

@@ -32,7 +32,7 @@ impl Directory {
             for (index, node) in network.nodes().iter() {
                 directory
                     .clocks_ahead_ms
-                    .insert(node.name.clone(), machines::clock_ahead_ms(&network, index));
+                    .insert(node.name.clone(), machines::clock_ahead_ms(network, index));
             }
         }
         for tables in tables {
