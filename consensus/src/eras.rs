@@ -3,6 +3,20 @@
 //! A disk names the era to which its engine's records belong. A peer that starts in a later era
 //! deletes them, and names that era in the same step. Before a switch, a host
 //! [summarises](StoreSummary) the disks and [chooses the terminal block](choose_terminal).
+//!
+//! | Step of a switch | Code |
+//! |---|---|
+//! | summarise the stores, and choose the terminal block | `consensus/src/eras` |
+//! | make the next era from a request | `scenario/src/config/switch.rs` |
+//! | check the era, and derive its id and its first block | `ledger/src/genesis/era.rs` |
+//! | stop and restart simulated nodes | `scenario/src/run/chain_experiment/switch.rs` |
+//! | stop and restart real nodes | `lab/localnet/src/switch.rs` |
+//! | delete the old engine's records | this file |
+//! | reorganise to the era's first block | `consensus/src/store/eras.rs` |
+//!
+//! Transactions and coinbases name the chain, but headers and votes name the era. A `Rule` must never
+//! see a header of a past era, so ask the `Chain` for a header's weight and finality.
+//! `docs/decisions/0044-eras.md` has the reasons.
 
 mod stakes;
 mod summary;

@@ -6,6 +6,23 @@
 //! This crate has the code that decides a node's speed. The rest is in the crates of its folder:
 //! `config`, `api-types` and `http-client`, which it re-exports, and above it `http-routes` and
 //! `startup`, which runs a whole node.
+//!
+//! # Threads
+//!
+//! | Thread | What it owns or does | How it communicates |
+//! |---|---|---|
+//! | protocol | runs the `Driver`, which owns the `Peer` | by channels; it sends batches of effects to the disk thread |
+//! | disk | appends to the store's log | returns each batch once it is durable |
+//! | tables | writes a full log to redb | ends when it is done |
+//! | verifier | checks the signatures of downloaded blocks ahead | by a bounded channel of blocks |
+//! | I/O (two) | own the libp2p swarm and the HTTP API | by a bounded channel of events |
+//! | miners | own the midstates and the hash-rate budget | send the nonces that they find |
+//!
+//! The network never waits for the protocol thread. While that thread is busy, frames stay unread in
+//! their streams.
+//!
+//! Every commit of the log and every page of the tables has a checksum. A node that meets damage stops,
+//! and leaves a report for `up` (`docs/decisions/0034-checksums.md`).
 
 pub mod api;
 pub mod content_requests;

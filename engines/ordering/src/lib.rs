@@ -11,6 +11,9 @@
 //! - It lets a validator that was away resume from the last certified block.
 //!
 //! `docs/how-to/write-an-ordering-protocol.md` leads through a protocol.
+//!
+//! Most of the code is in the methods of `Step`, which are not generic and so are compiled once. The
+//! code that needs a protocol's types is in `typed.rs`, and the shared parameters are in `settings.rs`.
 
 #![no_std]
 

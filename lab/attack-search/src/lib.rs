@@ -6,6 +6,9 @@
 //! `docs/decisions/0039-search.md` has the reasons.
 //!
 //! This crate is a part of synod, and its names may change.
+//!
+//! `synod compare adversaries` replays the findings in `lab/experiment/presets/found`. After a change to
+//! an engine or to the search, make them again with the command in their first line.
 
 mod attempt;
 mod damage;

@@ -6,6 +6,18 @@
 //! only the records, and the answers of [`synod_localnet::explorer`] about a real network's ledger.
 //! `docs/how-to/watch-a-network.md` describes the page, and `docs/reference/recordings.md` the
 //! records.
+//!
+//! The page does not know the engines. Each engine fills in a `Description`, and `synod_peer::detail`
+//! turns its changes into records while somebody watches.
+//!
+//! Records hold no ledger, so the explorer requests each view of one from the running nodes:
+//!
+//! | Step | Code |
+//! |---|---|
+//! | draw the view that the page's address names | `page/explorer.js` |
+//! | parse the request, whose answer `page/ledger.d.ts` describes | `src/server/ledger.rs` |
+//! | ask all nodes, and group equal answers | [`synod_localnet::explorer`] |
+//! | index histories and spenders on request | `node/src/api/history` |
 
 mod command;
 mod error;
