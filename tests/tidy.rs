@@ -487,7 +487,7 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
-const MAY_NAME_ENGINES: [&str; 26] = [
+const MAY_NAME_ENGINES: [&str; 27] = [
     "lab/classics/src/state/ledger_snapshot.rs",
     "consensus",
     "ledger",
@@ -497,6 +497,7 @@ const MAY_NAME_ENGINES: [&str; 26] = [
     "lab/localnet/src/description/chain.rs",
     "lab/localnet/src/description/check.rs",
     "lab/localnet/src/description/to_scenario.rs",
+    "lab/localnet/src/folder/actual_settings.rs",
     "lab/localnet/src/reset/genesis.rs",
     "lab/localnet/src/description/settings.rs",
     "lab/localnet/src/description/settings",

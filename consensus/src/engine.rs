@@ -9,12 +9,12 @@
 //! A program adds an engine of its own with [`register`]. This module exports all that such an
 //! engine needs, and `docs/how-to/write-an-engine.md` leads through one.
 //!
-//! The heaviest chain is the best, unless the engine [chooses the head](Engine::CHOOSES_HEAD). The store
-//! then records that head for restarts and switches.
+//! The heaviest chain is the best, unless the engine [chooses the head](Engine::CHOOSES_HEAD). The
+//! store then records that head for restarts and switches.
 //!
-//! Each engine has one type of [`Parameters`], whose fields `--param` and scenarios set by name. A new
-//! parameter is a field there, with a doc comment and a default. In synod's own engines, a test writes
-//! the manual's table from these.
+//! Each engine has one type of [`Parameters`], whose fields `--param` and scenarios set by name. A
+//! new parameter is a field there, with a doc comment and a default. In synod's own engines, a test
+//! writes the manual's table from these.
 
 mod about;
 pub(crate) mod built_in;

@@ -14,8 +14,8 @@
 //! | delete the old engine's records | this file |
 //! | reorganise to the era's first block | `consensus/src/store/eras.rs` |
 //!
-//! Transactions and coinbases name the chain, but headers and votes name the era. A `Rule` must never
-//! see a header of a past era, so ask the `Chain` for a header's weight and finality.
+//! Transactions and coinbases name the chain, but headers and votes name the era. A `Rule` must
+//! never see a header of a past era, so ask the `Chain` for a header's weight and finality.
 //! `docs/decisions/0044-eras.md` has the reasons.
 
 mod stakes;

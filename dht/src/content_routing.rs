@@ -14,8 +14,8 @@
 //! Every search ends with holders that have just said so themselves. A record, a server or a
 //! superpeer may name a peer that has left, so such holders are asked.
 //!
-//! Nodes also share the blocks and transactions of the ledger. They divide these among themselves by
-//! highest random weight.
+//! Nodes also share the blocks and transactions of the ledger. They divide these among themselves
+//! by highest random weight.
 
 mod added;
 mod api;

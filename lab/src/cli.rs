@@ -2,7 +2,8 @@
 //!
 //! # Adding a command
 //!
-//! 1. Write the operation as a function in a library, such as `synod_localnet`. It returns a report.
+//! 1. Write the operation as a function in a library, such as `synod_localnet`. It returns a
+//!    report.
 //! 2. Add a module below this one with the command's `Args`. It calls the operation, and prints the
 //!    report through [`Shell`], as text or as JSON.
 //! 3. Add a variant to the enum of commands here, and its name to a group in [`groups`].

@@ -1,5 +1,5 @@
-//! The `synod` program. It has the engines of `engines/` and the overlays of `lab/classics`, which are
-//! added as in any other program.
+//! The `synod` program. It has the engines of `engines/` and the overlays of `lab/classics`, which
+//! are added as in any other program.
 
 use std::process::ExitCode;
 

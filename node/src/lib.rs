@@ -18,11 +18,11 @@
 //! | I/O (two) | own the libp2p swarm and the HTTP API | by a bounded channel of events |
 //! | miners | own the midstates and the hash-rate budget | send the nonces that they find |
 //!
-//! The network never waits for the protocol thread. While that thread is busy, frames stay unread in
-//! their streams.
+//! The network never waits for the protocol thread. While that thread is busy, frames stay unread
+//! in their streams.
 //!
-//! Every commit of the log and every page of the tables has a checksum. A node that meets damage stops,
-//! and leaves a report for `up` (`docs/decisions/0034-checksums.md`).
+//! Every commit of the log and every page of the tables has a checksum. A node that meets damage
+//! stops, and leaves a report for `up` (`docs/decisions/0034-checksums.md`).
 
 pub mod api;
 pub mod content_requests;

@@ -9,13 +9,13 @@
 //!
 //! 1. Write a `static` of the type `Strategy` in a file of `attack/script`, and list it in
 //!    `Strategy::EVERY`. `race.rs` reverses a transaction, and `grinding.rs` earns rewards.
-//! 2. The script's steps send requests to a backend. A new kind of step needs a `Request`, which both
-//!    `script/simulated.rs` and `lab/localnet/src/attack/host.rs` must answer.
-//! 3. For statistics, add a `Model` with its parameters, their defaults and its theory. Experiments name
-//!    their models in `lab/experiment/src/attack.rs`.
+//! 2. The script's steps send requests to a backend. A new kind of step needs a `Request`, which
+//!    both `script/simulated.rs` and `lab/localnet/src/attack/host.rs` must answer.
+//! 3. For statistics, add a `Model` with its parameters, their defaults and its theory. Experiments
+//!    name their models in `lab/experiment/src/attack.rs`.
 //!
-//! A double spend needs nothing else, because `--strategy` and the page read the list. An attack with a
-//! new goal also needs a `Family`, and a subcommand in `lab/src/cli/attack`.
+//! A double spend needs nothing else, because `--strategy` and the page read the list. An attack
+//! with a new goal also needs a `Family`, and a subcommand in `lab/src/cli/attack`.
 //!
 //! Censorship involves no chain, and is no `Strategy`: see `overlay::censorship`.
 //! `docs/decisions/0031-attacks.md` has the reasons for this design.

@@ -2,8 +2,9 @@
 //!
 //! Code refers to a metric by its variant. Its name is for files and users.
 //!
-//! The simulator, real networks and `synod load` each fill a [`RunLog`](crate::measure::RunLog), and all
-//! figures of chains are computed from it. A figure is a value, or the reason why the run has none.
+//! The simulator, real networks and `synod load` each fill a [`RunLog`](crate::measure::RunLog),
+//! and all figures of chains are computed from it. A figure is a value, or the reason why the run
+//! has none.
 //!
 //! # Adding a metric of chains
 //!
@@ -12,11 +13,11 @@
 //! 3. If the log lacks the data, fill it in `measure/simulated.rs` and in
 //!    `lab/localnet/src/measure/figures.rs`. The transactions of a real run come from
 //!    `lab/localnet/load/src/scenario/commits.rs`.
-//! 4. A run with a switch has figures for each era. If the formula depends on the engine, add a line to
-//!    `metrics/eras.rs`.
+//! 4. A run with a switch has figures for each era. If the formula depends on the engine, add a
+//!    line to `metrics/eras.rs`.
 //!
-//! Experiments, their reports and `sim run --json` then have the metric. A test writes its line in the
-//! manual's reference; see `CONTRIBUTING.md`.
+//! Experiments, their reports and `sim run --json` then have the metric. A test writes its line in
+//! the manual's reference; see `CONTRIBUTING.md`.
 
 mod attack;
 mod chain;

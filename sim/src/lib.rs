@@ -8,10 +8,10 @@
 //! a [`Net`], which holds the nodes and the links between them, and an [`Experiment`], the outside
 //! world, which configures the nodes, handles their events and gives them commands.
 //!
-//! A message passes the sender's uplink, the link and the receiver's downlink, and then waits for the
-//! receiver's processor, if it has one. With the transport `tcp`, connections share the links, and each
-//! has a window. Links, windows and processors add up their busy times, so that a report can name the
-//! bottleneck.
+//! A message passes the sender's uplink, the link and the receiver's downlink, and then waits for
+//! the receiver's processor, if it has one. With the transport `tcp`, connections share the links,
+//! and each has a window. Links, windows and processors add up their busy times, so that a report
+//! can name the bottleneck.
 
 mod busy;
 mod clock;

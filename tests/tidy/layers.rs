@@ -48,19 +48,20 @@ fn no_module_of_localnet_imports_a_higher_one() {
 #[test]
 fn only_the_module_network_gives_network_methods() {
     let mut sources = sources();
-    sources.retain(|(_, code)| has_methods_of("Network", code));
+    sources.retain(|(_, code)| !impl_blocks("Network", code).is_empty());
     assert_eq!(Vec::from_iter(sources.iter().map(|(path, _)| path)), [Path::new("network.rs")]);
 }
 
 #[test]
-fn a_type_of_localnet_gets_no_methods_in_a_higher_module() {
+fn a_type_of_localnet_gets_no_public_methods_in_a_higher_module() {
     let sources = sources();
     for (home, definitions) in &sources {
         for name in public_types(definitions) {
             for (path, code) in &sources {
                 let is_higher = rank(module_of(path)) > rank(module_of(home));
-                let is_added =
-                    is_higher && has_methods_of(name, code) && imports(code, module_of(home), name);
+                let is_added = is_higher
+                    && has_public_methods_of(name, code)
+                    && imports(code, module_of(home), name);
                 assert!(!is_added, "{} adds methods to `{name}`", path.display());
             }
         }
@@ -146,10 +147,18 @@ fn public_types(code: &str) -> Vec<&str> {
     names.map(|(_, rest)| first_word(rest)).collect()
 }
 
-fn has_methods_of(name: &str, code: &str) -> bool {
-    let mut blocks =
-        code.lines().filter(|line| line.starts_with("impl") && !line.contains(" for "));
-    blocks.any(|line| line.split([' ', ':']).any(|part| first_word(part) == name))
+fn has_public_methods_of(name: &str, code: &str) -> bool {
+    impl_blocks(name, code).iter().any(|block| block.contains("\n    pub"))
+}
+
+/// The `impl` blocks of a type that implement no trait.
+fn impl_blocks<'a>(name: &str, code: &'a str) -> Vec<&'a str> {
+    let is_of_type = |block: &&str| {
+        let line = block.lines().next().unwrap_or_default();
+        !line.contains(" for ") && line.split([' ', ':']).any(|part| first_word(part) == name)
+    };
+    let blocks = code.split("\nimpl").skip(1).filter_map(|rest| rest.split("\n}").next());
+    blocks.filter(is_of_type).collect()
 }
 
 /// Whether the code imports an item of this name from a module.

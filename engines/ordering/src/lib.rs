@@ -12,8 +12,9 @@
 //!
 //! `docs/how-to/write-an-ordering-protocol.md` leads through a protocol.
 //!
-//! Most of the code is in the methods of `Step`, which are not generic and so are compiled once. The
-//! code that needs a protocol's types is in `typed.rs`, and the shared parameters are in `settings.rs`.
+//! Most of the code is in the methods of `Step`, which are not generic and so are compiled once.
+//! The code that needs a protocol's types is in `typed.rs`, and the shared parameters are in
+//! `settings.rs`.
 
 #![no_std]
 

@@ -7,8 +7,8 @@
 //!
 //! This crate is a part of synod, and its names may change.
 //!
-//! `synod compare adversaries` replays the findings in `lab/experiment/presets/found`. After a change to
-//! an engine or to the search, make them again with the command in their first line.
+//! `synod compare adversaries` replays the findings in `lab/experiment/presets/found`. After a
+//! change to an engine or to the search, make them again with the command in their first line.
 
 mod attempt;
 mod damage;

@@ -5,12 +5,12 @@
 //! `Process`, which is the protocol and the judge of its claim. A [`Setup`] runs it in the
 //! simulator, and [`examine()`] does so over seeds and sizes.
 //!
-//! A `Model` says which faults a claim allows. Seeds draw their faults from it, and a test checks that
-//! the case of `--break` lies outside it. A classic with a bound on its parameters also names its worst
-//! faults, and `tests/bounds.rs` checks that the seeds fail just beyond the bound.
+//! A `Model` says which faults a claim allows. Seeds draw their faults from it, and a test checks
+//! that the case of `--break` lies outside it. A classic with a bound on its parameters also names
+//! its worst faults, and `tests/bounds.rs` checks that the seeds fail just beyond the bound.
 //!
-//! One `Protocol` hosts all classics, so that the event loop is compiled once. The module `own`, which
-//! `synod` exports as `classic`, is all that a student's crate may use.
+//! One `Protocol` hosts all classics, so that the event loop is compiled once. The module `own`,
+//! which `synod` exports as `classic`, is all that a student's crate may use.
 
 mod agreement;
 mod card;

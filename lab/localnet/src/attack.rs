@@ -1,8 +1,9 @@
 //! Attacks on a running local network, carried out by real processes.
 //!
-//! An [`AttackedNetwork`](crate::attack::attacked_network::AttackedNetwork) is the network with a merchant and an attacker's wallet. The attacker
-//! runs a node of its own, or controls some of the network's peers. Attacks only act on networks
-//! that this crate created and whose peers all listen on loopback.
+//! An [`AttackedNetwork`](crate::attack::attacked_network::AttackedNetwork) is the network with a
+//! merchant and an attacker's wallet. The attacker runs a node of its own, or controls some of the
+//! network's peers. Attacks only act on networks that this crate created and whose peers all listen
+//! on loopback.
 
 mod attacked_network;
 mod attacker;

@@ -1,6 +1,7 @@
 //! A network's directory: everything that needs its files, but none of its processes.
 //!
-//! [`Folder`] has the description and the paths. The modules below read and write each kind of file.
+//! [`Folder`] has the description and the paths. The modules below read and write each kind of
+//! file.
 
 pub mod actual_settings;
 pub mod change_lock;
@@ -70,7 +71,7 @@ impl Folder {
         };
         let version = Version::of(&canonical);
         let (description, ignored_settings) =
-            Description::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
+            manifest::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
         Ok(Self {
             // If the token is missing, the nodes say so.
             token: files::read(&canonical.join(TOKEN_FILE)).ok(),

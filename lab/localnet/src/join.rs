@@ -183,7 +183,7 @@ pub fn create_or_update_peer(
     }
     let data = dir.join(&config.data);
     if let Some(mining) = &peer.mining {
-        mining.miner.give_to_guest(&data, &target.genesis.chain_id().to_string())?;
+        mining.miner.give_to_external_node(&data, &target.genesis.chain_id().to_string())?;
     }
     save_config(&path, &config)?;
     if let Some(mining) = &peer.mining {
@@ -238,7 +238,7 @@ pub fn create_peer(
     check_config(&config, &target.genesis)?;
     let data = dir.join(DATA);
     if let Some(mining) = &peer.mining {
-        mining.miner.give_to_guest(&data, &chain_id.to_string())?;
+        mining.miner.give_to_external_node(&data, &chain_id.to_string())?;
     }
     files::create_dir(&data)?;
     if old.is_none_or(|old| old.era_digest() != target.genesis.era_digest()) {

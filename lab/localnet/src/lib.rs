@@ -3,17 +3,17 @@
 //!
 //! The modules are layers, and each imports only those that are named before it:
 //!
-//! | Layer | Modules | Job |
-//! |---|---|---|
-//! | basics | `error`, `poll` | errors, and waiting for a state |
-//! | description | [`description`] | what a network consists of, as plain values |
-//! | folder | [`folder`] | the files in its directory |
-//! | processes | [`process`] | its nodes' processes, here or on other machines |
-//! | network | [`network`] | a folder together with its processes |
-//! | queries | [`query`] | what the nodes say; it changes nothing |
-//! | control | [`control`] | the steps that operations share |
-//! | operations | [`pay`], [`search`], [`mine`], [`explorer`], [`load`], [`switch`], [`membership`], [`snapshot`], [`reset`], [`join`] | one command or family of commands each |
-//! | runs | [`export`], [`scenario`], [`measure`], [`attack`], [`bench`](mod@bench), [`supervisor`] | many operations in a row |
+//! 1. `error` and `poll`: errors, and waiting for a state.
+//! 2. [`description`]: what a network consists of, as plain values.
+//! 3. [`folder`]: the files in its directory.
+//! 4. [`process`]: its nodes' processes, here or on other machines.
+//! 5. [`network`]: a folder together with its processes.
+//! 6. [`query`]: reads the nodes' state, and changes nothing.
+//! 7. [`control`]: the steps that operations share.
+//! 8. The operations, each for a family of commands: [`pay`], [`search`], [`mine`], [`explorer`],
+//!    [`load`], [`switch`], [`membership`], [`snapshot`], [`reset`] and [`join`].
+//! 9. The runs, which consist of many operations: [`export`], [`scenario`], [`measure`],
+//!    [`attack`], [`bench`](mod@bench) and [`supervisor`].
 //!
 //! This crate neither prints nor asks questions: it reports progress to callbacks, and returns
 //! results and errors as values.

@@ -1,6 +1,7 @@
 //! Blocks on demand, money, the chain's time, and reorganisations, on a devnet.
 //!
-//! Commands hold [`lock_play`](crate::folder::snapshots::lock_play), so that they act one after the other, and act on a
+//! Commands hold [`lock_play`](crate::folder::snapshots::lock_play), so that they act one after the
+//! other, and act on a
 //! [`Side`]: the nodes that can be reached, once these are in step.
 
 mod reorg;

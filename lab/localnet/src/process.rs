@@ -24,6 +24,7 @@ use self::machines::{Machines, Request, in_parallel};
 use self::system::Activity;
 use crate::description::NodeId;
 use crate::error::LocalnetError;
+use crate::folder::manifest;
 use crate::folder::{Folder, create, discard, files, lock, snapshots};
 
 /// The processes of a network's nodes, on this machine or on others.
@@ -97,7 +98,7 @@ impl Processes {
         if let Some(machine) = folder.machine_of(index) {
             return self.machines.ask(machine, &Request::Start(vec![index]));
         }
-        folder.description().check_protocol()?;
+        manifest::check_protocol(folder.description())?;
         // Two commands that start the same node at once would not see each other's process.
         let _lock = folder.lock_node(index)?;
         snapshots::complete_revert(folder)?;

@@ -16,7 +16,6 @@ use std::time::{Duration, Instant};
 use tokio::sync::{Notify, Semaphore};
 
 use self::share::Share;
-pub(crate) use self::share::local_folder;
 use crate::error::LocalnetError;
 use crate::poll::POLL;
 use crate::poll::Poll;

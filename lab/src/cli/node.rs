@@ -211,7 +211,7 @@ impl RoleArgs {
     ) -> Result<NewPeer, CommandError> {
         let mining = match &self.miner {
             Some(miner) => {
-                miner::for_guest(context, miner, &self.passphrase, self.hash_rate, genesis)?
+                miner::for_external_node(context, miner, &self.passphrase, self.hash_rate, genesis)?
             }
             None => None,
         };

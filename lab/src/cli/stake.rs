@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
-use synod_localnet::control::miner::guest_key;
+use synod_localnet::control::miner::external_node_key;
 use synod_localnet::pay::minters::Minters;
 use synod_localnet::pay::stake::{
     StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, draws_by_stake, stake_status,
@@ -183,8 +183,9 @@ fn note_if_idle(
     }
     let owner = wallet.map_or_else(|| address.to_string(), str::to_owned);
     let silent = minters.silent_of(address).join(",");
-    let guest_key = guest_key(&context.dir, &peer.status.chain.id.to_string(), address);
-    let note = if let Some(key) = guest_key {
+    let external_node_key =
+        external_node_key(&context.dir, &peer.status.chain.id.to_string(), address);
+    let note = if let Some(key) = external_node_key {
         format!("a guest has the key of {owner}, in {}, and mints while it runs", key.display())
     } else if silent.is_empty() {
         format!(

@@ -1,4 +1,5 @@
-//! `synod validator` adds, removes and lists validators. Each change is a [switch](synod_localnet::switch).
+//! `synod validator` adds, removes and lists validators. Each change is a
+//! [switch](synod_localnet::switch).
 
 use std::fmt;
 

@@ -7,8 +7,8 @@
 //! `docs/how-to/watch-a-network.md` describes the page, and `docs/reference/recordings.md` the
 //! records.
 //!
-//! The page does not know the engines. Each engine fills in a `Description`, and `synod_peer::detail`
-//! turns its changes into records while somebody watches.
+//! The page does not know the engines. Each engine fills in a `Description`, and
+//! `synod_peer::detail` turns its changes into records while somebody watches.
 //!
 //! Records hold no ledger, so the explorer requests each view of one from the running nodes:
 //!

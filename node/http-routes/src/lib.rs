@@ -3,8 +3,8 @@
 //! Handlers parse a request, query the protocol thread and convert the result to JSON. This crate
 //! is built for size, so they leave loops over transactions and events to [`synod_node::api`].
 //!
-//! This file lists the routes, and the files beside it have their handlers. A new route also needs a
-//! line in `openapi.rs`, its types in `node/api-types`, and a method in `node/http-client`.
+//! This file lists the routes, and the files beside it have their handlers. A new route also needs
+//! a line in `openapi.rs`, its types in `node/api-types`, and a method in `node/http-client`.
 
 mod chain;
 mod discovery;

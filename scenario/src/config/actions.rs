@@ -8,12 +8,13 @@
 //!
 //! The compiler asks for a new action in three files:
 //!
-//! 1. This file gets the variant, the bounds of its fields, and its `Impact`, which the oracles read.
+//! 1. This file gets the variant, the bounds of its fields, and its `Impact`, which the oracles
+//!    read.
 //! 2. `scenario/src/run/chain_experiment/fault_actions.rs` executes it in the simulator.
 //! 3. `lab/localnet/src/control/faults/effects.rs` executes it on real nodes.
 //!
-//! Scenario files, shrinking, the journal and the export then know it. A subcommand of `synod fault`, a
-//! button on the page and a place among the swarm's random faults are optional.
+//! Scenario files, shrinking, the journal and the export then know it. A subcommand of `synod
+//! fault`, a button on the page and a place among the swarm's random faults are optional.
 
 mod convert;
 mod draw;

@@ -2,7 +2,8 @@
 //!
 //! Most targets use the fuzzer's bytes twice: as input for the decoder, and as a list of edits to
 //! valid samples. Decoders reject most random bytes at the first length or tag; edited samples
-//! reach the code behind it without a corpus. Targets for longer texts start from `tests/fuzz/seeds`.
+//! reach the code behind it without a corpus. Targets for longer texts start from
+//! `tests/fuzz/seeds`.
 //!
 //! The samples contain numbers whose encodings differ in length, such as 5, 300, 70,000 and 2^40.
 

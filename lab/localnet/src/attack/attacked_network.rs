@@ -24,6 +24,7 @@ use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ATTACK_LOCK;
 use crate::folder::lock::NetworkLock;
+use crate::folder::manifest;
 use crate::folder::wallets::UnlockedWallet;
 use crate::network::Network;
 use crate::poll::Poll;
@@ -71,7 +72,7 @@ impl AttackedNetwork {
     pub async fn open(mut network: Network, roles: Roles) -> Result<Self, LocalnetError> {
         change::complete_abandoned_change(&mut network).await?;
         network.refresh();
-        network.description().check_protocol()?;
+        manifest::check_protocol(network.description())?;
         let genesis = load_genesis(&network.genesis_path())?;
         let mut members = network.validators().nodes();
         members.extend(

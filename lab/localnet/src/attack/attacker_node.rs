@@ -9,10 +9,10 @@ use crate::attack::attacked_network::{AttackedNetwork, JOIN_TIMEOUT};
 use crate::description::DATA;
 use crate::description::settings::Transport;
 use crate::error::LocalnetError;
+use crate::folder::files::local_folder;
 use crate::network::Network;
 use crate::process::standalone::{self, NodeOptions, StandaloneNode};
 use crate::process::system::ResourceUsage;
-use crate::supervisor::local_folder;
 
 /// The node's name in messages.
 pub(super) const NAME: &str = "the attacker's node";

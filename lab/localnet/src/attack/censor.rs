@@ -6,7 +6,7 @@
 //! nothing. An honest *publisher* joins as well. It shares the item unless the network does, and a
 //! *control item* whose key the Sybils are not next to. So the network's own nodes only search.
 
-mod guests;
+mod external_nodes;
 mod placement;
 mod report;
 
@@ -23,7 +23,7 @@ use synod_scenario::attack::script::TimelineEntry;
 use synod_scenario::overlay::censorship::Target;
 use synod_text::duration::format_duration;
 
-use self::guests::{Guests, NodeKey, attacked_overlays};
+use self::external_nodes::{ExternalNodes, NodeKey, attacked_overlays};
 use self::placement::Member;
 pub use self::report::{CensorReport, CensoredOverlay};
 use crate::attack::attacked_network::{AttackedNetwork, Roles};
@@ -68,7 +68,7 @@ pub async fn censor(
         () = stop => Ok(false),
         result = attack.run() => result.map(|()| true),
     };
-    if attack.guests.stop_all() > 0 {
+    if attack.external_nodes.stop_all() > 0 {
         attack.tell("the attack's nodes are stopped, and their files removed".to_owned());
     }
     Ok(CensorReport { is_complete: result?, ..attack.report })
@@ -109,7 +109,7 @@ struct Censorship<'a> {
     /// Those that lack the item.
     searchers: Vec<ReachablePeer>,
     question: FindQuestion,
-    guests: Guests<'a>,
+    external_nodes: ExternalNodes<'a>,
     report: CensorReport,
     started_at: Instant,
     on_step: &'a mut dyn FnMut(&TimelineEntry),
@@ -178,7 +178,7 @@ impl<'a> Censorship<'a> {
             honest,
             searchers: shelves.into_iter().map(|(peer, _)| peer).collect(),
             question,
-            guests: Guests::new(network),
+            external_nodes: ExternalNodes::new(network),
             report,
             started_at: Instant::now(),
             on_step,
@@ -190,14 +190,14 @@ impl<'a> Censorship<'a> {
         self.tell(format!("an honest publisher joins; each step is given up after {timeout}"));
         overlays::wait_formed(self.network, self.options.timeout).await;
         let key = NodeKey::from_secret(random()?);
-        let starting = self.guests.start_publisher(&key, self.overlays.clone());
+        let starting = self.external_nodes.start_publisher(&key, self.overlays.clone());
         let publisher = within(self.options.timeout, "starting the publisher", starting).await?;
         self.honest.push(publisher.clone());
         self.wait_placed("the publisher to join", &publisher, &[]).await?;
 
         let keys = self.grind().await?;
         self.tell(format!("the Sybils join {}", self.mode_names()));
-        let starting = self.guests.start_sybils(&keys, self.overlays.clone());
+        let starting = self.external_nodes.start_sybils(&keys, self.overlays.clone());
         let sybils = within(self.options.timeout, "starting the Sybils", starting).await?;
         self.wait_placed("the Sybils to take their places", &publisher, &sybils).await?;
         self.tell("lookups of the key now end at the Sybils".to_owned());

@@ -29,10 +29,12 @@ use crate::control::reload::{self, StaleNode};
 use crate::control::{journal, machines};
 use crate::description::{Description, GENESIS, NodeId};
 use crate::error::LocalnetError;
+use crate::folder::actual_settings;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::configs::{self, save_config};
 use crate::folder::discard::{clear, stamp};
 use crate::folder::files::{create_dir, remove};
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::{CONFIG, JOURNAL, PENDING, STAGING, attack_log_path};
 use crate::folder::reservations::Reservations;
@@ -81,7 +83,7 @@ pub(crate) async fn commit(
     read_back(&staging, &new)?;
     sync_tree(&staging).map_err(|error| LocalnetError::io(&staging, error))?;
     synod_crash::point("change/staged");
-    new.save(&network.dir().join(PENDING))?;
+    manifest::save(&new, &network.dir().join(PENDING))?;
     apply_change(network, new)?;
     announce_change(network).await
 }
@@ -92,7 +94,7 @@ pub(crate) fn commit_stopped(network: &mut Network, new: Description) -> Result<
         return Ok(());
     }
     remove(&network.dir().join(STAGING))?;
-    new.save(&network.dir().join(PENDING))?;
+    manifest::save(&new, &network.dir().join(PENDING))?;
     apply_change(network, new)
 }
 
@@ -154,7 +156,7 @@ fn apply_pending(network: &mut Network) -> Result<(), LocalnetError> {
         // The new manifest is read with the new genesis.
         move_staged(network)?;
     }
-    match Description::load_file(&network.dir().join(PENDING))? {
+    match manifest::load_file(&network.dir().join(PENDING))? {
         Some(pending) => apply_change(network, pending),
         None => Ok(()),
     }
@@ -235,10 +237,10 @@ fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
     }
     // It is hidden, so it does not move with the staged files.
     let manifest = staging.join(format!(".{MANIFEST}"));
-    new.save(&manifest)?;
-    let mut read = Description::load_file(&manifest)?.expect("the manifest was just written");
+    manifest::save(new, &manifest)?;
+    let mut read = manifest::load_file(&manifest)?.expect("the manifest was just written");
     let configs = new.nodes.indices().into_iter().map(|index| (index, new.node_config(index)));
-    read.follow_nodes(&configs.collect_map());
+    actual_settings::follow_nodes(&mut read, &configs.collect_map());
     Ok(())
 }
 

@@ -15,6 +15,7 @@ use synod_node::config::stake_key;
 
 use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
+use crate::folder::manifest;
 use crate::folder::wallets::{FOLDER, Named, UnlockedWallet, Wallets, is_test};
 use crate::folder::{files, stores};
 use crate::network::Network;
@@ -82,12 +83,12 @@ impl Miner {
             )));
         }
         self.check_nodes(network.description(), for_node)?;
-        self.check_guests(&network.description().chain.id, None)
+        self.check_external_nodes(&network.description().chain.id, None)
     }
 
     /// Checks that no node of the network in `dir` has the key, if that network has this chain.
     pub fn check_unused_in(&self, dir: &Path, chain_id: &str) -> Result<(), LocalnetError> {
-        match Description::load(dir)? {
+        match manifest::load(dir)? {
             Some(network) if network.chain.id == chain_id => self.check_nodes(&network, None),
             Some(_) | None => Ok(()),
         }
@@ -107,16 +108,20 @@ impl Miner {
     }
 
     /// Like [`check`](Self::check) and [`install`](Self::install), for a node outside the network.
-    pub(crate) fn give_to_guest(&self, data: &Path, chain_id: &str) -> Result<(), LocalnetError> {
+    pub(crate) fn give_to_external_node(
+        &self,
+        data: &Path,
+        chain_id: &str,
+    ) -> Result<(), LocalnetError> {
         let Some(stake) = &self.stake else { return Ok(()) };
         let _lock = Wallets::of(&stake.dir).lock()?;
         self.check_unused_in(&stake.dir, chain_id)?;
-        self.check_guests(chain_id, data.canonicalize().ok().as_deref())?;
+        self.check_external_nodes(chain_id, data.canonicalize().ok().as_deref())?;
         files::create_dir(data)?;
         let data = data.canonicalize().map_err(|error| LocalnetError::io(data, error))?;
         let key = data.join(stake_key::file_name(&self.address()));
         files::write(
-            &guest_file(&stake.dir, chain_id, self.address()),
+            &external_node_file(&stake.dir, chain_id, self.address()),
             key.as_os_str().as_bytes(),
         )?;
         self.install(&data)
@@ -132,8 +137,16 @@ impl Miner {
         }
     }
 
-    fn check_guests(&self, chain_id: &str, own_data: Option<&Path>) -> Result<(), LocalnetError> {
-        match self.stake.as_ref().and_then(|it| guest_key(&it.dir, chain_id, self.address())) {
+    fn check_external_nodes(
+        &self,
+        chain_id: &str,
+        own_data: Option<&Path>,
+    ) -> Result<(), LocalnetError> {
+        match self
+            .stake
+            .as_ref()
+            .and_then(|it| external_node_key(&it.dir, chain_id, self.address()))
+        {
             Some(key) if key.parent() != own_data => {
                 Err(self.in_use("a guest", &format!("stop that node and delete {}", key.display())))
             }
@@ -155,13 +168,13 @@ impl Miner {
 }
 
 /// The file that says which guest of a chain has got the key of a wallet in `dir`.
-fn guest_file(dir: &Path, chain_id: &str, address: Address) -> PathBuf {
+fn external_node_file(dir: &Path, chain_id: &str, address: Address) -> PathBuf {
     dir.join(FOLDER).join(format!(".guest-{chain_id}-{address}"))
 }
 
 /// The path of a guest's copy of the key of a wallet in `dir`, if there is one.
-pub fn guest_key(dir: &Path, chain_id: &str, address: Address) -> Option<PathBuf> {
-    let noted = fs::read(guest_file(dir, chain_id, address)).ok()?;
+pub fn external_node_key(dir: &Path, chain_id: &str, address: Address) -> Option<PathBuf> {
+    let noted = fs::read(external_node_file(dir, chain_id, address)).ok()?;
     Some(PathBuf::from(OsString::from_vec(noted))).filter(|key| key.exists())
 }
 

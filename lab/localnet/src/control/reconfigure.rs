@@ -10,6 +10,7 @@ use crate::description::settings::Transport;
 use crate::description::{Description, LOOPBACK};
 use crate::error::LocalnetError;
 use crate::folder::create::check_route;
+use crate::folder::manifest;
 use crate::folder::names::PENDING;
 use crate::folder::ports;
 use crate::network::Network;
@@ -32,7 +33,7 @@ pub(crate) fn reconfigure_for_now(
     let present = network.description().clone();
     reconfigure(network, new)?;
     network.is_changed_for_now = true;
-    present.save(&network.dir().join(PENDING))
+    manifest::save(&present, &network.dir().join(PENDING))
 }
 
 /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
@@ -111,7 +112,7 @@ mod tests {
         let (_base, mut network) = network();
         let new = with_mesh(&network);
         // The change is interrupted after the first of three nodes.
-        new.save(&network.dir().join(PENDING)).expect("a writable directory");
+        manifest::save(&new, &network.dir().join(PENDING)).expect("a writable directory");
         save_config(&network.config_path(NodeId(0)), &new.node_config(NodeId(0)))
             .expect("a writable directory");
         let mut reopened =
@@ -181,7 +182,7 @@ mod tests {
         let mut description = network.description.clone();
         description.nodes[NodeId(1)].port = 1_111;
         description.nodes[NodeId(1)].api_port = 2_222;
-        description.save(&network.dir().join(MANIFEST)).expect("a writable directory");
+        manifest::save(&description, &network.dir().join(MANIFEST)).expect("a writable directory");
         let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
         let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", description.nodes[NodeId(1)].peer_id);
         let mut edited = config(&network, NodeId(0));

@@ -51,8 +51,8 @@ pub struct PreparedNetwork {
 ///
 /// `choose` receives the settings of the existing network, if there is one, and returns those
 /// to use from now on. An existing network must not be running, and settings that determine its
-/// chain cannot change. They must fit `placement`, to which [`place`](crate::control::deploy::place) then brings
-/// the nodes.
+/// chain cannot change. They must fit `placement`, to which
+/// [`place`](crate::control::deploy::place) then brings the nodes.
 pub async fn prepare(
     dir: &Path,
     program: &Path,

@@ -9,6 +9,7 @@ use super::*;
 use crate::description::NodeId;
 use crate::description::settings::{Consensus, Settings};
 use crate::folder::create::{create, make_key};
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 
 fn created(settings: &Settings) -> (TempDir, Description) {
@@ -19,7 +20,7 @@ fn created(settings: &Settings) -> (TempDir, Description) {
 }
 
 fn load(dir: &TempDir) -> Description {
-    Description::load(dir.path()).expect("a valid manifest").expect("a network")
+    manifest::load(dir.path()).expect("a valid manifest").expect("a network")
 }
 
 fn original() -> Settings {
@@ -41,7 +42,7 @@ fn changed() -> (TempDir, Description) {
     nodes[NodeId(4)].light = true;
     nodes[NodeId(6)].miner_wallet = Some("alice".to_owned());
     description.overlays.index_server = Some("peer3".to_owned());
-    description.save(&dir.path().join(MANIFEST)).expect("a writable directory");
+    manifest::save(&description, &dir.path().join(MANIFEST)).expect("a writable directory");
     (dir, description)
 }
 
@@ -60,7 +61,7 @@ fn the_manifest_of_a_new_network_has_only_the_fields_of_earlier_releases() {
 #[test]
 fn a_changed_network_is_read_back_with_its_gaps() {
     let (dir, description) = changed();
-    let loaded = Description::load_with_warnings(&dir.path().join(MANIFEST));
+    let loaded = manifest::load_with_warnings(&dir.path().join(MANIFEST));
     assert_eq!(loaded.expect("a valid manifest"), Some((description.clone(), Vec::new())));
     assert_eq!(
         description.nodes.indices(),
@@ -76,7 +77,7 @@ fn a_removed_node_with_an_impossible_index_is_refused() {
     let text = fs::read_to_string(&path).expect("a manifest");
     for wrong in ["index = 0", "index = 7"] {
         fs::write(&path, text.replace("index = 5", wrong)).expect("a writable file");
-        let error = Description::load(dir.path()).expect_err(wrong).to_string();
+        let error = manifest::load(dir.path()).expect_err(wrong).to_string();
         assert!(error.contains("`removed`"), "{error}");
     }
 }
@@ -100,7 +101,7 @@ fn validators_are_found_by_their_keys() {
     let (dir, mut description) = created(&settings);
     description.nodes =
         (0..5).rev().map(NodeId).map(|index| description.nodes[index].clone()).collect();
-    description.save(&dir.path().join(MANIFEST)).expect("a writable directory");
+    manifest::save(&description, &dir.path().join(MANIFEST)).expect("a writable directory");
     let validators = load(&dir).validators;
     assert_eq!(validators.nodes(), [NodeId(4), NodeId(3), NodeId(2), NodeId(1)]);
     assert_eq!(validators.node_of(ValidatorId(1)), Some(NodeId(3)));

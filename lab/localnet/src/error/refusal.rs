@@ -66,7 +66,7 @@ pub enum Refusal {
     },
     /// Nobody can take its data.
     #[error("no honest full node is running that could take over from {node}")]
-    NoHeir {
+    NoSuccessor {
         /// The node.
         node: String,
     },
@@ -118,7 +118,7 @@ impl Refusal {
             | Self::Disturbed { .. }
             | Self::Files { .. }
             | Self::History { .. }
-            | Self::NoHeir { .. }
+            | Self::NoSuccessor { .. }
             | Self::Transactions { .. }
             | Self::Unreadable { .. } => "handover_failed",
             Self::LastFullNode { .. }
@@ -158,7 +158,7 @@ impl Refusal {
                 "first get {other} to run, as with `synod fault restart {other}`; after --force, \
                  the chain stands still until then"
             ),
-            Self::NoHeir { .. } => {
+            Self::NoSuccessor { .. } => {
                 "`synod fault restart NODE` starts one; --force gives the data up".to_owned()
             }
             Self::OnlyLink { .. } => "remove the nodes of one side as well".to_owned(),

@@ -10,6 +10,7 @@ use crate::control::up;
 use crate::description::settings::{Consensus, Settings};
 use crate::description::{Description, NodeId};
 use crate::folder::create::make_key;
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::scenario::RealScenario;
 
@@ -50,7 +51,7 @@ impl Script {
     fn change(&mut self, change: impl FnOnce(&mut Description)) {
         let mut description = self.network.description().clone();
         change(&mut description);
-        description.save(&self.network.dir().join(MANIFEST)).expect("written");
+        manifest::save(&description, &self.network.dir().join(MANIFEST)).expect("written");
         self.network = Network::open(self.network.dir(), "-".as_ref()).expect("a network");
         self.time_unix_ms += 10_000;
         let roster = Roster::of(&description);

@@ -82,70 +82,75 @@ fn has_first_stakes_of(folder: &Folder, chain: &ChainDescription) -> bool {
         })
 }
 
-impl Description {
-    /// The same network in the current era of `genesis`, with the code of the engine that this
-    /// process has.
-    pub(crate) fn with_genesis(&self, genesis: &VersionedGenesis) -> Self {
-        let validators = genesis.engine.validators();
-        let mut settings = self.settings();
-        settings.params.clear();
-        settings.follow_engine(genesis);
-        if validators.is_empty() {
-            settings.validators = 0;
-        }
-        settings.slasher = genesis.stake_rules().map_or(settings.slasher, |rules| rules.slasher);
-        let defaults = settings.chain().all_params().unwrap_or_default();
-        settings.params = params_of(genesis);
-        settings.params.retain(|name, value| !value.is_null() && defaults.get(name) != Some(value));
-        let chain = ChainDescription {
-            id: self.chain.id.clone(),
-            resets: self.chain.resets,
-            era: genesis.era_number(),
-            protocol: Fingerprint::of(genesis.engine.as_str()),
-            ..settings.chain()
-        };
-        Self { chain, validators: Validators::by_keys(validators, &self.nodes), ..self.clone() }
+/// The same network in the current era of `genesis`, with the code of the engine that this
+/// process has.
+pub(crate) fn with_genesis(description: &Description, genesis: &VersionedGenesis) -> Description {
+    let validators = genesis.engine.validators();
+    let mut settings = description.settings();
+    settings.params.clear();
+    settings.follow_engine(genesis);
+    if validators.is_empty() {
+        settings.validators = 0;
     }
+    settings.slasher = genesis.stake_rules().map_or(settings.slasher, |rules| rules.slasher);
+    let defaults = settings.chain().all_params().unwrap_or_default();
+    settings.params = params_of(genesis);
+    settings.params.retain(|name, value| !value.is_null() && defaults.get(name) != Some(value));
+    let chain = ChainDescription {
+        id: description.chain.id.clone(),
+        resets: description.chain.resets,
+        era: genesis.era_number(),
+        protocol: Fingerprint::of(genesis.engine.as_str()),
+        ..settings.chain()
+    };
+    Description {
+        chain,
+        validators: Validators::by_keys(validators, &description.nodes),
+        ..description.clone()
+    }
+}
 
-    /// Takes the settings that can change from the configurations of all nodes, as far as settings
-    /// can express them. Returns a warning for each that differed.
-    pub(crate) fn follow_nodes(&mut self, configs: &BTreeMap<NodeId, Config>) -> Vec<String> {
-        let recorded = self.settings();
-        let mut actual = recorded.clone();
-        let all = || configs.values();
-        let full = || all().filter(|config| !config.light);
-        let usual = configs
-            .iter()
-            .filter(|(index, config)| !config.light && self.nodes[**index].own_hash_rate.is_none());
-        let rates = usual.map(|(_, it)| it.mining.as_ref().map_or(0, |mining| mining.hash_rate));
-        set_if_same(&mut actual.hash_rate, rates);
-        set_if_same(&mut actual.prune, full().map(|it| it.prune));
-        set_if_same(&mut actual.transport, all().filter_map(transport_of));
-        set_if_same(&mut actual.gossip, all().map(|it| it.network.gossip));
-        set_if_same(&mut actual.payments, all().map(|it| it.network.payments));
-        set_if_same(&mut actual.dht, all().map(|it| it.overlays.dht.clone()));
-        set_if_same(&mut actual.replicas, all().map(|it| it.overlays.replicas));
-        set_if_same(&mut actual.defences, all().map(|it| it.overlays.defences.clone()));
-        set_if_same(&mut actual.search, all().map(|it| it.overlays.search.clone()));
-        set_if_same(&mut actual.overlay, all().map(|it| self.overlay_params_with(&it.overlays)));
-        if let Some(play) = &mut actual.play {
-            set_if_same(&mut play.mine, all().map(|it| it.mine));
-        }
-        let is_light =
-            |index: &NodeId| configs.get(index).map_or(self.nodes[*index].light, |it| it.light);
-        actual.light = (0..actual.nodes).rev().map(NodeId).take_while(is_light).count();
-        for (index, config) in configs {
-            let name = self.nodes[*index].name.clone();
-            match config.adversary.clone() {
-                Some(behaviour) => actual.adversaries.insert(name, behaviour),
-                None => actual.adversaries.remove(&name),
-            };
-        }
-        // People may configure nodes in ways that no option of `up` allows.
-        let Ok(corrected) = self.with_settings(&actual) else { return Vec::new() };
-        *self = corrected;
-        recorded.warnings(&actual, "the nodes have", "use an option of `synod up`, or its --config")
+/// Takes the settings that can change from the configurations of all nodes, as far as settings
+/// can express them. Returns a warning for each that differed.
+pub(crate) fn follow_nodes(
+    description: &mut Description,
+    configs: &BTreeMap<NodeId, Config>,
+) -> Vec<String> {
+    let recorded = description.settings();
+    let mut actual = recorded.clone();
+    let all = || configs.values();
+    let full = || all().filter(|config| !config.light);
+    let usual = configs.iter().filter(|(index, config)| {
+        !config.light && description.nodes[**index].own_hash_rate.is_none()
+    });
+    let rates = usual.map(|(_, it)| it.mining.as_ref().map_or(0, |mining| mining.hash_rate));
+    set_if_same(&mut actual.hash_rate, rates);
+    set_if_same(&mut actual.prune, full().map(|it| it.prune));
+    set_if_same(&mut actual.transport, all().filter_map(transport_of));
+    set_if_same(&mut actual.gossip, all().map(|it| it.network.gossip));
+    set_if_same(&mut actual.payments, all().map(|it| it.network.payments));
+    set_if_same(&mut actual.dht, all().map(|it| it.overlays.dht.clone()));
+    set_if_same(&mut actual.replicas, all().map(|it| it.overlays.replicas));
+    set_if_same(&mut actual.defences, all().map(|it| it.overlays.defences.clone()));
+    set_if_same(&mut actual.search, all().map(|it| it.overlays.search.clone()));
+    set_if_same(&mut actual.overlay, all().map(|it| description.overlay_params_with(&it.overlays)));
+    if let Some(play) = &mut actual.play {
+        set_if_same(&mut play.mine, all().map(|it| it.mine));
     }
+    let is_light =
+        |index: &NodeId| configs.get(index).map_or(description.nodes[*index].light, |it| it.light);
+    actual.light = (0..actual.nodes).rev().map(NodeId).take_while(is_light).count();
+    for (index, config) in configs {
+        let name = description.nodes[*index].name.clone();
+        match config.adversary.clone() {
+            Some(behaviour) => actual.adversaries.insert(name, behaviour),
+            None => actual.adversaries.remove(&name),
+        };
+    }
+    // People may configure nodes in ways that no option of `up` allows.
+    let Ok(corrected) = description.with_settings(&actual) else { return Vec::new() };
+    *description = corrected;
+    recorded.warnings(&actual, "the nodes have", "use an option of `synod up`, or its --config")
 }
 
 impl Settings {

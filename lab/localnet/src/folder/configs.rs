@@ -1,5 +1,5 @@
-//! Checks and updates the nodes' configurations. What people have edited there stays, unless a change
-//! concerns it.
+//! Checks and updates the nodes' configurations. What people have edited there stays, unless a
+//! change concerns it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,6 +13,8 @@ use synod_node::net::Multiaddr;
 use crate::description::settings::Transport;
 use crate::description::{DATA, Description, NodeId};
 use crate::error::LocalnetError;
+use crate::folder::actual_settings;
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::{Folder, files, ports};
 use crate::poll::Poll;
@@ -56,7 +58,9 @@ pub fn follow_nodes(folder: &mut Folder) {
     if !folder.has_pending_change()
         && let Ok(configs) = self::configs(folder)
     {
-        folder.ignored_settings.extend(folder.description.follow_nodes(&configs));
+        folder
+            .ignored_settings
+            .extend(actual_settings::follow_nodes(&mut folder.description, &configs));
     }
 }
 
@@ -66,7 +70,7 @@ pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError>
     if folder.ignored_settings.is_empty() {
         return Ok(());
     }
-    folder.description().save(&folder.dir().join(MANIFEST))
+    manifest::save(folder.description(), &folder.dir().join(MANIFEST))
 }
 
 /// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
@@ -232,7 +236,7 @@ fn update(config: &mut Config, old: &Config, new: Config) {
 /// Checks the genesis and the nodes' configurations, so that errors are reported before any
 /// process starts.
 pub fn check_files(folder: &Folder, indices: &[NodeId]) -> Result<(), LocalnetError> {
-    folder.description().check_protocol()?;
+    manifest::check_protocol(folder.description())?;
     check_configs(folder, indices)
 }
 

@@ -37,6 +37,7 @@ use crate::description::{Description, GENESIS, LOOPBACK, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::save_config;
 use crate::folder::lock::NetworkLock;
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::CONFIG;
 use crate::folder::scenario::RealScenario;
@@ -93,7 +94,7 @@ fn write_network(
     for (index, node) in description.nodes.iter() {
         save_config(&dir.join(&node.name).join(CONFIG), &description.node_config(index))?;
     }
-    description.save(&dir.join(MANIFEST))
+    manifest::save(&description, &dir.join(MANIFEST))
 }
 
 /// Gives new nodes free ports of this machine.
@@ -154,7 +155,7 @@ mod tests {
         let dir = base.path().join("net");
         create(&dir, &small_network()).expect("the directory is new");
         let description =
-            Description::load(&dir).expect("a valid manifest").expect("the network exists");
+            manifest::load(&dir).expect("a valid manifest").expect("the network exists");
         let genesis =
             synod_node::config::load_genesis(&dir.join(GENESIS)).expect("a valid genesis");
         assert_eq!(genesis.chain_id().to_string(), description.chain.id);

@@ -82,6 +82,7 @@ pub(crate) fn stamp(data: &Path, chain_id: &str) -> Result<(), LocalnetError> {
 mod tests {
     use super::*;
     use crate::description::settings::Settings;
+    use crate::folder::manifest;
     use crate::folder::manifest::MANIFEST;
     use crate::network::Network;
 
@@ -93,7 +94,7 @@ mod tests {
         let network = Network::create(&dir, &settings, Path::new("unused")).expect("it is new");
         let mut description = network.description().clone();
         description.chain.resets = 1;
-        description.save(&dir.join(MANIFEST)).expect("a writable directory");
+        manifest::save(&description, &dir.join(MANIFEST)).expect("a writable directory");
         let network = Network::open(&dir, Path::new("unused")).expect("it exists");
         let data = network.data_path(NodeId(0));
         fs::write(data.join(STORE), "damaged").expect("a writable folder");

@@ -1,7 +1,8 @@
 //! Writes files atomically, and creates temporary directories.
 
-use std::fs;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use synod_files::{Durability, PRIVATE_MODE};
 use synod_scenario::input;
@@ -12,6 +13,22 @@ use crate::error::LocalnetError;
 /// Writes or replaces a file atomically.
 pub fn write(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
     write_with_mode(path, bytes, 0o644)
+}
+
+/// The user's folder on this machine, as `launch.sh` has it. A home is often shared between
+/// machines, and `/tmp` is emptied when one restarts.
+pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
+    let user = nix::unistd::getuid().as_raw();
+    let parent = std::env::var_os("SYNOD_MACHINE_DIR").filter(|parent| !parent.is_empty());
+    let base = PathBuf::from(parent.unwrap_or("/var/tmp".into())).join(format!("synod-{user}"));
+    let create = || {
+        fs::DirBuilder::new().recursive(true).mode(0o700).create(&base)?;
+        if fs::symlink_metadata(&base)?.uid() != user {
+            return Err(io::Error::other("it belongs to another user"));
+        }
+        base.canonicalize()
+    };
+    create().map_err(|error| LocalnetError::io(&base, error))
 }
 
 /// Like [`write()`], but only the file's owner may read the file.

@@ -27,47 +27,49 @@ pub const SCHEMA: u32 = 1;
 /// The manifest's name in a network's directory.
 pub const MANIFEST: &str = "net.toml";
 
-impl Description {
-    /// Reads the description of the network in `dir`; `None` if there is no network.
-    pub fn load(dir: &Path) -> Result<Option<Self>, LocalnetError> {
-        Self::load_file(&dir.join(MANIFEST))
-    }
+/// Reads the description of the network in `dir`; `None` if there is no network.
+pub fn load(dir: &Path) -> Result<Option<Description>, LocalnetError> {
+    load_file(&dir.join(MANIFEST))
+}
 
-    /// Reads the manifest in the file `path`; `None` if there is no such file.
-    pub(crate) fn load_file(path: &Path) -> Result<Option<Self>, LocalnetError> {
-        Ok(Self::load_with_warnings(path)?.map(|(description, _)| description))
-    }
+/// Reads the manifest in the file `path`; `None` if there is no such file.
+pub(crate) fn load_file(path: &Path) -> Result<Option<Description>, LocalnetError> {
+    Ok(load_with_warnings(path)?.map(|(description, _)| description))
+}
 
-    /// Like [`load_file`](Self::load_file), with a warning for each setting that the genesis beside
-    /// the file overrules.
-    pub(crate) fn load_with_warnings(
-        path: &Path,
-    ) -> Result<Option<(Self, Vec<String>)>, LocalnetError> {
-        let Some(mut manifest) = Manifest::read(path)? else { return Ok(None) };
-        // `check_files` reports a damaged or foreign genesis before a node starts.
-        let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
-        let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
-        let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it));
-        // A change replaces the genesis before the manifest.
-        let warnings = warnings.filter(|_| !path.with_file_name(PENDING).exists());
-        let warnings = warnings.unwrap_or_default();
-        match manifest.describe(genesis.as_ref()) {
-            Ok(description) => Ok(Some((description, warnings))),
-            Err(reason) => {
-                Err(LocalnetError::Toml { path: path.to_owned(), reason: reason.to_owned() })
-            }
+/// Like [`load_file`], with a warning for each setting that the genesis beside
+/// the file overrules.
+pub(crate) fn load_with_warnings(
+    path: &Path,
+) -> Result<Option<(Description, Vec<String>)>, LocalnetError> {
+    let Some(mut manifest) = Manifest::read(path)? else { return Ok(None) };
+    // `check_files` reports a damaged or foreign genesis before a node starts.
+    let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
+    let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
+    let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it));
+    // A change replaces the genesis before the manifest.
+    let warnings = warnings.filter(|_| !path.with_file_name(PENDING).exists());
+    let warnings = warnings.unwrap_or_default();
+    match manifest.describe(genesis.as_ref()) {
+        Ok(description) => Ok(Some((description, warnings))),
+        Err(reason) => {
+            Err(LocalnetError::Toml { path: path.to_owned(), reason: reason.to_owned() })
         }
     }
+}
 
-    /// Writes the manifest to the file `path` atomically.
-    pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
-        Manifest::from(self).save(path)
-    }
+/// Writes the manifest to the file `path` atomically.
+pub(crate) fn save(description: &Description, path: &Path) -> Result<(), LocalnetError> {
+    Manifest::from(description).save(path)
+}
 
-    /// Checks that a node that starts now has the code with which the network was made.
-    pub(crate) fn check_protocol(&self) -> Result<(), LocalnetError> {
-        Ok(self.chain.protocol.iter().try_for_each(|protocol| protocol.check_unchanged(SUBJECT))?)
-    }
+/// Checks that a node that starts now has the code with which the network was made.
+pub(crate) fn check_protocol(description: &Description) -> Result<(), LocalnetError> {
+    Ok(description
+        .chain
+        .protocol
+        .iter()
+        .try_for_each(|protocol| protocol.check_unchanged(SUBJECT))?)
 }
 
 /// The manifest of a network: `net.toml`.
@@ -213,11 +215,8 @@ mod tests {
     #[test]
     fn a_manifest_with_another_schema_is_refused_and_a_missing_one_is_no_error() {
         let dir = tempfile::tempdir().expect("a directory");
-        assert!(matches!(Description::load(dir.path()), Ok(None)));
+        assert!(matches!(load(dir.path()), Ok(None)));
         fs::write(dir.path().join(MANIFEST), "schema = 9\nnew = true\n").expect("written");
-        assert!(matches!(
-            Description::load(dir.path()),
-            Err(LocalnetError::Schema { expected: 1, got: 9, .. })
-        ));
+        assert!(matches!(load(dir.path()), Err(LocalnetError::Schema { expected: 1, got: 9, .. })));
     }
 }

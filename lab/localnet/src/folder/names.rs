@@ -16,7 +16,8 @@ pub(crate) const INPUTS: &str = "inputs";
 /// The id of the process that plays a network's scenario, in the network's directory.
 pub(crate) const PLAYER_PID: &str = "scenario.pid";
 
-/// The file in a network's directory, with an [`Entry`](crate::control::journal::Entry) in each line.
+/// The file in a network's directory, with an [`Entry`](crate::control::journal::Entry) in each
+/// line.
 pub(crate) const JOURNAL: &str = "episode.jsonl";
 
 /// The name of a node's configuration file.

@@ -15,10 +15,10 @@ use synod_node::config::{ConfigError, OverlaysConfig, parse_genesis};
 use synod_node::net::Multiaddr;
 use synod_scenario::input;
 
-use crate::description::Description;
 use crate::description::settings::{self, Gossip};
 use crate::error::LocalnetError;
 use crate::folder::create::ip_of;
+use crate::folder::manifest;
 use crate::join::contact::endpoint;
 use crate::join::{JoinTarget, mistake_in};
 
@@ -64,7 +64,7 @@ impl Invitation {
         let chain_id = genesis.chain_id().to_string();
         let era_id = genesis.era().map(|era| era.id().to_string());
         let genesis = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
-        let protocol = Description::load(dir)?.and_then(|description| description.chain.protocol);
+        let protocol = manifest::load(dir)?.and_then(|description| description.chain.protocol);
         Ok(Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
 

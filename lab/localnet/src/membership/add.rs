@@ -78,7 +78,8 @@ struct Goal {
 }
 
 /// Adds nodes, all or none. If the network runs, starts them and waits for their APIs, at most
-/// for `limit`; [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) then waits for their chains.
+/// for `limit`; [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) then waits for
+/// their chains.
 pub async fn add_nodes(
     network: &mut Network,
     request: &NewNodes,

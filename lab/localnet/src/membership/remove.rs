@@ -147,9 +147,10 @@ impl Handover<'_> {
         if servers.iter().all(|server| leaving.contains(server)) {
             new.overlays.index_server = None;
             if new.overlays.search.contains(&SearchKind::Index) {
-                let heir =
-                    handover::index_heir(network, servers[0], staying).await.unwrap_or(staying[0]);
-                new.overlays.index_server = Some(new.nodes[heir].name.clone());
+                let successor = handover::index_successor(network, servers[0], staying)
+                    .await
+                    .unwrap_or(staying[0]);
+                new.overlays.index_server = Some(new.nodes[successor].name.clone());
                 self.removal.index_server = new.overlays.index_server.clone();
             }
         }

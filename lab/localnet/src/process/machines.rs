@@ -1,9 +1,10 @@
 //! One network on several machines.
 //!
-//! SSH or Slurm starts a [supervisor](crate::supervisor) on each machine. It has a folder like the network's own, with
-//! its share of the nodes, and runs them with the same [`Network`](crate::network::Network) as on one machine. A `Network`
-//! whose nodes are elsewhere forwards operations on processes and files to the supervisors. It
-//! reaches the nodes' APIs directly.
+//! SSH or Slurm starts a [supervisor](crate::supervisor) on each machine. It has a folder like the
+//! network's own, with its share of the nodes, and runs them with the same
+//! [`Network`](crate::network::Network) as on one machine. A `Network` whose nodes are elsewhere
+//! forwards operations on processes and files to the supervisors. It reaches the nodes' APIs
+//! directly.
 //!
 //! `docs/decisions/0033-machines.md` has the reasons.
 

@@ -26,7 +26,8 @@ impl NodeStake {
     }
 }
 
-/// Like [`status`](crate::query::status::status), with the stakes of all nodes, also of those that are down.
+/// Like [`status`](crate::query::status::status), with the stakes of all nodes, also of those that
+/// are down.
 pub async fn status_with_stakes(network: &Network) -> NetworkStatus {
     let mut status = status::status(network).await;
     let stakes = match status.consensus.makers() {

@@ -95,7 +95,8 @@ pub struct PeerStatus {
     pub peer_id: String,
     /// The address of the node's API.
     pub api: String,
-    /// Its stake. Only [`status_with_stakes`](crate::query::stakes::status_with_stakes) fills it in.
+    /// Its stake. Only [`status_with_stakes`](crate::query::stakes::status_with_stakes) fills it
+    /// in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stake: Option<NodeStake>,
     /// The status that the node reported, if it answered.

@@ -10,8 +10,9 @@ use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
-use crate::description::{Description, NodeId, Nodes};
+use crate::description::{NodeId, Nodes};
 use crate::error::LocalnetError;
+use crate::folder::manifest;
 use crate::folder::names::CONFIG;
 use crate::folder::scenario::gossip_of;
 
@@ -24,7 +25,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     let config = config.canonicalize().map_err(|error| LocalnetError::io(config, error))?;
     let dir = config.ancestors().nth(2).unwrap_or(&config);
     // The commands that need a damaged manifest report it.
-    let Ok(Some(description)) = Description::load(dir) else { return Ok(Emulation::default()) };
+    let Ok(Some(description)) = manifest::load(dir) else { return Ok(Emulation::default()) };
     let found = description.nodes.iter().find(|(_, it)| dir.join(&it.name).join(CONFIG) == config);
     let mut emulation = Emulation::default();
     let Some((index, _)) = found else { return Ok(emulation) };

@@ -23,46 +23,50 @@ pub struct HandedFile {
     pub to: String,
 }
 
-/// Copies the files that only `leaver` has to nodes among `staying`, and lets these share its
+/// Copies the files that only `removed_node` has to nodes among `staying`, and lets these share its
 /// blocks and transactions. Returns an error for each file that would be lost, or its name or a
 /// keyword. Copies on nodes that are down or beyond a partition do not count, because searches
 /// do not find them.
 pub async fn hand_on_items(
     network: &Network,
-    leaver: NodeId,
+    removed_node: NodeId,
     staying: &[NodeId],
 ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
     if !network.has_overlays() {
-        return unshared_files(network, leaver, staying).await;
+        return unshared_files(network, removed_node, staying).await;
     }
-    let leaving = Holdings::of(&reach::reach(network, leaver).await?).await?;
-    let mut heirs = Vec::new();
-    for peer in overlay_heirs(network, leaver, staying).await {
-        heirs.extend(Holdings::of(&peer).await.ok());
+    let leaving = Holdings::of(&reach::reach(network, removed_node).await?).await?;
+    let mut successors = Vec::new();
+    for peer in overlay_successors(network, removed_node, staying).await {
+        successors.extend(Holdings::of(&peer).await.ok());
     }
     let mut handed = Vec::new();
     for file in &leaving.files {
-        if !heirs.iter().filter_map(|heir| heir.file(&file.hash)).any(|it| replaces(it, file)) {
-            let to = hand_on_file(&leaving.peer, file, &mut heirs).await;
+        if !successors
+            .iter()
+            .filter_map(|successor| successor.file(&file.hash))
+            .any(|it| replaces(it, file))
+        {
+            let to = hand_on_file(&leaving.peer, file, &mut successors).await;
             handed.push(to.map(|to| HandedFile { item: file.clone(), to }));
         }
     }
-    hand_on_ledger(leaving.ledger, heirs).await;
+    hand_on_ledger(leaving.ledger, successors).await;
     Ok(handed)
 }
 
 /// Without overlays, nodes keep their files but neither serve nor take any. Returns an error
-/// for each file that only `leaver` has.
+/// for each file that only `removed_node` has.
 async fn unshared_files(
     network: &Network,
-    leaver: NodeId,
+    removed_node: NodeId,
     staying: &[NodeId],
 ) -> Result<Vec<Result<HandedFile, LocalnetError>>, LocalnetError> {
     let stored_at = async |index: NodeId| {
         let info = network.client(index).drain_info(DrainQuery { transactions: true }).await;
         info.map(|it| it.files).map_err(|it| LocalnetError::api(&network.nodes()[index].name, it))
     };
-    let mut files = stored_at(leaver).await?;
+    let mut files = stored_at(removed_node).await?;
     for index in network.ready(staying) {
         if !files.is_empty() {
             let copies = stored_at(index).await.unwrap_or_default();
@@ -73,42 +77,46 @@ async fn unshared_files(
         message: format!(
             "only {} has the file {:?}, and without overlays no other node takes it; run \
                  `synod down` and `synod up --dht chord` first",
-            network.nodes()[leaver].name,
+            network.nodes()[removed_node].name,
             file.name
         ),
     };
     Ok(files.into_iter().map(|file| Err(refuse(file))).collect())
 }
 
-/// The node among `staying` that should serve the index in place of `leaver`.
-pub async fn index_heir(network: &Network, leaver: NodeId, staying: &[NodeId]) -> Option<NodeId> {
-    let heirs = overlay_heirs(network, leaver, staying).await;
-    let running = heirs.iter().find_map(|peer| network.nodes().find(&peer.name));
+/// The node among `staying` that should serve the index in place of `removed_node`.
+pub async fn index_successor(
+    network: &Network,
+    removed_node: NodeId,
+    staying: &[NodeId],
+) -> Option<NodeId> {
+    let successors = overlay_successors(network, removed_node, staying).await;
+    let running = successors.iter().find_map(|peer| network.nodes().find(&peer.name));
     let is_adversary = |index: &NodeId| network.nodes()[*index].adversary.is_some();
     running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
 }
 
 /// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
 /// partition. If it has none, they are those of the largest side.
-async fn overlay_heirs(
+async fn overlay_successors(
     network: &Network,
-    leaver: NodeId,
+    removed_node: NodeId,
     staying: &[NodeId],
 ) -> Vec<ReachablePeer> {
-    let is_leaver = |peer: &ReachablePeer| peer.name == network.nodes()[leaver].name;
-    let mut sides = overlays::overlay_sides(network, &[staying, &[leaver]].concat()).await;
-    sides.shared_sort_by_key(|side| (side.iter().any(is_leaver), side.len()));
-    let mut heirs = Vec::new();
-    while heirs.is_empty()
+    let is_removed_node = |peer: &ReachablePeer| peer.name == network.nodes()[removed_node].name;
+    let mut sides = overlays::overlay_sides(network, &[staying, &[removed_node]].concat()).await;
+    sides.shared_sort_by_key(|side| (side.iter().any(is_removed_node), side.len()));
+    let mut successors = Vec::new();
+    while successors.is_empty()
         && let Some(side) = sides.pop()
     {
         for peer in side {
-            if !is_leaver(&peer) && !is_saboteur(&peer).await {
-                heirs.push(peer);
+            if !is_removed_node(&peer) && !is_saboteur(&peer).await {
+                successors.push(peer);
             }
         }
     }
-    heirs
+    successors
 }
 
 /// Whether each search that finds `file` also finds `copy`.
@@ -121,16 +129,17 @@ fn replaces(copy: &ItemInfo, file: &ItemInfo) -> bool {
 
 /// Gives a file to the heir with the fewest files that takes it, and returns its name.
 async fn hand_on_file(
-    leaver: &ReachablePeer,
+    removed_node: &ReachablePeer,
     file: &ItemInfo,
-    heirs: &mut [Holdings],
+    successors: &mut [Holdings],
 ) -> Result<String, LocalnetError> {
-    let content = leaver.client.item(&file.hash).await.map_err(|error| leaver.error(error))?;
-    heirs.shared_sort_by_key(|heir| (heir.peer.status.light, heir.files.len()));
+    let content =
+        removed_node.client.item(&file.hash).await.map_err(|error| removed_node.error(error))?;
+    successors.shared_sort_by_key(|successor| (successor.peer.status.light, successor.files.len()));
     let mut reason = "none is running that is not a saboteur".to_owned();
-    for heir in heirs {
-        match store_copy(heir, file, &content).await {
-            Ok(()) => return Ok(heir.peer.name.clone()),
+    for successor in successors {
+        match store_copy(successor, file, &content).await {
+            Ok(()) => return Ok(successor.peer.name.clone()),
             Err(error) => reason = error.to_string(),
         }
     }
@@ -138,19 +147,19 @@ async fn hand_on_file(
     let message = format!(
         "only {} shares the file {name:?}, and no other node takes it: {reason}; add a node with \
          `synod node add`, or delete this content from all nodes with `synod put --remove {hash}`",
-        leaver.name
+        removed_node.name
     );
     Err(LocalnetError::InvalidRequest { message })
 }
 
 /// Stores a file on an heir's disk, and reads it back.
 async fn store_copy(
-    heir: &mut Holdings,
+    successor: &mut Holdings,
     file: &ItemInfo,
     content: &[u8],
 ) -> Result<(), LocalnetError> {
-    let peer = &heir.peer;
-    let keywords = match heir.file(&file.hash) {
+    let peer = &successor.peer;
+    let keywords = match successor.file(&file.hash) {
         None => file.keywords.clone(),
         Some(own) if own.name == file.name => format!("{} {}", own.keywords, file.keywords),
         Some(own) => {
@@ -164,23 +173,26 @@ async fn store_copy(
     if !replaces(&copy, file) || hash_of(&stored) != file.hash {
         return Err(LocalnetError::Check { what: format!("the copy on {} differs", peer.name) });
     }
-    match heir.files.binary_search_by_key(&copy.hash, |own| own.hash) {
-        Ok(position) => heir.files[position] = copy,
-        Err(position) => heir.files.insert(position, copy),
+    match successor.files.binary_search_by_key(&copy.hash, |own| own.hash) {
+        Ok(position) => successor.files[position] = copy,
+        Err(position) => successor.files.insert(position, copy),
     }
     Ok(())
 }
 
 /// Lets heirs share the blocks and transactions that would have too few holders. One that no heir
 /// has in its ledger is on an abandoned branch or pruned, and is left out.
-async fn hand_on_ledger(mut items: Vec<ItemInfo>, mut heirs: Vec<Holdings>) {
-    let holds = |heir: &Holdings, item: &ItemInfo| heir.ledger.binary_search(item).is_ok();
-    heirs.retain(|heir| !heir.peer.status.light);
-    heirs.shared_sort_by_key(|heir| heir.ledger.len());
-    items.retain(|item| heirs.iter().filter(|heir| holds(heir, item)).count() < LEDGER_HOLDERS_MIN);
-    for heir in &heirs {
-        let offered = Vec::from_iter(items.iter().filter(|item| !holds(heir, item)).cloned());
-        let taken = heir.peer.client.publish(&offered).await.unwrap_or_default();
+async fn hand_on_ledger(mut items: Vec<ItemInfo>, mut successors: Vec<Holdings>) {
+    let holds =
+        |successor: &Holdings, item: &ItemInfo| successor.ledger.binary_search(item).is_ok();
+    successors.retain(|successor| !successor.peer.status.light);
+    successors.shared_sort_by_key(|successor| successor.ledger.len());
+    items.retain(|item| {
+        successors.iter().filter(|successor| holds(successor, item)).count() < LEDGER_HOLDERS_MIN
+    });
+    for successor in &successors {
+        let offered = Vec::from_iter(items.iter().filter(|item| !holds(successor, item)).cloned());
+        let taken = successor.peer.client.publish(&offered).await.unwrap_or_default();
         items.retain(|item| !taken.contains(item));
     }
 }

@@ -15,6 +15,7 @@ use crate::folder::configs::{self, save_config};
 use crate::folder::create::{self, save_genesis};
 use crate::folder::files::{self, remove, sync};
 use crate::folder::lock::NetworkLock;
+use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::{CONFIG, IDENTITY_FILE, INPUTS, SCENARIO, STORE};
 use crate::folder::reservations::Reservations;
@@ -85,7 +86,7 @@ async fn gather(network: &Network, dir: &Path) -> Result<Network, LocalnetError>
     copy_common_files(network, dir)?;
     let mut description = network.description().clone();
     description.nodes.values_mut().for_each(|entry| entry.place = None);
-    description.save(&dir.join(MANIFEST))?;
+    manifest::save(&description, &dir.join(MANIFEST))?;
     Network::open(dir, network.program())
 }
 
@@ -186,7 +187,7 @@ fn fill_copy(
         save_config(&draft.join(&entry.name).join(CONFIG), &config)?;
     }
     remove(&own_state)?;
-    description.save(&draft.join(MANIFEST))
+    manifest::save(&description, &draft.join(MANIFEST))
 }
 
 /// Copies and syncs a file, or a folder of files, with their permissions.

@@ -3,7 +3,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::{fs, io};
@@ -17,6 +16,7 @@ use crate::control::{faults, journal};
 use crate::description::settings::Transport;
 use crate::description::{NodeId, is_peer_name, peer_name};
 use crate::error::LocalnetError;
+use crate::folder::files::local_folder;
 use crate::folder::lock::NetworkLock;
 use crate::folder::{configs, files, ports, store_task};
 use crate::load;
@@ -314,22 +314,6 @@ impl Share {
         let mut held = peers.iter().filter(|peer| self.holds(peer));
         held.try_for_each(|peer| synod_files::remove_all(&self.dir.join(peer)))
     }
-}
-
-/// The user's folder on this machine, as `launch.sh` has it. A home is often shared between
-/// machines, and `/tmp` is emptied when one restarts.
-pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
-    let user = nix::unistd::getuid().as_raw();
-    let parent = std::env::var_os("SYNOD_MACHINE_DIR").filter(|parent| !parent.is_empty());
-    let base = PathBuf::from(parent.unwrap_or("/var/tmp".into())).join(format!("synod-{user}"));
-    let create = || {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(&base)?;
-        if fs::symlink_metadata(&base)?.uid() != user {
-            return Err(io::Error::other("it belongs to another user"));
-        }
-        base.canonicalize()
-    };
-    create().map_err(|error| LocalnetError::io(&base, error))
 }
 
 fn lost(peer: &str) -> LocalnetError {

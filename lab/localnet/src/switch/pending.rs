@@ -80,8 +80,9 @@ impl Pending {
     ) -> Vec<String> {
         for (index, txs) in std::mem::take(&mut self.unstored) {
             let stays_down = plan.new.nodes.contains(index) && !plan.active().contains(&index);
-            let heir = if stays_down { find_heir(plan, index) } else { None }.unwrap_or(index);
-            if let Err(error) = within(limit, give(network, heir, txs)).await {
+            let successor =
+                if stays_down { find_successor(plan, index) } else { None }.unwrap_or(index);
+            if let Err(error) = within(limit, give(network, successor, txs)).await {
                 self.warn_of_loss(network, index, &error);
             }
         }
@@ -90,12 +91,12 @@ impl Pending {
             if plan.starting.contains(&index) || !plan.nodes[&index].is_honest {
                 continue;
             }
-            let Some(heir) = find_heir(plan, index) else { continue };
+            let Some(successor) = find_successor(plan, index) else { continue };
             // A store that cannot be read has its warning already.
             let answer = stores::on_store(network, index, &StoreTask::ReadTransactions);
             let Ok(StoreAnswer::Transactions(texts)) = answer else { continue };
             let txs = texts.iter().flat_map(|text| decode(text)).collect();
-            if let Err(error) = within(limit, give(network, heir, txs)).await {
+            if let Err(error) = within(limit, give(network, successor, txs)).await {
                 let name = &node.name;
                 self.warnings.push(format!(
                     "transactions of {name} may wait until `synod fault restart {name}`: {error}"
@@ -181,7 +182,7 @@ async fn save_mempool(
 }
 
 /// An honest full node that runs, on the largest side that a node would join if it started.
-fn find_heir(plan: &Plan, index: NodeId) -> Option<NodeId> {
+fn find_successor(plan: &Plan, index: NodeId) -> Option<NodeId> {
     let is_linked = |other: &NodeId| {
         let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
         partition::sides(&plan.new.nodes, &pair.into()).len() == 1
@@ -192,11 +193,11 @@ fn find_heir(plan: &Plan, index: NodeId) -> Option<NodeId> {
 }
 
 /// Submits transactions to a node. It is no error if another transaction has won against one.
-async fn give(network: &Network, heir: NodeId, txs: Vec<Tx>) -> Result<(), LocalnetError> {
+async fn give(network: &Network, successor: NodeId, txs: Vec<Tx>) -> Result<(), LocalnetError> {
     if txs.is_empty() {
         return Ok(());
     }
-    let peer = reach::reach(network, heir).await?;
+    let peer = reach::reach(network, successor).await?;
     let has_lost = |it: &ApiError| it.is(ErrorCode::TxConflict) || it.is(ErrorCode::TxMissingCoin);
     let mut refused = submit(&peer, txs).await?;
     refused.retain(|(_, error)| !has_lost(error));

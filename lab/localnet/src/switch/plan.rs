@@ -21,8 +21,10 @@ use crate::description::{
     ChainDescription, Description, MINER_PREFIX, NodeId, STAKES, scenario_lottery,
 };
 use crate::error::{LocalnetError, SwitchError};
+use crate::folder::actual_settings;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::create::{check_route, founder};
+use crate::folder::manifest;
 use crate::folder::{self, configs};
 use crate::network::Network;
 use crate::process::machines::check_engine_travels;
@@ -86,7 +88,7 @@ impl Plan {
         };
         action.params.extend(request.stakes_in(network, &try_out(&action)?)?);
         let genesis = try_out(&action)?;
-        let new = base.with_genesis(&genesis);
+        let new = actual_settings::with_genesis(&base, &genesis);
         let chain = Chain::real(genesis.clone())
             .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
         check_route(&genesis, new.chain.payments)
@@ -94,7 +96,7 @@ impl Plan {
 
         let nodes = stores::node_states(network);
         let is_running = nodes.values().any(NodeState::has_process);
-        if is_running && base.check_protocol().is_err() {
+        if is_running && manifest::check_protocol(&base).is_err() {
             return Err(SwitchError::ProtocolChanged { name: old.about().name }.into());
         }
         let starts = |it: &NodeId| !is_running || nodes[it].has_process() || nodes[it].is_wiped();

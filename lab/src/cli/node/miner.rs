@@ -48,7 +48,7 @@ pub(super) fn choose(
 
 /// What `--miner` and `--hash-rate` mean for a guest. Scripts pass both under any engine, so one
 /// that has no effect only gets a warning.
-pub(super) fn for_guest(
+pub(super) fn for_external_node(
     context: &Context,
     text: &str,
     passphrase: &PassphraseArg,

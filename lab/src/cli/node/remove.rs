@@ -85,8 +85,8 @@ fn text(network: &Network, removal: &Removal) -> String {
     let mut lines = Vec::from_iter(removal.switch.as_ref().map(|it| switch::text(network, it)));
     for node in &removal.removed {
         lines.push(format!("removed {}; the wallet {} stays", node.name, node.wallet));
-        for (heir, count) in &node.transactions {
-            lines.push(format!("  {heir} took over {}", counted(count, "transaction")));
+        for (successor, count) in &node.transactions {
+            lines.push(format!("  {successor} took over {}", counted(count, "transaction")));
         }
         for file in &node.files {
             lines.push(format!("  {} now shares {}", file.to, escape::line(&file.item.name)));

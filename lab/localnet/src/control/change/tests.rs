@@ -6,6 +6,7 @@ use super::*;
 use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::folder::change_lock::{self, ATTACK_LOCK};
+use crate::folder::manifest;
 use crate::folder::wallets::Wallets;
 use crate::membership::add::{self, NewNodes};
 
@@ -32,7 +33,7 @@ async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_afte
         new.nodes.remove(NodeId(0));
         add::stage_nodes(&network, &lock, &mut new, &added, &[]).expect("a writable directory");
         let steps: [&dyn Fn() -> bool; 6] = [
-            &|| new.save(&dir.join(PENDING)).is_ok(),
+            &|| manifest::save(&new, &dir.join(PENDING)).is_ok(),
             &|| fs::rename(staging.join("peer3"), dir.join("peer3")).is_ok(),
             &|| move_into(&staging, &dir).is_ok(),
             &|| configs::update_configs(&network, &new).is_ok(),

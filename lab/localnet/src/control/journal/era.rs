@@ -9,6 +9,7 @@ use synod_node::config::load_genesis;
 use super::{Entry, journal_file, read_lines};
 use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
+use crate::folder::actual_settings;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
 
@@ -79,6 +80,6 @@ impl EraNote {
             let noted = self.adversaries.iter().find(|(other, _)| *other == index);
             node.adversary = noted.map(|(_, behaviour)| behaviour.clone());
         }
-        EraState { description: description.with_genesis(&genesis), genesis }
+        EraState { description: actual_settings::with_genesis(&description, &genesis), genesis }
     }
 }

@@ -12,6 +12,7 @@ use super::About;
 use crate::description::{Description, GENESIS};
 use crate::error::LocalnetError;
 use crate::folder::Folder;
+use crate::folder::actual_settings;
 use crate::folder::create::check_route;
 
 /// The present nodes in the era of a snapshot.
@@ -38,7 +39,7 @@ pub(super) fn other_era(
     if let Some(protocol) = &about.protocol {
         protocol.check_unchanged("the snapshot")?;
     }
-    let mut description = folder.description().with_genesis(&genesis);
+    let mut description = actual_settings::with_genesis(folder.description(), &genesis);
     // Not every engine has a leader to which transactions could go.
     if check_route(&genesis, description.chain.payments).is_err() {
         description.chain.payments = Some(PaymentRoute::Batches);

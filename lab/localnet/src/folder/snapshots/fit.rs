@@ -55,9 +55,9 @@ pub(super) fn fit_to_nodes(
     }
     let holders = holders_of_tip(folder, dir, about, &faults, validators)?;
     let model = *holders.first().expect("a checked snapshot has its tip");
-    let mut heirs = Vec::from_iter(holders.iter().chain(&added).copied());
-    heirs.retain(|index| folder.nodes().contains(*index));
-    if heirs.is_empty() {
+    let mut successors = Vec::from_iter(holders.iter().chain(&added).copied());
+    successors.retain(|index| folder.nodes().contains(*index));
+    if successors.is_empty() {
         let what = format!(
             "its last block is in the store of {}, which was removed, and of no present node; \
                  run `synod node add`, and the new node will get it",
@@ -72,15 +72,17 @@ pub(super) fn fit_to_nodes(
             .give_to(&stores::public_key(folder, index)?)?;
         copy_cuts(folder, &mut faults, model, index);
     }
-    heirs.extend(folder.indices());
+    successors.extend(folder.indices());
     for &index in &removed {
         // Transactions stay on their side of a partition, if a node is left there.
-        let is_cut = |heir: NodeId| faults[&index].cut.contains(&folder.nodes()[heir].peer_id);
-        let heir = heirs.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
-        let heir = *heir.expect("a network has a node");
+        let is_cut =
+            |successor: NodeId| faults[&index].cut.contains(&folder.nodes()[successor].peer_id);
+        let successor =
+            successors.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
+        let successor = *successor.expect("a network has a node");
         let path = self::store_in(folder, dir, index);
         let own = stores::open_store(folder, index, path.clone(), Store::preview)?;
-        stores::open_store(folder, heir, self::store_in(folder, dir, heir), Store::open)?
+        stores::open_store(folder, successor, self::store_in(folder, dir, successor), Store::open)?
             .inherit(&own)?;
         remove(&path)?;
     }

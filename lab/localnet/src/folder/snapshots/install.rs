@@ -1,4 +1,5 @@
-//! Completes a revert: moves a snapshot's stores into the nodes' folders. A node starts only after that.
+//! Completes a revert: moves a snapshot's stores into the nodes' folders. A node starts only after
+//! that.
 
 use std::path::Path;
 use std::{fs, io};

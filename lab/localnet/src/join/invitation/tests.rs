@@ -27,7 +27,7 @@ impl Invited {
         Self { text: Invitation::to(&dir).expect("an ordinary network").to_toml(), folder }
     }
 
-    fn guest(&self) -> PathBuf {
+    fn external_node(&self) -> PathBuf {
         self.folder.path().join("guest")
     }
 
@@ -40,12 +40,13 @@ impl Invited {
     fn join(&self, text: &str) -> Result<PathBuf, LocalnetError> {
         let transport = Transport::Tcp;
         let peer = NewPeer { name: None, light: false, mining: None, transport, ip: LOOPBACK };
-        create_or_update_peer(&self.guest(), self.accept(text)?.target, peer)
+        create_or_update_peer(&self.external_node(), self.accept(text)?.target, peer)
     }
 
     /// The guest's configuration and genesis, without the ports that it has drawn.
     fn written(&self) -> Option<[Table; 2]> {
-        let read = |name| fs::read_to_string(self.guest().join(name)).ok()?.parse::<Table>().ok();
+        let read =
+            |name| fs::read_to_string(self.external_node().join(name)).ok()?.parse::<Table>().ok();
         let mut config = read(CONFIG)?;
         config.retain(|field, _| field != "api" && field != "listen");
         Some([config, read(GENESIS)?])
@@ -93,7 +94,7 @@ fn every_field_changes_the_node_or_is_refused_before_anything_is_written() {
             }
             for has_node in [false, true] {
                 let case = format!("{field} = {value}, with a node already: {has_node}");
-                let _ = fs::remove_dir_all(invited.guest()); // A refusal has left none.
+                let _ = fs::remove_dir_all(invited.external_node()); // A refusal has left none.
                 if has_node {
                     invited.join(&invited.text).expect("the invitation is valid");
                 }
@@ -102,7 +103,7 @@ fn every_field_changes_the_node_or_is_refused_before_anything_is_written() {
                 match joined {
                     Ok(_) => assert_ne!(invited.written(), usual, "{case}"),
                     Err(_) if has_node => assert_eq!(invited.written(), usual, "{case}"),
-                    Err(_) => assert!(!invited.guest().exists(), "{case}"),
+                    Err(_) => assert!(!invited.external_node().exists(), "{case}"),
                 }
             }
         }
@@ -172,7 +173,8 @@ fn options_that_the_node_would_refuse_leave_no_files() {
     let name = Some("x".repeat(65));
     let peer =
         NewPeer { name, light: false, mining: None, transport: Transport::Tcp, ip: LOOPBACK };
-    let error = create_or_update_peer(&invited.guest(), target, peer).expect_err("a long name");
+    let error =
+        create_or_update_peer(&invited.external_node(), target, peer).expect_err("a long name");
     assert!(error.to_string().contains("1 to 64 bytes"), "{error}");
-    assert!(!invited.guest().exists());
+    assert!(!invited.external_node().exists());
 }

@@ -34,11 +34,11 @@ pub(super) async fn hand_on(
 ) -> Result<(), Refusal> {
     let poll = Poll::within(plan.limit).every(RETRY_INTERVAL).for_nodes(plan.staying.len());
     loop {
-        let heirs = Heirs::find(network, plan, index).await;
+        let successors = Successors::find(network, plan, index).await;
         let is_overdue = poll.is_overdue();
-        let is_last = heirs.are_cut_off || is_overdue;
+        let is_last = successors.are_cut_off || is_overdue;
         let is_forced = plan.force && is_last;
-        let attempt = Attempt { network, heirs: &heirs.nodes, is_forced, is_overdue };
+        let attempt = Attempt { network, successors: &successors.nodes, is_forced, is_overdue };
         let refusals = match attempt.run(index, &mut report.transactions).await {
             Ok(refusals) => Some(refusals),
             // An error may pass, even in a partition.
@@ -57,39 +57,40 @@ pub(super) async fn hand_on(
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The honest full nodes that answer and stay.
-struct Heirs {
+struct Successors {
     /// Those on the leaving node's side of a partition come first, and then the larger sides.
     nodes: Vec<ReachablePeer>,
     /// Whether none is on its side, or is about to be.
     are_cut_off: bool,
 }
 
-impl Heirs {
-    async fn find(network: &Network, plan: &Plan, leaver: NodeId) -> Self {
+impl Successors {
+    async fn find(network: &Network, plan: &Plan, removed_node: NodeId) -> Self {
         let mut active = network.indices();
         active.retain(|index| network.state(*index).is_active());
         let candidates =
             Vec::from_iter(active.iter().map(|index| witness::candidate(network, *index)));
         let mut sides = connected_groups(&candidates).await;
-        let has_leaver = |side: &[ReachablePeer]| {
-            side.iter().any(|peer| peer.name == network.nodes()[leaver].name)
+        let has_removed_node = |side: &[ReachablePeer]| {
+            side.iter().any(|peer| peer.name == network.nodes()[removed_node].name)
         };
-        sides.shared_sort_by_key(|side| (!has_leaver(side), Reverse(side.len())));
-        let is_heir = |peer: &ReachablePeer| {
+        sides.shared_sort_by_key(|side| (!has_removed_node(side), Reverse(side.len())));
+        let is_successor = |peer: &ReachablePeer| {
             let rank = ChainRank::of(&peer.status);
             let stays = network.find(&peer.name).is_ok_and(|index| plan.staying.contains(&index));
             stays && rank.is_full && rank.is_honest
         };
         let all_answer = sides.iter().flatten().count() == active.len();
-        let is_beside = sides.iter().any(|side| has_leaver(side) && side.iter().any(is_heir));
-        let nodes = sides.into_iter().flatten().filter(is_heir).collect();
+        let is_beside =
+            sides.iter().any(|side| has_removed_node(side) && side.iter().any(is_successor));
+        let nodes = sides.into_iter().flatten().filter(is_successor).collect();
         Self { nodes, are_cut_off: all_answer && !is_beside }
     }
 }
 
 struct Attempt<'a> {
     network: &'a Network,
-    heirs: &'a [ReachablePeer],
+    successors: &'a [ReachablePeer],
     /// Whether it saves the transactions of blocks that no heir has.
     is_forced: bool,
     /// Whether no attempt follows an error, so that this one must save what it can.
@@ -103,13 +104,13 @@ impl Attempt<'_> {
         index: NodeId,
         taken: &mut BTreeMap<String, usize>,
     ) -> Result<Vec<Refusal>, LocalnetError> {
-        let leaver = reach::reach(self.network, index).await?;
-        let node = || leaver.name.clone();
-        let Some(first_heir) = self.heirs.first() else {
-            return Ok(vec![Refusal::NoHeir { node: node() }]);
+        let removed_node = reach::reach(self.network, index).await?;
+        let node = || removed_node.name.clone();
+        let Some(first_successor) = self.successors.first() else {
+            return Ok(vec![Refusal::NoSuccessor { node: node() }]);
         };
-        let info = leaver.client.drain_info(DrainQuery { transactions: true }).await;
-        let info = info.map_err(|error| leaver.error(error))?;
+        let info = removed_node.client.drain_info(DrainQuery { transactions: true }).await;
+        let info = info.map_err(|error| removed_node.error(error))?;
         let mut refusals = Vec::new();
         let mut txs = Vec::new();
         if !self.is_followed(info.tip).await {
@@ -118,15 +119,15 @@ impl Attempt<'_> {
             if !self.is_forced {
                 return Ok(refusals);
             }
-            match branch_payments(&leaver, first_heir, &mut BTreeSet::new()).await {
+            match branch_payments(&removed_node, first_successor, &mut BTreeSet::new()).await {
                 Ok(payments) => txs = payments,
                 Err(error) if self.is_overdue => {
-                    refusals.push(Refusal::unreadable(&leaver.name, &error))
+                    refusals.push(Refusal::unreadable(&removed_node.name, &error))
                 }
                 Err(error) => return Err(error),
             }
         }
-        if self.is_last_archive(&leaver).await {
+        if self.is_last_archive(&removed_node).await {
             refusals.push(Refusal::History { node: node() });
         }
         for text in &info.transactions {
@@ -134,18 +135,18 @@ impl Attempt<'_> {
                 |_| LocalnetError::Check { what: "it lists an invalid transaction".into() };
             txs.push(decode(text).map_err(invalid)?);
         }
-        refusals.extend(self.submit(&leaver.name, txs, taken).await?);
+        refusals.extend(self.submit(&removed_node.name, txs, taken).await?);
         Ok(refusals)
     }
 
     /// Whether an heir has this block on its main chain, and on its disk.
     async fn is_followed(&self, block: BlockId) -> bool {
-        for heir in self.heirs {
-            if !heir.has_followed(block).await.unwrap_or(false) {
+        for successor in self.successors {
+            if !successor.has_followed(block).await.unwrap_or(false) {
                 continue;
             }
             // This answer comes once the heir's tip is stored, and so all blocks below it.
-            match heir.client.drain_info(DrainQuery::default()).await {
+            match successor.client.drain_info(DrainQuery::default()).await {
                 Ok(_) => return true,
                 // A node of an earlier release cannot tell. It is writing the block, if not done.
                 Err(ClientError::Api(error)) if error.status == 404 => return true,
@@ -155,13 +156,13 @@ impl Attempt<'_> {
         false
     }
 
-    async fn is_last_archive(&self, leaver: &ReachablePeer) -> bool {
-        for heir in self.heirs {
-            if self.is_archive(heir).await {
+    async fn is_last_archive(&self, removed_node: &ReachablePeer) -> bool {
+        for successor in self.successors {
+            if self.is_archive(successor).await {
                 return false;
             }
         }
-        self.is_archive(leaver).await
+        self.is_archive(removed_node).await
     }
 
     /// Whether a node has pruned no block, and will not.
@@ -178,18 +179,18 @@ impl Attempt<'_> {
     /// Offers each heir the transactions that those before it have refused.
     async fn submit(
         &self,
-        leaver: &str,
+        removed_node: &str,
         mut txs: Vec<Tx>,
         taken: &mut BTreeMap<String, usize>,
     ) -> Result<Option<Refusal>, LocalnetError> {
         taken.clear();
         let mut failure = None;
         let mut reason = String::new();
-        for heir in self.heirs {
-            match submit(heir, txs.clone()).await {
+        for successor in self.successors {
+            match submit(successor, txs.clone()).await {
                 Ok(refused) => {
                     if refused.len() < txs.len() {
-                        taken.insert(heir.name.clone(), txs.len() - refused.len());
+                        taken.insert(successor.name.clone(), txs.len() - refused.len());
                     }
                     if let Some((_, error)) = refused.first() {
                         reason = error.to_string();
@@ -202,7 +203,7 @@ impl Attempt<'_> {
         }
         let Some(id) = txs.first().map(Tx::id) else { return Ok(None) };
         let refusal =
-            Refusal::Transactions { node: leaver.to_owned(), count: txs.len(), id, reason };
+            Refusal::Transactions { node: removed_node.to_owned(), count: txs.len(), id, reason };
         failure.map_or(Ok(Some(refusal)), Err)
     }
 }

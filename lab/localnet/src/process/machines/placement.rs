@@ -13,6 +13,7 @@ use crate::description::settings::Transport;
 use crate::description::{Description, NodeId, Nodes};
 use crate::error::LocalnetError;
 use crate::folder::files;
+use crate::folder::manifest;
 use crate::folder::names::PENDING;
 
 /// Where the nodes of a network run.
@@ -150,8 +151,8 @@ impl Placement {
     fn fitted_to(mut self, dir: &Path) -> Self {
         let Self::Hosts(hosts) = &mut self else { return self };
         // Whoever starts the network completes a pending change, and reports a damaged file.
-        let pending = Description::load_file(&dir.join(PENDING)).ok().flatten();
-        let description = pending.or_else(|| Description::load(dir).ok()?);
+        let pending = manifest::load_file(&dir.join(PENDING)).ok().flatten();
+        let description = pending.or_else(|| manifest::load(dir).ok()?);
         let Some(nodes) = description.map(|it| it.nodes).filter(has_changed) else { return self };
         let names = Vec::from_iter(hosts.iter().map(|host| host.name.as_str()));
         let division = present_division(&nodes, &nodes.indices(), &names);

@@ -57,13 +57,13 @@ async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> 
 /// has left. Records that are published before then would have to move again.
 fn has_ownerless_zone(members: &[OverlaysInfo]) -> bool {
     let mut known = members.iter().flat_map(|member| member.added_tables.values().flatten());
-    let has_guests = known.any(|node| members.iter().all(|member| member.own != *node));
+    let has_external_nodes = known.any(|node| members.iter().all(|member| member.own != *node));
     let mut zones = Vec::from_iter(members.iter().flat_map(|member| &member.zones));
     zones.shared_sort();
     // Two nodes may have taken over the same keys.
     zones.dedup_by(|inner, outer| inner.starts_with(outer.as_str()));
     let owned: u128 = zones.iter().map(|bits| ALL_KEYS >> bits.len().min(64)).sum();
-    !has_guests && (1..ALL_KEYS).contains(&owned)
+    !has_external_nodes && (1..ALL_KEYS).contains(&owned)
 }
 
 /// The size of the zone with an empty prefix. A prefix has at most 64 bits.

@@ -44,14 +44,14 @@ pub(super) fn attacked_overlays(description: &Description) -> OverlaysConfig {
 }
 
 /// The processes. Dropping this value ends them and removes their files.
-pub(super) struct Guests<'a> {
+pub(super) struct ExternalNodes<'a> {
     network: &'a Network,
     /// They are dropped before their folder.
     running: Vec<StandaloneNode>,
     folder: NodeFolder,
 }
 
-impl<'a> Guests<'a> {
+impl<'a> ExternalNodes<'a> {
     pub(super) fn new(network: &'a Network) -> Self {
         Self { network, running: Vec::new(), folder: Self::folder(network) }
     }
