@@ -89,7 +89,7 @@ impl BenchReport {
     }
 }
 
-/// A measurement, with the meanings of [`BenchReport`].
+/// A measurement. Its fields mean the same as in [`BenchReport`].
 struct Figure {
     value: f64,
     unit: &'static str,

@@ -39,12 +39,12 @@ pub struct Options<'a> {
     pub dir: PathBuf,
     /// The machines of the nodes.
     pub placement: Placement,
-    /// Ends the wait for other machines.
+    /// When set, cancels the wait for other machines.
     pub stop: &'a AtomicBool,
 }
 
 impl Options<'_> {
-    /// Brings a new network to its machines, runs `work` on it, and stops it.
+    /// Deploys a new network to its machines, runs `work` on the network, and stops it.
     async fn run<T>(
         &self,
         network: Network,
@@ -68,12 +68,12 @@ impl Options<'_> {
     }
 }
 
-/// The file with the nodes and the clock of each machine, which is kept with the logs.
+/// The name of the file that records each machine's nodes and clock. It is kept with the logs.
 const MACHINES: &str = "machines.json";
 /// The maximum time to log in to the machines and to copy the program.
 const MACHINES_LIMIT: Duration = Duration::from_secs(300);
 
-/// The maximum time for nodes to start and connect. One takes a second on an idle machine.
+/// The maximum time for nodes to start and connect. A node takes a second on an idle machine.
 const START_LIMIT: Duration = Duration::from_secs(60);
 
 /// Creates and starts the network of a scenario, runs `work` on it, and stops it.

@@ -1,7 +1,8 @@
-//! The network under attack: its peers, the merchant and the attacker's wallet.
+//! The network under attack: its nodes, the merchant and the attacker's wallet.
 //!
-//! An attack's script numbers the full nodes without gaps, and the validators first. Attacks use
-//! these numbers. [`AttackedNetwork::index`] gives the index that a node has in its network.
+//! An attack's script numbers the full nodes consecutively, validators first. Attacks identify
+//! nodes by these numbers. [`AttackedNetwork::index`] converts a number to the node's index in the
+//! network.
 
 mod conflicting_payments;
 mod preconditions;
@@ -50,25 +51,26 @@ pub struct Roles {
 
 /// A network under attack.
 pub struct AttackedNetwork {
-    /// Its peers.
+    /// The underlying network.
     pub network: Network,
-    /// The index of each full node, by its number.
+    /// The network index of each full node, in the order of the nodes' numbers.
     members: Vec<NodeId>,
-    /// The numbers of the full nodes that do not belong to the attacker. All of them run.
+    /// The numbers of the full nodes that the attacker does not control. All of these nodes run.
     pub full_peers: Vec<usize>,
     /// The number of the merchant's node.
     pub merchant_peer: usize,
     /// The numbers of the nodes whose miners are paused.
     paused_miners: BTreeSet<usize>,
-    /// The network before nodes were corrupted, while they are.
+    /// The description from before `corrupt` was called; `None` while no node is corrupted.
     honest: Option<Description>,
     roles: Roles,
     genesis: VersionedGenesis,
 }
 
 impl AttackedNetwork {
-    /// Opens a network for an attack. Fails unless it has at least two full nodes, all of them run
-    /// and none is partitioned, and all nodes listen only where `synod up` has put them.
+    /// Opens a network for an attack. Fails unless the network has at least two full nodes, all
+    /// full nodes run and are not partitioned, and every node listens only on loopback or on the
+    /// network's machines.
     pub async fn open(mut network: Network, roles: Roles) -> Result<Self, LocalnetError> {
         change::complete_abandoned_change(&mut network).await?;
         network.refresh();
@@ -115,7 +117,7 @@ impl AttackedNetwork {
         }
         target.merchant_peer = match &target.roles.peer {
             Some(name) => target.find(name, "the merchant's node")?,
-            // The last full node, because attacks observe the honest chain at the first.
+            // Use the last full node, because attacks observe the honest chain at the first one.
             None => target.full_peers[target.full_peers.len() - 1],
         };
         Ok(target)
@@ -130,7 +132,7 @@ impl AttackedNetwork {
         Ok(target)
     }
 
-    /// The same roles in a copy of the network.
+    /// Applies this attack's roles and node numbers to `network`, a copy of the original.
     pub(super) fn with_network(&self, network: Network) -> Self {
         Self {
             network,
@@ -154,7 +156,7 @@ impl AttackedNetwork {
         numbers.iter().map(|number| self.index(*number)).collect()
     }
 
-    /// The index of each full node, by its number.
+    /// The network index of each full node, in the order of the nodes' numbers.
     pub(super) fn members(&self) -> &[NodeId] {
         &self.members
     }
@@ -164,7 +166,7 @@ impl AttackedNetwork {
         &self.network.nodes()[self.index(number)]
     }
 
-    /// The number of the node called `name`, which is to be `role`.
+    /// The number of the full node called `name`. `role` describes the node in the error message.
     pub(super) fn find(&self, name: &str, role: &str) -> Result<usize, LocalnetError> {
         let index = self.network.find(name)?;
         let number = self.members.iter().position(|member| *member == index);
@@ -203,8 +205,8 @@ impl AttackedNetwork {
         }
     }
 
-    /// Locks the network for an attack that restarts nodes. A `synod up` in the foreground holds
-    /// this lock, and would end when they stop.
+    /// Locks the network for an attack that restarts nodes. Fails if a `synod up` runs in the
+    /// foreground: that command holds this lock, and would exit when the nodes stop.
     pub(super) fn lock_against_up(&self) -> Result<NetworkLock, LocalnetError> {
         self.network.lock().map_err(|error| match error {
             LocalnetError::AlreadyRunning { .. } => {
@@ -216,8 +218,9 @@ impl AttackedNetwork {
         })
     }
 
-    /// Restarts nodes with the behaviour of this name. If this process is killed, the next
-    /// `synod up` makes them honest again. The caller holds [`Self::lock_against_up`].
+    /// Restarts nodes with the Byzantine behaviour named `behaviour`. If this process is killed,
+    /// the next `synod up` makes the nodes honest again. The caller must hold
+    /// [`Self::lock_against_up`].
     pub(super) async fn corrupt(
         &mut self,
         numbers: &[usize],
@@ -354,7 +357,7 @@ impl AttackedNetwork {
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
     }
 
-    /// Waits until a node is connected to all peers.
+    /// Waits until `node` is connected to all `full_peers`.
     pub async fn wait_until_connected(
         &self,
         name: &str,
@@ -391,7 +394,7 @@ pub(super) fn work(status: &Status) -> U256 {
     U256::from_str_radix(&status.work, 16).unwrap_or(U256::ZERO)
 }
 
-/// Changes some of a node's faults, and keeps those that it had before the attack.
+/// Applies `change` to a node's current faults, so that faults from before the attack are kept.
 pub(super) async fn set_faults(
     client: Client,
     change: impl FnOnce(&mut Faults),

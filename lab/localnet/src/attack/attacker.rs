@@ -1,8 +1,8 @@
-//! The attacker of a script: an additional node with its own hash power, or some of the network's
-//! peers with their stakes.
+//! The attacker in a script: either an additional node with its own hash power, or some of the
+//! network's nodes with their stakes.
 //!
-//! In a double spend, its nodes run the honest program. While they are partitioned from all others,
-//! their blocks form a private branch; ending the partition publishes it.
+//! In a double spend, the attacker's nodes run the honest program. While they are partitioned from
+//! all other nodes, their blocks form a private branch; ending the partition publishes the branch.
 
 use std::collections::BTreeSet;
 
@@ -22,13 +22,14 @@ use crate::scenario::metrics_page;
 
 /// The attacker's nodes.
 pub(super) struct Attacker {
-    /// The nodes that run.
+    /// The attacker's running nodes.
     nodes: Vec<ControlledNode>,
-    /// The addresses that the rewards of their blocks go to.
+    /// The addresses that receive the rewards of the attacker's blocks.
     payees: BTreeSet<Address>,
     /// The process of the additional node, if there is one.
     additional_node: Option<AttackerNode>,
-    /// What that node had used before its last restart, when its counters began again.
+    /// The resources that the additional node used before its last restart, which reset its
+    /// counters.
     used_earlier: AttackerResources,
 }
 
@@ -45,9 +46,9 @@ struct ControlledNode {
 pub(super) struct AttackerResources {
     /// The number of hashes that the attacker's nodes have computed.
     pub(super) hashes: u64,
-    /// The messages that they have sent.
+    /// The messages that the attacker's nodes have sent.
     pub(super) sent: MessageCount,
-    /// The sum of their stakes.
+    /// The total stake of the attacker's nodes.
     pub(super) stake: Amount,
 }
 
@@ -83,7 +84,7 @@ impl ControlledNode {
 }
 
 impl Attacker {
-    /// An attacker with an additional node. If that does not run yet, [`Self::turn`] starts it.
+    /// An attacker with an additional node. If the node does not run yet, [`Self::turn`] starts it.
     pub(super) fn with_work(target: &AttackedNetwork, node: AttackerNode) -> Self {
         Self {
             nodes: Vec::from_iter(node.is_running().then(|| ControlledNode::additional(&node))),
@@ -135,12 +136,12 @@ impl Attacker {
         }
     }
 
-    /// The numbers of the network's nodes that it controls.
+    /// The numbers of the network's nodes that the attacker controls.
     pub(super) fn peers(&self) -> Vec<usize> {
         self.nodes.iter().filter_map(|node| node.peer_number).collect()
     }
 
-    /// The numbers of the nodes. The additional node has the number `own`.
+    /// The numbers of the attacker's nodes. The additional node has the number `own`.
     pub(super) fn nodes(&self, own: usize) -> Vec<usize> {
         if self.additional_node.is_some() { vec![own] } else { self.peers() }
     }
@@ -150,7 +151,7 @@ impl Attacker {
         self.additional_node.as_ref().map(AttackerNode::client)
     }
 
-    /// The addresses that the rewards of the attacker's blocks go to.
+    /// The addresses that receive the rewards of the attacker's blocks.
     pub(super) const fn payees(&self) -> &BTreeSet<Address> {
         &self.payees
     }

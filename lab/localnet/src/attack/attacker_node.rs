@@ -19,14 +19,15 @@ pub(super) const NAME: &str = "the attacker's node";
 /// The folder for attackers' files in a network's directory.
 const FOLDER: &str = "attackers";
 
-/// The attacker's node in a network, while one runs.
+/// The run file of the attacker's node in a network, if such a node is running.
 pub fn running_attacker(network: &Network) -> Option<RunFile> {
     let folders = std::fs::read_dir(folder_of(network)).ok()?.flatten();
     let mut nodes = folders.filter_map(|folder| RunFile::read(&folder.path().join(DATA)).ok()?);
     nodes.find(|node| ResourceUsage::of(node.pid).is_some())
 }
 
-/// The directory of a network that spans machines may be shared, so no node runs there.
+/// The folder for attackers' nodes. The directory of a network that spans machines may be on a
+/// shared file system, so such a network uses a local folder if possible.
 fn folder_of(network: &Network) -> PathBuf {
     match network.spans_machines().then(local_folder) {
         Some(Ok(local)) => local.join(FOLDER).join(&network.description().chain.id),
@@ -36,7 +37,8 @@ fn folder_of(network: &Network) -> PathBuf {
 
 /// The attacker's node. Dropping it ends the process and removes its files.
 pub(super) struct AttackerNode {
-    /// The process with its client, while it runs. It is dropped before its folder.
+    /// The process and its API client, while the node runs. Declared before `folder`, so that the
+    /// process ends before its files are removed.
     running: Option<(StandaloneNode, Client)>,
     folder: NodeFolder,
     program: PathBuf,
@@ -47,7 +49,7 @@ pub(super) struct AttackerNode {
 pub(super) struct NodeFolder(PathBuf);
 
 impl NodeFolder {
-    /// This process's folder for a purpose, in a network.
+    /// The folder that this process uses for `purpose` in an attack on `network`.
     pub(super) fn of(network: &Network, purpose: &str) -> Self {
         Self(folder_of(network).join(format!("{}-{purpose}", std::process::id())))
     }
@@ -92,8 +94,8 @@ impl AttackerNode {
         Ok(node)
     }
 
-    /// Starts the node, or restarts it with its stored chain, as the adversary of this name.
-    /// Without one it mines no more, and only publishes the blocks that it withheld.
+    /// Starts the node, or restarts it with its stored chain, with the behaviour named `adversary`.
+    /// With `None`, the node stops mining and only publishes the blocks that it withheld.
     pub(super) async fn restart(
         &mut self,
         target: &AttackedNetwork,
@@ -110,14 +112,13 @@ impl AttackerNode {
         self.running.is_some()
     }
 
-    /// The client of the API of a node that runs.
+    /// The node's API client. Panics unless the node runs.
     pub(super) const fn client(&self) -> &Client {
         &self.running.as_ref().expect("the attacker's node has been started").1
     }
 }
 
-/// Starts the node's process with its files in `folder`. A store that is already there is used
-/// again.
+/// Starts the node's process with its files in `folder`. Reuses an existing store.
 async fn launch(
     folder: &Path,
     target: &AttackedNetwork,
@@ -134,7 +135,7 @@ async fn launch(
         // The node connects only to the peers of the attacked network.
         bootstrap_only: true,
         faults: true,
-        // With blocks on demand, nodes refuse a peer that has read another file.
+        // With blocks on demand, nodes refuse a peer that has read a different genesis file.
         genesis_file: description.is_play().then(|| target.network.genesis_path()),
         gossip: description.deployment.gossip,
         mining,

@@ -1,10 +1,11 @@
 //! Censors an item with Sybils next to its key (Sridhar et al. 2024, "Content Censorship in the
 //! InterPlanetary File System").
 //!
-//! The attacker grinds ids that are closer to the key than those of all honest nodes, and joins
-//! with them as saboteurs. They receive the item's provider records, and answer searches with
-//! nothing. An honest *publisher* joins as well. It shares the item unless the network does, and a
-//! *control item* whose key the Sybils are not next to. So the network's own nodes only search.
+//! The attacker grinds ids that are closer to the key than the ids of all honest nodes, and starts
+//! a Sybil with each. The Sybils receive the item's provider records, and answer searches with no
+//! results. An honest *publisher* joins as well. It shares the item, unless the network already
+//! does, and a *control item* whose key is not next to the Sybils. So the network's own nodes only
+//! search.
 
 mod external_nodes;
 mod placement;
@@ -40,20 +41,20 @@ pub const SYBILS_MAX: u32 = 50;
 /// The parameters of the attack.
 #[derive(Clone, Debug)]
 pub struct CensorOptions {
-    /// The item's name. It may also be the beginning of the hash of a shared item.
+    /// The item's name, or a prefix of the hash of a shared item.
     pub item: Name,
     /// The number of Sybils; `None` for as many as a record has replicas.
     pub sybils: Option<u32>,
     /// The number of searches in each overlay; `None` for one from each node that lacks the item.
     pub searches: Option<u32>,
-    /// How long the Sybils stay after the searches, which are then made again.
+    /// How long the Sybils stay after the searches. The searches are then repeated.
     pub stay: Option<Duration>,
     /// The time limit of each step.
     pub timeout: Duration,
 }
 
-/// Attacks a network, and tells `on_step` each step when it happens. If `stop` completes, the
-/// report covers the attack until then. In any case, the attack's nodes are gone afterwards.
+/// Attacks a network, and calls `on_step` at each step. If `stop` completes, the report covers the
+/// attack until then. The nodes that the attack added are always stopped afterwards.
 pub async fn censor(
     network: Network,
     options: &CensorOptions,
@@ -74,7 +75,7 @@ pub async fn censor(
     Ok(CensorReport { is_complete: result?, ..attack.report })
 }
 
-/// Makes the checks of every attack, and those of this one.
+/// Opens the network with the checks common to all attacks, and those specific to censorship.
 async fn open(network: Network) -> Result<AttackedNetwork, LocalnetError> {
     if network.spans_machines() {
         return Err(refusal(
@@ -82,7 +83,7 @@ async fn open(network: Network) -> Result<AttackedNetwork, LocalnetError> {
              attack a network on this machine, or use `--sim`",
         ));
     }
-    // Nobody pays or is paid in this attack.
+    // This attack makes no transactions, so its roles are placeholders.
     let attacker = UnlockedWallet { name: "sybils".to_owned(), secret: new_key()? };
     let roles = Roles { merchant: attacker.secret.address(), attacker, peer: None };
     let target = AttackedNetwork::open(network, roles).await?;
@@ -104,9 +105,9 @@ struct Censorship<'a> {
     network: &'a Network,
     options: &'a CensorOptions,
     overlays: OverlaysConfig,
-    /// The network's nodes.
+    /// The network's nodes, and the publisher once it has joined.
     honest: Vec<Member>,
-    /// Those that lack the item.
+    /// The network's nodes that do not have the item.
     searchers: Vec<ReachablePeer>,
     question: FindQuestion,
     external_nodes: ExternalNodes<'a>,
@@ -213,7 +214,7 @@ impl<'a> Censorship<'a> {
         Ok(())
     }
 
-    /// Draws keys until enough of them have ids that are closer to the item's key than all others.
+    /// Generates a key for each Sybil, whose id is closer to the item's key than any honest id.
     async fn grind(&mut self) -> Result<Vec<NodeKey>, LocalnetError> {
         let key = self.key();
         self.tell(format!("grinding ids next to the key {:.12}", key.to_string()));
@@ -251,7 +252,7 @@ impl<'a> Censorship<'a> {
         Ok(keys)
     }
 
-    /// Waits until the routing tables have the honest nodes and these Sybils.
+    /// Waits until the routing tables contain the honest nodes and `sybils`.
     async fn wait_placed(
         &self,
         what: &str,
@@ -264,7 +265,7 @@ impl<'a> Censorship<'a> {
         self.wait_for(what, obstacle).await
     }
 
-    /// The name of an item for whose key an honest node is the closest, in each DHT.
+    /// Chooses the control item's name so that, in each DHT, an honest node is closest to its key.
     fn control_name(&self, sybils: &[Member]) -> Name {
         let name = |number: u32| {
             let text = format!("control item {}-{number}", std::process::id());
@@ -299,7 +300,7 @@ impl<'a> Censorship<'a> {
             Ok((left > 0).then(|| format!("no node has confirmed {left} of them")))
         };
         self.wait_for("the publisher to write its records", obstacle).await?;
-        // A record counts as written when its first replica has it.
+        // A record counts as written once its first replica has it, so wait for the other replicas.
         tokio::time::sleep(self.overlays.round()).await;
         Ok(())
     }
@@ -324,7 +325,7 @@ impl<'a> Censorship<'a> {
         Ok(())
     }
 
-    /// Lets the searchers take turns. A search asks all replicas, and one answer is enough.
+    /// Searches from each searcher in turn. A search asks all replicas, and one answer is enough.
     async fn search_for(
         &self,
         mode: FindMode,
@@ -352,7 +353,7 @@ impl<'a> Censorship<'a> {
         Ok(answers)
     }
 
-    /// Polls until there is no obstacle. The error after the time limit names the last one.
+    /// Polls until `obstacle` returns `None`. The timeout error names the last obstacle.
     async fn wait_for(
         &self,
         what: &str,
@@ -400,19 +401,22 @@ impl<'a> Censorship<'a> {
     }
 }
 
-/// The keys that are tried before the command looks for a signal again.
+/// The number of keys to try before grinding yields, so that the command can handle a signal.
 const TRIES_PER_SLICE: u64 = 256;
-/// Most names will do for the control item, unless the network has very few nodes.
+/// The maximum number of names to try for the control item. Most names are suitable, unless the
+/// network has very few nodes.
 const CONTROL_NAMES_MAX: u32 = 1_000;
-/// Few enough that no search times out because the nodes share a machine.
+/// The number of concurrent searches. It is low so that none times out although the nodes share a
+/// machine.
 const PARALLEL_SEARCHES: usize = 4;
-/// Routing tables change with the rounds of their maintenance.
+/// The number of polls per maintenance round. Routing tables change with these rounds.
 const POLLS_PER_ROUND: u32 = 2;
 
-/// The digits from which a text may stand for a hash, as in `synod find`.
+/// The minimum length of a text that may be read as a hash prefix, as in `synod find`.
 const HASH_DIGITS_MIN: usize = 12;
 
-/// The search for the item that a text names: by this name, unless the text begins only a hash.
+/// The query for the item that `text` identifies. It is by hash if `text` is a prefix of a shared
+/// item's hash and no shared item's name, and by name otherwise.
 fn question_about<'a>(
     text: &Name,
     shared: impl Iterator<Item = &'a ItemInfo> + Clone,

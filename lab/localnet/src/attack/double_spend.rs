@@ -25,12 +25,12 @@ pub struct DoubleSpendOptions {
     pub tries: u64,
     /// The assumed energy of a hash, in joules.
     pub joules_per_hash: f64,
-    /// Whether a network with validators is attacked itself, instead of a copy for each try.
+    /// Whether to attack a network with validators directly, instead of a new copy in each try.
     pub is_in_place: bool,
 }
 
 /// Repeats an attack on the [target](AttackedNetwork::target) of this network, until all tries are
-/// made or `stop` completes. The report leaves out a try that was stopped or took too long.
+/// done or `stop` completes. The report omits a try that was stopped or timed out.
 ///
 /// # Errors
 /// If no try was completed, or if one failed for a reason other than `stop` or its time limit.
@@ -103,8 +103,9 @@ impl Series {
         Ok(Self { network, attack, options, attackers, runs: Vec::new(), _lock: lock })
     }
 
-    /// Makes the tries, and restores the network even if they fail or are stopped. The outer error
-    /// says that it could not be restored.
+    /// Runs the tries, and restores the network even if they fail or are stopped. The inner result
+    /// is that of the tries; the outer error means that the network could not be locked or
+    /// restored.
     pub(super) async fn play(
         &mut self,
         program: &Path,
@@ -152,7 +153,7 @@ impl Series {
                 on_progress(AttackProgress::Step("starting a copy of the network"));
                 copy = Some(NetworkCopy::start(network).await?);
             }
-            // The far side of a copy must end before the copy's files are removed.
+            // Declared after `copy`, so that these nodes end before the copy's files are removed.
             let mut far_side_of_copy = FarSide::default();
             let (network, far_side) = match &mut copy {
                 Some(copy) => (&mut copy.attacked, &mut far_side_of_copy),

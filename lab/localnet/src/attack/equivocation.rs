@@ -1,5 +1,5 @@
-//! Equivocation: colluding validators vote for two blocks at the same height. It is the double
-//! spend of twins, played against the network itself until it forks.
+//! Equivocation: colluding validators vote for two blocks at the same height. The attack repeats
+//! the `twins` double spend against the network itself until the chain forks.
 
 use std::path::Path;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub struct EquivocationReport {
     pub faulty_max: usize,
     /// The names of the colluding validators.
     pub colluders: Vec<String>,
-    /// The mean share of the votes that those which ran twice have had.
+    /// The mean measured share of the votes held by the validators that ran as twins.
     #[serde(flatten, serialize_with = "report::share_fields")]
     pub measured: Option<Share>,
     /// Whether two blocks of the same height were decided.
@@ -55,13 +55,14 @@ pub struct EquivocationReport {
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// How long too few colluders try with one pair of transactions.
+/// How long the attack persists with one pair of transactions if there are too few colluders.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Runs `colluders` validators twice, and submits conflicting transactions until the chain forks,
-/// `duration` has passed or `stop` completes. With `None`, as many collude as a fork takes.
+/// Runs two copies (twins) of each of `colluders` validators, and submits conflicting transactions
+/// until the chain forks, `duration` has passed or `stop` completes. With `None`, uses as many
+/// colluders as a fork needs.
 ///
-/// The twins need their peers on one machine, so a network that spans several is copied first.
+/// Twins need all nodes on one machine, so a network that spans several machines is copied first.
 pub async fn equivocate(
     mut network: AttackedNetwork,
     program: &Path,
@@ -125,7 +126,7 @@ pub async fn equivocate(
     let Series { network, attack, mut runs, .. } = series;
     let pairs = runs.len() as u64;
     let validators = attack.target.validators();
-    // One of them may have needed no copy.
+    // Prefer the requested count, because one colluder may have needed no twin.
     let count = colluders.unwrap_or(attack.needs.colluders.len());
     let colluders = attack.target.possible_colluders().into_iter().take(count);
     Ok(EquivocationReport {
@@ -174,12 +175,13 @@ fn attack(
         return Err(invalid("`--colluders 0`: it takes a validator to equivocate".to_owned()));
     }
     let mut params = Params::of(&target.chain);
-    // If all but the merchant's node collude, one of them is the other side and needs no copy.
+    // If all validators but the merchant's node collude, one colluder forms the far side of the
+    // partition and needs no twin.
     let validators = target.validators();
     let is_merchant_alone = |count| count + 1 == validators && target.merchant < validators;
     params.colluders = colluders.map(|count| count - usize::from(is_merchant_alone(count)));
     params.patience = Some(PATIENCE);
-    // A pair that was begun in time gets the time that it needs.
+    // Give a pair that starts within `duration` enough time to finish.
     let to_finality = target.chain.rule().time_to_finality().unwrap_or_default();
     params.limit = duration.max(LIMIT_MIN + 4 * to_finality);
     params.finality_wait_min = params.limit;

@@ -1,8 +1,9 @@
-//! The other side of a partition with twins.
+//! The far side of a partition in an attack with twins.
 //!
-//! Both copies of a validator have one peer id, so no cut by ids can tell them apart. The far side
-//! moves instead: its honest nodes restart on other ports, beside the second copies, and know no
-//! address but each other's. To the rest of the network they are down.
+//! Both copies of a validator have the same peer id, so a partition by peer ids cannot separate
+//! them. Instead, the honest nodes of the far side restart on other ports, together with the second
+//! copies, and these nodes know only each other's addresses. To the rest of the network they are
+//! down.
 
 use std::time::Duration;
 
@@ -20,22 +21,22 @@ use crate::process::standalone::StandaloneNode;
 use crate::process::{PeerState, STOP_GRACE};
 use crate::snapshot;
 
-/// The time limit for nodes to come back.
+/// The time limit for the moved nodes to restart on their original ports.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The nodes of the far side. Dropping it ends their processes.
 #[derive(Default)]
 pub(super) struct FarSide {
-    /// The honest nodes that have left their places.
+    /// The honest nodes that were moved to other ports.
     moved: Vec<NodeId>,
-    /// They are dropped before their folder.
+    /// The processes. Declared before `folder`, so that they end before their files are removed.
     nodes: Vec<StandaloneNode>,
     folder: Option<NodeFolder>,
 }
 
 impl FarSide {
-    /// Moves the `honest` nodes, with their stores and APIs, and starts a copy of each colluder
-    /// beside them.
+    /// Restarts the `honest` nodes on other ports, keeping their stores and API addresses, and
+    /// starts a copy of each colluder that connects to them.
     pub(super) async fn split(
         &mut self,
         network: &mut Network,
@@ -57,7 +58,7 @@ impl FarSide {
             files::create_dir(&own)?;
             let mut config = Config::load(&network.config_path(index))?;
             if colluders.contains(&index) {
-                // A key without its store would not vote.
+                // Copy the store too: a validator with a key but no store would not vote.
                 config.data = own.join(DATA);
                 config.api.set_port(0);
                 snapshot::copy_peer(network, index, &config.data).await?;
@@ -75,23 +76,26 @@ impl FarSide {
         try_join_all(self.nodes.iter_mut().map(StandaloneNode::ready)).await.map(drop)
     }
 
-    /// Ends the second copies, and starts the honest nodes in their old places. They end with this
-    /// process if `is_attached`. Without a split, it does nothing.
+    /// Stops the colluders' copies, and restarts the honest nodes on their original ports. If
+    /// `is_attached`, the restarted nodes end with this process. Does nothing without a prior
+    /// split.
     pub(super) async fn rejoin(
         &mut self,
         network: &mut Network,
         is_attached: bool,
     ) -> Result<(), LocalnetError> {
-        // The honest nodes come first. Their API shows a block a moment before it is on disk.
+        // Kill the copies, which follow the honest nodes in the list. Stop the honest nodes
+        // gracefully, because their API shows a block a moment before the block is on disk.
         self.nodes.truncate(self.moved.len());
         join_all(self.nodes.drain(..).map(|node| node.stop(STOP_GRACE))).await;
         self.folder = None;
-        // A split that was interrupted may have left some on their way down.
+        // After an interrupted split, some nodes may still be shutting down.
         network.stop(&self.moved, STOP_GRACE).await?;
         configs::wait_for_ports(network, &self.moved).await;
         let mut started = Ok(());
         for &index in &self.moved {
-            // The addresses of the far side lead nowhere now, and would only cost some dials.
+            // Forget the far side's addresses, which are now dead. If that fails, the node only
+            // wastes a few dials.
             let _ = stores::forget_contacts(network, index, network.data_path(index).join(STORE));
             if network.state(index) == PeerState::Stopped {
                 started = started.and(network.start(index, is_attached));

@@ -35,7 +35,7 @@ pub enum FloodKind {
 }
 
 impl FloodKind {
-    /// Its name.
+    /// The kind's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Connections => "connections",
@@ -75,7 +75,8 @@ pub struct FloodReport {
     pub params: FloodParams,
     /// The honest client's load without the flood.
     pub before: LoadReport,
-    /// The honest client's load during the flood. `None` if the attack was stopped before it.
+    /// The honest client's load during the flood; `None` if the attack was stopped before the
+    /// flood.
     pub during: Option<LoadReport>,
     /// Whether the attack ran to its end; false if it was stopped.
     pub is_complete: bool,
@@ -155,8 +156,8 @@ async fn flood_until(
     })
 }
 
-/// The second phase. Returns the honest client's load, the numbers of the attacker's successes and
-/// failures, and the answers to a flood of requests.
+/// Runs the honest client's load during the flood. Returns the load's report, the numbers of the
+/// attacker's successes and failures, and the answers to a flood of requests.
 async fn pay_in_flood(
     target: &AttackedNetwork,
     program: &Path,

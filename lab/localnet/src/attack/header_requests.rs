@@ -141,7 +141,7 @@ impl HeaderRequester {
                 Some(event) = self.events.recv() => self.on_event(event, &mut counts).await,
             }
         }
-        // Frames that the peer did not read in time were dropped by this node.
+        // This node dropped the frames that the flooded node did not read in time.
         let dropped: u64 = self.network.peers().iter().map(|peer| peer.dropped_frames).sum();
         counts.sent = counts.sent.saturating_sub(dropped);
         counts.unsent += dropped;

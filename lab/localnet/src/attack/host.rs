@@ -1,4 +1,4 @@
-//! Real nodes as the host of an attack's [script](synod_scenario::attack::script).
+//! The backend that runs an attack's [script](synod_scenario::attack::script) on real nodes.
 
 mod power;
 mod rewards;
@@ -36,18 +36,18 @@ const CONFLICTS_MAX: u32 = 10_000;
 /// The maximum number of blocks to request from a node, from its tip downwards.
 const BRANCH_DEPTH_MAX: u32 = 200;
 
-/// What an attack has just done.
+/// A progress notification from an attack.
 #[derive(Clone, Copy, Debug)]
 pub enum AttackProgress<'a> {
     /// A double spend is about to begin. The report has no tries yet.
     Begun(&'a DoubleSpendReport),
-    /// The number of blocks so far, in an attack that ends after some.
+    /// The number of blocks so far, in an attack that ends after a given number of blocks.
     Blocks(u64),
     /// A new entry of the timeline.
     Event(&'a TimelineEntry),
-    /// A whole try of a double spend.
+    /// A completed try of a double spend.
     Run(&'a DoubleSpendRun),
-    /// A preparation, in words.
+    /// A description of a preparatory step.
     Step(&'a str),
 }
 
@@ -59,11 +59,12 @@ pub(super) struct Host<'a> {
     far_side: &'a mut FarSide,
     journal: Option<&'a mut Journal>,
     pair: Option<ConflictingPayments>,
-    /// The blocks that the attacker's node has had on any branch; true for its own.
+    /// The blocks that the attacker's node has seen on any branch; `true` for the attacker's own.
     found: BTreeMap<BlockId, bool>,
     /// The attacker's resources when its steps began.
     before: AttackerResources,
-    /// The hashes that it has computed until they ended. Afterwards it mines honestly.
+    /// The number of hashes that the attacker computed during its steps. Its honest mining
+    /// afterwards does not count.
     hashes: u64,
 }
 
@@ -88,9 +89,9 @@ impl<'a> Host<'a> {
         }
     }
 
-    /// Answers the script's requests, and returns its last step. Until the script has told its
-    /// first step, `stop` interrupts it. Afterwards it calls the attack off, which then ends with
-    /// its results so far.
+    /// Answers the script's requests, and returns the script's last step. If `stop` completes
+    /// before the script has reported its first event, returns `Interrupted`. If `stop` completes
+    /// later, the attack ends early with its results so far.
     async fn play(
         &mut self,
         stop: impl Future<Output = ()>,
@@ -133,7 +134,8 @@ impl<'a> Host<'a> {
         LocalnetError::TimedOut { what: timeout.to_string(), limit, log: Vec::new() }
     }
 
-    /// Plays a double spend. It has no partial results, so its caller stops it by dropping it.
+    /// Runs a double spend. There are no partial results, so the caller cancels by dropping the
+    /// future.
     pub(super) async fn double_spend(
         mut self,
         number: u64,
@@ -157,8 +159,8 @@ impl<'a> Host<'a> {
         Ok(run)
     }
 
-    /// The attacker's costs but its blocks and joules. A stake is slashed, and a branch is sent,
-    /// only after its steps have ended.
+    /// The attacker's costs, except blocks and joules. Stake and messages are read now, because a
+    /// stake is slashed, and a branch is sent, only after the attacker's steps have ended.
     async fn costs(&self) -> Result<AttackCosts, LocalnetError> {
         let after = self.resources().await?;
         Ok(AttackCosts {
@@ -247,7 +249,8 @@ impl<'a> Host<'a> {
         Ok(payments)
     }
 
-    /// The attacker's own node comes after the peers.
+    /// The numbers of the attacker's nodes. An additional node is numbered after the network's
+    /// nodes.
     fn attackers(&self) -> Vec<usize> {
         self.attacker
             .as_deref()
@@ -309,7 +312,8 @@ impl<'a> Host<'a> {
         Votes::new(block.view, block.votes.iter().filter_map(|it| index(&it.validator)).collect())
     }
 
-    /// Returns false if the node has the other transaction. Waits while it reorganises.
+    /// Submits a transaction to a node, and retries while the node reorganises. Returns false if
+    /// the node already has the conflicting transaction.
     async fn submit(&self, node: usize, spend: Spend) -> Result<bool, LocalnetError> {
         let mut is_accepted = false;
         wait_until("a node to reorganise", JOIN_TIMEOUT, async || {
@@ -326,8 +330,8 @@ impl<'a> Host<'a> {
         Ok(is_accepted)
     }
 
-    /// Each node cuts the honest peers of other groups off. The attacker's nodes come first, so
-    /// that no secret leaks in between.
+    /// Disconnects each node from the honest nodes of the other groups. The attacker's nodes are
+    /// disconnected first, so that no private block or transaction leaks in the meantime.
     async fn partition(&self, groups: &[Vec<usize>]) -> Result<(), LocalnetError> {
         let honest = &self.network.full_peers;
         let cut = async |node: &usize| {
@@ -379,7 +383,7 @@ impl<'a> Host<'a> {
     }
 }
 
-/// The blocks of one chain that another lacks. Both begin with their tips.
+/// The blocks of `own` that `others` lacks. Both lists start at their tips.
 fn branch(own: &[BlockSummary], others: &[BlockSummary]) -> Branch {
     let others: BTreeSet<BlockId> = others.iter().map(|block| block.id).collect_set();
     let work = |block: &BlockSummary| {

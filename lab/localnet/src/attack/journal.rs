@@ -1,5 +1,5 @@
-//! The journal of double spends: a file in the network's directory with a line of JSON for each
-//! step, from which the live page tells an attack while it runs.
+//! The journal of double spends: a file in the network's directory with one line of JSON per step.
+//! The live page reads the file to show an attack while it runs.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -19,22 +19,22 @@ use crate::folder::names::attack_log_path;
 pub struct AttackStep {
     /// The strategy.
     pub strategy: String,
-    /// The attacker's share of the hash rate or stake. At the end of a try, it is the measured one.
+    /// The attacker's share of the hash rate or stake; at the end of a try, the measured share.
     pub share: f64,
     /// The number of confirmations after which the merchant delivers.
     pub confirmations: u64,
     /// The index of the merchant's node.
     pub merchant: usize,
-    /// The indices of the attacker's peers; empty if it has a node of its own.
+    /// The indices of the nodes that the attacker controls; empty if it uses an additional node.
     pub attackers: Vec<usize>,
     /// The payment to the merchant.
     pub payment: ShortId,
     /// The conflicting payment, back to the attacker.
     pub rival: ShortId,
-    /// What the merchant is paid.
+    /// The amount paid to the merchant.
     #[serde(default)]
     pub price: Amount,
-    /// What has happened.
+    /// A description of the step.
     pub text: String,
     /// At the last step: whether the merchant has lost both the goods and the payment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -48,7 +48,8 @@ pub struct AttackStep {
 }
 
 impl AttackStep {
-    /// What all steps of an attack have in common. `attackers` are the nodes that make its blocks.
+    /// The template for all steps of an attack. `attackers` are the nodes that make the attacker's
+    /// blocks.
     pub fn of(attack: &Attack, attackers: &[usize], is_on_copy: bool) -> Self {
         Self {
             strategy: attack.strategy.name.to_owned(),
@@ -66,19 +67,20 @@ impl AttackStep {
         }
     }
 
-    /// The following steps are about these payments.
+    /// Sets the payments that the following steps refer to.
     pub fn set_payments(&mut self, payments: Payments) {
         self.payment = short_id(payments.payment.0);
         self.rival = short_id(payments.rival.0);
         self.price = payments.price;
     }
 
-    /// A step within a try.
+    /// A copy of this step with the description `text`.
     pub fn telling(&self, text: String) -> Self {
         Self { text, ..self.clone() }
     }
 
-    /// The last steps of a try that has ended in time, with the share that the attacker has had.
+    /// The last steps of a try that ended within its time limit. They carry the attacker's measured
+    /// share.
     pub fn closing(&self, ended: &Ended) -> Vec<Self> {
         let step = Self { share: ended.share.map_or(self.share, |it| it.measured), ..self.clone() };
         let other_share = ended.share.filter(Share::differs);
@@ -95,10 +97,10 @@ impl AttackStep {
     }
 }
 
-/// Writes the journal. An attack goes on without it, so errors are ignored.
+/// Writes the journal. An attack does not depend on the journal, so write errors are ignored.
 pub(super) struct Journal {
     path: PathBuf,
-    /// The index in the network of each node that the script numbers.
+    /// The network index of each node, in the order of the script's node numbers.
     indices: Vec<NodeId>,
     pub(super) step: AttackStep,
 }
@@ -129,7 +131,7 @@ impl Journal {
         }
     }
 
-    /// A step with the nodes' indices, by which readers know them, in place of their numbers.
+    /// Replaces the script's node numbers in `step` with the network indices that readers use.
     fn with_indices(&self, mut step: AttackStep) -> AttackStep {
         let mut lists = vec![&mut step.attackers];
         if let Some(split) = &mut step.split {

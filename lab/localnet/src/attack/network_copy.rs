@@ -17,7 +17,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// The longest wait for killed nodes.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A copy. Dropping it ends its peers and removes its files.
+/// A running copy of a network. Dropping it ends its nodes and removes its files.
 pub(super) struct NetworkCopy {
     pub(super) attacked: AttackedNetwork,
     _folder: NodeFolder,

@@ -60,7 +60,7 @@ impl Timeline {
 pub struct AttackCosts {
     /// The number of hashes that the attacker computed.
     pub hashes: u64,
-    /// Their energy in joules, by the assumed energy of a hash.
+    /// The energy of these hashes in joules, at the assumed energy per hash.
     pub joules: f64,
     /// The number of private blocks.
     pub blocks: u64,
@@ -83,13 +83,13 @@ pub struct DoubleSpendRun {
     pub rival: TxId,
     /// The outcome.
     pub outcome: Outcome,
-    /// The share that the attacker has had; `None` if no node has worked.
+    /// The attacker's measured share; `None` if no node did any work.
     #[serde(flatten, serialize_with = "share_fields")]
     pub measured: Option<Share>,
-    /// The success probability with that share, if there is a formula.
+    /// The success probability with the measured share, if there is a formula.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expected: Option<f64>,
-    /// What the merchant has lost.
+    /// The amount that the merchant lost.
     pub lost: Amount,
     /// The depth of the reorganisation that reverts the payment, in blocks.
     pub reorganisation: u64,
@@ -102,9 +102,10 @@ pub struct DoubleSpendRun {
     pub evidence: Vec<DoubleSpendEvidence>,
     /// The nodes that have halted, because they know two conflicting final blocks.
     pub halted: Vec<String>,
-    /// The validators whose guilt the certificates of those blocks prove.
+    /// The validators that provably equivocated, by the certificates of the conflicting final
+    /// blocks.
     pub culprits: Vec<String>,
-    /// Those blocks with their certificates, as a real node reports them.
+    /// The conflicting final blocks with their certificates, as a real node reports them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub violation: Option<ViolationInfo>,
     /// The events of the attack.
@@ -112,7 +113,8 @@ pub struct DoubleSpendRun {
 }
 
 impl DoubleSpendRun {
-    /// What a try's script has found out. Real nodes add costs, evidence and certificates.
+    /// Builds the record of a try from its script's result. With real nodes, the caller adds costs,
+    /// evidence and certificates.
     pub fn new(number: u64, attack: &Attack, ended: Ended) -> Self {
         let name = |node: usize| attack.target.names[node].clone();
         let status = |state: &NodeState| PairStatus {
@@ -148,12 +150,12 @@ pub struct DoubleSpendReport {
     pub attack: &'static str,
     /// The strategy.
     pub strategy: &'static str,
-    /// What an attacker needs for it, in words.
+    /// A description of what an attacker needs for this strategy.
     pub needs: String,
-    /// What this attacker has, what the merchant waits for, and when the attacker gives up, in
-    /// words.
+    /// A description of what this attacker has, what the merchant waits for, and when the attacker
+    /// gives up.
     pub setting: String,
-    /// Whether each try had a copy of the network.
+    /// Whether each try ran on its own copy of the network.
     pub is_on_copy: bool,
     /// The network's directory; empty in the simulator.
     pub dir: String,
@@ -161,12 +163,12 @@ pub struct DoubleSpendReport {
     pub chain_id: String,
     /// The number of honest full nodes.
     pub peers: usize,
-    /// The names of the peers that the attacker controls; empty if it uses an additional node.
+    /// The names of the nodes that the attacker controls; empty if it uses an additional node.
     #[serde(rename = "turned")]
     pub corrupted_peers: Vec<String>,
     /// The share of the hash rate, the stake or the validators that the attacker was given.
     pub share: f64,
-    /// The mean of the shares that it has had in the completed attacks.
+    /// The attacker's mean measured share over the completed attacks.
     #[serde(flatten, serialize_with = "share_fields")]
     pub measured: Option<Share>,
     /// The number of confirmations after which the merchant delivers.
@@ -194,7 +196,8 @@ pub struct DoubleSpendReport {
     pub expected: Option<f64>,
     /// The merchant's total loss.
     pub lost: Amount,
-    /// Whose power the attacker has for making blocks, if any. It says which costs apply.
+    /// The role in which the attacker makes blocks, if it makes any. The role determines which
+    /// costs apply.
     #[serde(skip)]
     pub makes_blocks_as: Option<Makers>,
     /// Whether a success is a fork of final blocks, instead of a reorganisation.

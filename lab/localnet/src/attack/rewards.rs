@@ -1,5 +1,5 @@
-//! Attacks on the rewards of a running network: a pool of its own, or one of the network's stakers,
-//! breaks the protocol to be paid for more blocks.
+//! Attacks on the block rewards of a running network: an additional mining pool, or one of the
+//! network's stakers, breaks the protocol to be paid for more blocks.
 
 mod report;
 
@@ -21,10 +21,10 @@ use crate::error::LocalnetError;
 /// How an attack on the rewards is run on real nodes.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RewardsOptions {
-    /// The name of the attacker's node, against stake.
-    /// By default, it is the first one with a stake.
+    /// Under proof of stake, the name of the attacker's node. The default is the first node with a
+    /// stake, other than the node that observes the attack.
     pub minter: Option<String>,
-    /// Against work, the pool's share of the total hash rate. The total includes its own.
+    /// Under proof of work, the pool's share of the total hash rate, which includes the pool's own.
     pub share: f64,
     /// The assumed energy of a hash, in joules.
     pub joules_per_hash: f64,
@@ -34,11 +34,11 @@ pub struct RewardsOptions {
     pub duration: Duration,
 }
 
-/// The maximum time until the attacker's node has caught up, and until all peers agree again.
+/// The maximum time until the attacker's node has caught up, and until all nodes agree again.
 const SYNC_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Plays a strategy until it ends or `stop` completes. Afterwards all nodes are honest again, even
-/// if it has failed.
+/// Runs a strategy until it ends or `stop` completes. Afterwards all nodes are honest again, even
+/// if the attack failed.
 pub async fn attack_rewards(
     mut network: AttackedNetwork,
     program: &Path,

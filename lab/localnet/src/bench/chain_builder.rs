@@ -21,12 +21,12 @@ pub(super) struct ChainBuilder {
     owner: SecretKey,
     tree: BlockTree,
     tip: Block,
-    /// The coins for the next transactions, the oldest first.
+    /// The UTXOs for the next transactions, the oldest first.
     coins: std::collections::VecDeque<(OutPoint, Coin)>,
 }
 
 impl ChainBuilder {
-    /// Starts a chain whose genesis block was created `age` ago and gives `coins` coins to one
+    /// Starts a chain whose genesis block was created `age` ago and gives `coins` UTXOs to one
     /// owner.
     pub(super) fn new(coins: u32, age: Duration) -> Self {
         let owner = SecretKey::from_bytes([7; 32]);
@@ -73,7 +73,7 @@ impl ChainBuilder {
         block
     }
 
-    /// Spends the oldest coin: pays half of it to the owner, who also gets the change. `height` is
+    /// Spends the oldest UTXO: pays half of it to the owner, who also gets the change. `height` is
     /// the height of the block that will contain the transaction.
     fn pay(&mut self, height: synod_ledger::Height) -> Tx {
         let (outpoint, coin) =
@@ -86,7 +86,7 @@ impl ChainBuilder {
         let tx = builder.fee(FEE).build(to).expect("half of the coin covers the fee");
         for (index, output) in (0..).zip(&tx.outputs) {
             let coin = Coin { output: *output, height, coinbase: false };
-            // If there are too many coins, keep only the first output. It is the larger one,
+            // If there are too many UTXOs, keep only the first output. It is the larger one,
             // because the change is reduced by the fee, so the amounts suffice for a long chain.
             if index == 0 || self.coins.len() < COINS_MAX {
                 self.coins.push_back((OutPoint { tx: tx.id(), index }, coin));
@@ -96,7 +96,7 @@ impl ChainBuilder {
     }
 }
 
-/// The maximum number of coins that are kept for further transactions. Additional outputs stay
+/// The maximum number of UTXOs that are kept for further transactions. Additional outputs stay
 /// unspent.
 const COINS_MAX: usize = 200_000;
 

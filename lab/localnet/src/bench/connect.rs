@@ -16,7 +16,7 @@ const PAYMENTS: usize = 3_000;
 const COINS: u32 = 100_000;
 /// The number of measured blocks.
 const ROUNDS: usize = 9;
-/// The floor: signatures take at least half of the time to connect a block.
+/// The minimum ratio: checking signatures must take at least half of the time to connect a block.
 const RATIO_MIN: f64 = 0.5;
 
 /// Transactions per second in `State::connect` with all checks, relative to signatures per second

@@ -12,7 +12,7 @@ use crate::bench::{BenchReport, Figure, median, timed};
 const PAYMENTS: usize = 3_000;
 /// How often the block is decoded.
 const ROUNDS: usize = 31;
-/// The floor of the speed, in megabytes per second.
+/// The minimum speed, in megabytes per second.
 const MEGABYTES_MIN: f64 = 100.0;
 
 /// Measures how many megabytes of a full block a node decodes per second.

@@ -24,7 +24,7 @@ const ITEMS: usize = 60;
 /// The number of searches that all nodes together start per second. A search starts when it is due,
 /// whether or not earlier searches were answered.
 const RATE: u32 = 240;
-/// The floor of the successful searches per second.
+/// The minimum number of successful searches per second.
 const RATE_MIN: f64 = 200.0;
 /// The ceiling of the 99th percentile of the latency, in milliseconds. With twenty nodes on two
 /// cores, the slowest searches mostly wait for a core.
@@ -47,8 +47,8 @@ pub async fn find(duration: Duration, program: &Path) -> Result<Vec<BenchReport>
     Ok(reports)
 }
 
-/// The items and searches of every DHT. They run on a devnet, because no scenario has libp2p's
-/// Kademlia.
+/// Plans the items and searches, which are the same for every DHT. The plan runs on a devnet,
+/// because scenarios do not support libp2p's Kademlia.
 fn plan(duration: Duration) -> Result<ScenarioPlan, LocalnetError> {
     let millis = duration.as_millis().max(1);
     let count = (millis * u128::from(RATE)).div_ceil(1_000);

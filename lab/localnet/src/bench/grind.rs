@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::bench::BenchReport;
 
-/// The floor. A miner that did not reuse the midstate would reach half.
+/// The minimum ratio. A miner that did not reuse the midstate would reach only 0.5.
 const RATIO_MIN: f64 = 0.8;
 
 /// Measures how many hashes the miner computes per second on one core, relative to the compressions

@@ -20,23 +20,24 @@ use crate::query::processes;
 
 /// The share of the capacity at which latency is measured.
 const LOAD: f64 = 0.70;
-/// The floor of the throughput, as a share of the signature limit, if blocks are final at once.
+/// The minimum throughput, as a share of the signature limit, for engines with immediate finality.
 const FINAL_SHARE_MIN: f64 = 0.06;
-/// That floor for the other engines, whose throughput is also limited by their block time.
+/// The minimum share of the signature limit for engines without immediate finality, whose
+/// throughput is also limited by their block time.
 const PACED_SHARE_MIN: f64 = 0.04;
-/// That floor if each transaction has a request of its own.
+/// The minimum share of the signature limit if each transaction is sent in its own request.
 const SINGLES_SHARE_MIN: f64 = 0.02;
 /// The ceiling of the median latency, in milliseconds. The capacity was measured minutes earlier,
 /// so on a machine that has slowed down since, the nodes are close to saturation.
 const LATENCY_MS_MAX: f64 = 2_000.0;
 /// The ceiling of the resident memory of a node, in megabytes.
 const MEGABYTES_MAX: f64 = 600.0;
-/// Room for the votes of a block.
+/// The bytes reserved in a block for its votes.
 const CERTIFICATE_BYTES: usize = 16 << 10;
 
 /// Measures an engine's capacity with transactions in batches and one by one, and the memory of its
-/// nodes. If its blocks are final, also measures the latency at 70 % of the capacity. Each load has
-/// a new network, and lasts for `duration`.
+/// nodes. For an engine with immediate finality, also measures the latency at 70 % of the capacity.
+/// Each load runs on a new network, and lasts for `duration`.
 pub async fn load(
     consensus: Consensus,
     duration: Duration,
@@ -70,7 +71,7 @@ pub async fn load(
     Ok(reports)
 }
 
-/// The largest blocks, at least once a second if the engine allows it.
+/// Settings with the largest block size, and a block time of one second if the engine allows it.
 fn settings(consensus: Consensus) -> Settings {
     let block_time_ms =
         if consensus.makers() == Makers::Stakers { STAKE_BLOCK_TIME_MIN_MS } else { 1_000 };
@@ -87,7 +88,8 @@ fn settings(consensus: Consensus) -> Settings {
     }
 }
 
-/// Runs a load on a new network. Also returns the most megabytes that a node was seen to take.
+/// Runs a load on a new network. Also returns the highest sampled memory use of any node, in
+/// megabytes.
 async fn run(
     settings: &Settings,
     plan: LoadPlan,
@@ -123,7 +125,7 @@ pub(super) async fn send(
         payers.extend(wallets.unlock_test(&wallet.name)?);
     }
     let reservations = Reservations::of(network.dir());
-    // If the benchmark is interrupted, this is dropped, which ends the load's threads.
+    // If the benchmark is interrupted, `_running` is dropped, which ends the load's threads.
     let (_running, stop) = watch::channel(false);
     load::run(plan, targets, payers, &reservations, None, stop, |_| {}).await
 }

@@ -10,12 +10,12 @@ pub(super) const NODES: usize = 4;
 /// The number of signatures that are checked together.
 const BATCH: usize = 1_024;
 
-/// Transactions per second.
+/// The throughput that signature checks alone allow, in transactions per second.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SignatureLimit {
-    /// If one key has signed all of them.
+    /// The limit if one key signs all transactions.
     pub(super) one_key: f64,
-    /// If each has a key of its own.
+    /// The limit if a different key signs each transaction.
     distinct_keys: f64,
 }
 
@@ -58,7 +58,7 @@ impl SignatureLimit {
     }
 }
 
-/// The limit if the transaction with each number is signed by the key with this seed.
+/// Measures the limit. `seed_of` maps a transaction's number to the seed of its signing key.
 fn rate(seed_of: fn(usize) -> usize) -> f64 {
     let bytes = |number: usize| {
         let mut bytes = [7; 32];
@@ -81,7 +81,8 @@ fn rate(seed_of: fn(usize) -> usize) -> f64 {
         assert!(is_valid, "the signatures must be valid");
         BATCH as f64 / verify_time.as_secs_f64()
     });
-    // Other work limits a node that has more cores, so counting them would only lower the ratios.
+    // Count at most one core per node. With more cores, other work limits a node, so counting them
+    // would only lower the ratios.
     median(rates.collect()) * cores().min(NODES) as f64 / NODES as f64
 }
 

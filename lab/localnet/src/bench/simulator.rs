@@ -19,8 +19,8 @@ const MEMORY_BYTES_MAX: f64 = 2e9;
 /// The ceiling of the cost of a message among 100,000 nodes, relative to 1,000 nodes. Only the
 /// small network fits into the processor's caches.
 const GROWTH_MAX: f64 = 6.0;
-/// The floor of the gain from a second core. Two virtual cores may share a physical one, so it only
-/// demands that the runs do not hinder each other.
+/// The minimum speed-up from a second core. Two virtual cores may share a physical one, so this
+/// bound only demands that the runs do not hinder each other.
 const TWO_CORES_GAIN_MIN: f64 = 0.8;
 /// The runs with the averaging protocol.
 const AVERAGING_RUNS: [AveragingRun; 3] = [
@@ -36,9 +36,9 @@ struct AveragingRun {
     events_min: f64,
 }
 
-/// The benchmarks of the simulator. With complete replicas: its speed and memory use, how the cost
-/// of a message grows with the number of nodes, and two runs in parallel. Then the averaging
-/// protocol.
+/// The benchmarks of the simulator. The first three use complete replicas, and measure speed and
+/// memory use, how the cost of a message grows with the number of nodes, and two runs in parallel.
+/// The last uses the averaging protocol.
 pub const SIMULATOR: [fn() -> Vec<BenchReport>; 4] = [
     speed_and_memory,
     || vec![growth()],

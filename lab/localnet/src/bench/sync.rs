@@ -42,8 +42,8 @@ impl Default for SyncSize {
 
 /// The maximum time to synchronise the chain.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// The floor. It is low because the disk and the second process slow only the measurement, and not
-/// its reference.
+/// The minimum ratio. It is low because the disk and the second process slow the measurement but
+/// not the reference.
 const RATIO_MIN: f64 = 0.3;
 
 /// Measures how many transactions per second a new node synchronises, relative to connecting the
@@ -141,8 +141,8 @@ async fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
     total
 }
 
-/// Lets a peer process the blocks and writes the resulting records into a node's store, as a node
-/// does.
+/// Feeds the blocks to a `Peer` state machine and writes the resulting records into a node's store,
+/// as a running node does.
 async fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
     let data = folder.join("data");
     let identity = Identity::load_or_create(&data.join("identity.key")).expect("a writable folder");

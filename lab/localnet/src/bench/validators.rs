@@ -14,7 +14,8 @@ use crate::error::LocalnetError;
 use crate::load::{Latencies, LoadPlan, LoadReport, Targets};
 use crate::network::Network;
 
-/// The number of the payer's UTXOs. The load needs to split none, which would wait for a block.
+/// The number of the payer's UTXOs: enough that the load need not split any, which would mean
+/// waiting for a block.
 const COINS: u32 = 10_000;
 const FEE: Amount = Amount(1_000);
 /// The maximum number of transactions that are sent but not yet confirmed: 16 full batches. The
@@ -29,10 +30,11 @@ const LOAD: f64 = 0.70;
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The floor of the throughput, as a share of the signature limit.
 const LIMIT_SHARE_MIN: f64 = 0.08;
-/// The floor of the throughput with a silent backup, as a share of that without faults.
+/// The minimum throughput with a silent backup, as a share of the throughput without faults.
 const SILENT_SHARE_MIN: f64 = 0.5;
-/// That floor with a slow primary. pBFT does not replace it, so the view timeout sets the
-/// throughput, and its share is the smaller the faster the machine is.
+/// The minimum throughput with a slow primary, as a share of the throughput without faults. pBFT
+/// does not replace a slow primary, so the view timeout sets the throughput, and the share is
+/// smaller on a faster machine.
 const SLOW_SHARE_MIN: f64 = 0.03;
 /// The ceiling of the median latency, in milliseconds.
 const LATENCY_MS_MAX: f64 = 1_000.0;
@@ -95,7 +97,8 @@ fn compared_with_honest(
     }
 }
 
-/// One key pays, as in the signature limit. The engine has its default parameters.
+/// Settings for pBFT with its default parameters. One key signs all transactions, as the signature
+/// limit assumes.
 fn settings() -> Settings {
     let amount = Amount::from_coins(1_000_000);
     Settings {
@@ -117,7 +120,7 @@ async fn throughput(network: &Network, duration: Duration) -> Result<f64, Localn
     Ok(send_to_primary(network, plan).await?.confirmed_rate)
 }
 
-/// Runs a load at the primary of view 0. It is an error unless all that it sends is confirmed.
+/// Sends a load to the primary of view 0. Fails unless every transaction sent is confirmed.
 async fn send_to_primary(network: &Network, plan: LoadPlan) -> Result<LoadReport, LocalnetError> {
     let plan = LoadPlan { settle: TIMEOUT, ..plan };
     let report = load::send(network, plan, Targets::one(network, NodeId(0))).await?;

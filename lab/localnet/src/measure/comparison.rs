@@ -15,8 +15,8 @@ use crate::measure::{Options, on_network};
 use crate::scenario::RunningScenario;
 use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
-/// Runs the searches of a cell. Its processes end when this function returns or the calling thread
-/// ends.
+/// Runs the searches of a cell. The nodes' processes end when this function returns or the calling
+/// thread ends.
 pub(super) async fn measure(
     search: &SearchConfig,
     seed: u64,
@@ -58,7 +58,7 @@ pub(super) async fn measure(
     .await
 }
 
-/// The time that all nodes together have been online.
+/// The sum of all nodes' online time, in seconds.
 fn online_secs(run: &RunningScenario<'_>) -> f64 {
     run.runner.searcher.as_ref().map_or(0.0, |searcher| searcher.online_time().as_secs_f64())
 }

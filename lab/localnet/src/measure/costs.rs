@@ -10,7 +10,7 @@ use synod_scenario::metrics::Figures;
 use crate::scenario::metrics_page::{GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 use crate::scenario::search_meter::MeasuredSearches;
 
-/// The length of a run, and what it has made.
+/// The length of a run, and its numbers of blocks and transactions.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Extent {
     pub(super) seconds: f64,
@@ -41,16 +41,16 @@ pub struct MeasuredSpan {
     pub wire_bytes: Option<u64>,
     /// The number of messages per block and transaction.
     pub costs: MessageCosts,
-    /// The figures that experiments have.
+    /// The same figures that experiments report.
     #[serde(flatten)]
     pub figures: Figures,
     /// The searches in each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub searches: Vec<MeasuredSearches>,
-    /// Why a check of the scenario has failed, if one has.
+    /// The reason why a check of the scenario failed, if one did.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
-    /// Since when nothing was confirmed, if the run has stalled.
+    /// The final period in which no transaction was confirmed, if the run stalled.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stall: Option<Stall>,
 }
@@ -90,7 +90,7 @@ pub struct MessageCosts {
 }
 
 impl MeasuredSpan {
-    /// The measurements of a run in which these messages were sent, without its figures.
+    /// The measurements of a run that sent the messages in `sent`. `figures` is left empty.
     pub(super) fn new<'a>(
         plan: &ScenarioPlan,
         gossip: &'static str,
@@ -124,8 +124,8 @@ impl MeasuredSpan {
 }
 
 impl MessageCosts {
-    /// `block_time` is the chain's target in seconds, and `rate` the scheduled transactions per
-    /// second.
+    /// Computes the costs. `block_time` is the chain's target block time in seconds, and `rate` is
+    /// the number of scheduled transactions per second.
     fn of(messages: &[SentMessages], extent: Extent, block_time: f64, rate: f64) -> Self {
         let Extent { seconds, blocks, payments } = extent;
         let count = |kinds: &[&str]| {
@@ -148,9 +148,9 @@ impl MessageCosts {
     }
 }
 
-/// The kind of a pushed block in the crate `peer`.
+/// The message kind of a pushed block, as the crate `peer` names it.
 pub(super) const PUSH_BLOCK: &str = "push_block";
-/// The kind of a pushed transaction.
+/// The message kind of a pushed transaction.
 pub(super) const PUSH_PAYMENT: &str = "push_payment";
 
 #[cfg(test)]

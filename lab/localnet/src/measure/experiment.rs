@@ -59,7 +59,7 @@ impl Runner for RealPeers {
         seed: u64,
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
-        // It comes first, so that an interruption loses no finished run.
+        // Simulate first, so that an interruption of the simulation loses no finished real run.
         let simulated = simulated_figures(experiment, cell, seed, stop);
         let started_at = Instant::now();
         let measure = |attempt| self.measure(experiment, cell, seed, attempt, stop);
@@ -158,7 +158,7 @@ impl RealPeers {
         });
         let logs_copied =
             self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
-        // The operating system cleans its temporary directory eventually.
+        // Ignore errors: the operating system cleans its temporary directory eventually.
         let _ = fs::remove_dir_all(&dir);
         let _ = fs::remove_dir(&self.dir);
         let measured = measured.map_err(|error| error.to_string())?;

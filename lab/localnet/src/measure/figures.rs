@@ -16,21 +16,22 @@ use crate::scenario::metrics_page::Counters;
 
 /// The log and the figures of a real run.
 pub(super) struct Measured {
-    /// That of searches has only the messages and the processor time.
+    /// For a comparison of searches, the log has only the messages and the processor time.
     pub(super) log: RunLog,
     pub(super) figures: Figures,
 }
 
-/// What a window is of its run.
+/// How much of a run a window covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     /// A part of the time under load.
     Part,
-    /// The whole run. It `is_drained` if nodes answer at its end, and all have empty mempools.
+    /// The whole run. `is_drained` is true if at least one node answers at the end, and all nodes
+    /// that answer have empty mempools.
     Whole { is_drained: bool },
 }
 
-/// What the nodes have done in a window, without the pauses of switches.
+/// The nodes' counters within a window, excluding the pauses during consensus switches.
 pub(super) struct WindowCounters<'a> {
     pub(super) total: Counters,
     by_era: Vec<(&'a MeteredEra<Counters>, Counters)>,
@@ -38,7 +39,8 @@ pub(super) struct WindowCounters<'a> {
 }
 
 impl<'a> WindowCounters<'a> {
-    /// `ends` has the meter's totals at both ends of the window.
+    /// Computes the counters of `window` from `ends`, the meter's totals at the window's start and
+    /// end.
     pub(super) fn new(meter: &'a Meter, window: &Range<Time>, ends: &[Counters; 2]) -> Self {
         let of_era = |era: &'a MeteredEra<Counters>| {
             let [first, last] = era.counters(window, ends)?;
@@ -54,7 +56,7 @@ impl<'a> WindowCounters<'a> {
     }
 }
 
-/// Measures a window, in which the nodes have done what `counters` says.
+/// Computes the log and the figures of a window from the observed chain and the nodes' `counters`.
 pub(super) fn of_chain(
     plan: &ScenarioPlan,
     seen: &Sightings,

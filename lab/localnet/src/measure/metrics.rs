@@ -6,7 +6,8 @@ use synod_experiment::record::{chain_metrics, with_searches};
 use synod_experiment::summary::Metric;
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 
-/// The metrics of a scenario: those of its chain or else of its processes, and of its searches.
+/// The metrics of a scenario: those of its chain and of its searches. If it has searches but no
+/// chain, the metrics of its processes replace those of the chain.
 pub(super) fn of_scenarios(experiment: &Experiment) -> Vec<Metric> {
     let without_chain = [ChainMetric::BytesPerPeerSecond].into_iter().chain(OF_PROCESSES);
     with_searches(experiment, of_chains(experiment), without_chain.map(Metric::of).collect())

@@ -9,7 +9,8 @@ use synod_scenario::measure::Measurement;
 use crate::folder::scenario::RealScenario;
 use crate::measure::costs::{Extent, MeasuredSpan};
 
-/// Simulates what [`run`](super::run()) runs. `watch` is called now and then, and can stop the run.
+/// Simulates the scenario that [`run`](super::run()) runs on real nodes. `watch` is called
+/// periodically, and can stop the run.
 pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) -> MeasuredSpan {
     let plan = real_scenario.plan();
     let options =

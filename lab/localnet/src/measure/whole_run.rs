@@ -19,7 +19,7 @@ use crate::query::status::{self, NetworkStatus};
 use crate::scenario::RunningScenario;
 use crate::scenario::search_meter::RealSearches;
 
-/// The interval at which a run looks whether it has ended.
+/// The interval between checks of whether the run has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a scenario with real processes on this machine until its stop rule is met. `on_stage`
@@ -37,7 +37,7 @@ pub async fn run(
         }
     };
     on_network(real_scenario, options, on_start, async |network| {
-        // Nodes make blocks while the others start.
+        // Nodes make blocks while other nodes are still starting, so count from the current height.
         let first_height = status::status(network).await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
         let before = run.runner.meter.total(run.network).await;
@@ -91,9 +91,9 @@ pub async fn run(
     .await
 }
 
-/// Why the run has not reached its height with all honest nodes on one tip, if it has not. At that
-/// height the transactions end. Where blocks are made for transactions only, the last get theirs
-/// first.
+/// Returns the reason why the run is not finished, or `None` once the chain has its target height
+/// and all honest nodes have the same tip. Ends the load at the target height. An engine that makes
+/// blocks only for transactions must also confirm the pending transactions, until the stop time.
 async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     let expected = run.plan.stop.blocks;
     if height < expected {

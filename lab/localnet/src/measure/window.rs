@@ -1,4 +1,5 @@
-//! Measures a chain of real nodes within a window of a scenario's time, and all its searches.
+//! Measures a scenario on real nodes: the chain within a time window, and the searches over the
+//! whole run.
 
 use std::time::Duration;
 
@@ -15,12 +16,12 @@ use crate::measure::{Options, on_network};
 use crate::scenario::RunningScenario;
 use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
-/// The interval at which a run looks whether it can end.
+/// The interval between checks of whether the run can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs a scenario, with the rate and the window of `attempt` if one is given. It ends early if all
-/// transactions are committed after the window. Its processes end when this function returns or the
-/// calling thread ends.
+/// Runs a scenario, with the rate and the window of `attempt` if one is given. After the window,
+/// the run ends early once all transactions from before the window's end are committed. The nodes'
+/// processes end when this function returns or the calling thread ends.
 pub(super) async fn measure(
     real_scenario: &RealScenario,
     attempt: Option<Attempt>,

@@ -26,8 +26,8 @@ pub struct ConflictingPayments {
 }
 
 impl AttackedNetwork {
-    /// Creates two payments that spend the same confirmed UTXOs, which no other payment spends. If
-    /// the wallet has enough UTXOs, but they wait for a block, waits up to `limit`.
+    /// Creates two payments that spend the same confirmed UTXOs, which no other transaction spends.
+    /// Waits up to `limit` if the wallet has enough UTXOs but they need another block to be usable.
     pub async fn conflicting_payments(
         &self,
         limit: Duration,

@@ -13,7 +13,7 @@ use crate::error::LocalnetError;
 use crate::folder::create::ip_of;
 use crate::poll::Poll;
 
-/// The time limit for peers to notice that a node has ended.
+/// The time limit for nodes to notice that a peer has ended.
 const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit for nodes that have just started to find each other.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,8 +36,8 @@ impl AttackedNetwork {
         Ok(())
     }
 
-    /// Refuses a peer that is connected to a node outside this network, so that the attack cannot
-    /// spread. It takes an index in the network, because light clients have no number.
+    /// Refuses a node that is connected to a peer outside this network, so that the attack cannot
+    /// spread. Takes the node's network index, because light clients have no number in an attack.
     pub(crate) async fn check_links(&self, index: NodeId) -> Result<(), LocalnetError> {
         let peer = self.network.nodes()[index].name.as_str();
         let poll = Poll::within(DISCONNECT_TIMEOUT).every(POLL);
@@ -48,7 +48,8 @@ impl AttackedNetwork {
                 .peers()
                 .await
                 .map_err(|error| LocalnetError::api(peer, error))?;
-            // A machine may dial from any of its addresses. There, the ids alone decide.
+            // A machine may dial from any of its addresses, so on a network that spans machines
+            // only the peer ids are checked.
             if !self.network.spans_machines()
                 && let Some(link) =
                     links.iter().find(|link| !link.address.parse().is_ok_and(|at| is_loopback(&at)))
@@ -76,7 +77,7 @@ impl AttackedNetwork {
         }
     }
 
-    /// Refuses a network without a hash rate, of which an attacker can have no share.
+    /// Refuses a network whose total hash rate is 0, because an attacker cannot have a share of it.
     pub(crate) fn check_miners(&self) -> Result<(), LocalnetError> {
         if self.network.description().total_hash_rate() > 0 {
             return Ok(());
@@ -86,8 +87,9 @@ impl AttackedNetwork {
         Err(LocalnetError::InvalidRequest { message: message.to_owned() })
     }
 
-    /// Refuses blocks on demand where they rule an attack out: if it `adds_miner`, or waits for
-    /// validators. Other attacks go on with the blocks of their stakers, or of `synod mine`.
+    /// Refuses a network with blocks on demand if the attack would wait in vain: because it adds a
+    /// miner (`adds_miner`), or waits for validators. Other attacks proceed with the blocks that
+    /// stakers or `synod mine` make.
     pub(crate) fn check_makes_blocks(&self, adds_miner: bool) -> Result<(), LocalnetError> {
         let description = self.network.description();
         let has_validators = !self.network.validators().is_empty();

@@ -34,8 +34,8 @@ impl NodeKey {
     }
 }
 
-/// The overlays of a network that the attack's nodes join. libp2p's Kademlia, which IPFS runs, is
-/// never one of them.
+/// The overlays of a network that the attack's nodes join. These nodes never join libp2p's
+/// Kademlia, which IPFS runs.
 pub(super) fn attacked_overlays(description: &Description) -> OverlaysConfig {
     let mut overlays = description.overlays_config().with_table_of(description.deployment.gossip);
     overlays.dht.retain(|kind| *kind != DhtKind::Kademlia);
@@ -43,10 +43,10 @@ pub(super) fn attacked_overlays(description: &Description) -> OverlaysConfig {
     OverlaysConfig { index: Vec::new(), ledger: false, ..overlays }
 }
 
-/// The processes. Dropping this value ends them and removes their files.
+/// The processes of the added nodes. Dropping this value ends them and removes their files.
 pub(super) struct ExternalNodes<'a> {
     network: &'a Network,
-    /// They are dropped before their folder.
+    /// Declared before `folder`, so that the processes end before their files are removed.
     running: Vec<StandaloneNode>,
     folder: NodeFolder,
 }
@@ -85,7 +85,7 @@ impl<'a> ExternalNodes<'a> {
         Ok(sybils)
     }
 
-    /// Ends the processes and removes their files. Returns their number.
+    /// Ends the processes and removes their files. Returns the number of processes.
     pub(super) fn stop_all(&mut self) -> usize {
         let count = self.running.drain(..).count();
         self.folder = Self::folder(self.network);
@@ -103,7 +103,7 @@ impl<'a> ExternalNodes<'a> {
         let transport = description.deployment.transport;
         let full = description.nodes.full();
         let count = BOOTSTRAP_PEERS.min(full.len());
-        // Each begins at other nodes, so that none of them runs out of connections.
+        // Each added node bootstraps from different nodes, so that no node runs out of connections.
         let known = full.iter().cycle().skip(self.running.len() * count).take(count);
         Config {
             name,
@@ -135,7 +135,7 @@ impl<'a> ExternalNodes<'a> {
         Ok(())
     }
 
-    /// Writes a node's key and configuration, and returns the path of the latter.
+    /// Writes a node's key and configuration, and returns the configuration's path.
     fn write_files(&self, key: &NodeKey, config: &Config) -> Result<PathBuf, LocalnetError> {
         let folder = self.folder.path().join(&config.name);
         files::create_dir(&folder.join(DATA))?;
@@ -157,5 +157,6 @@ impl<'a> ExternalNodes<'a> {
     }
 }
 
-/// As many as a node wants as neighbours. The overlays lead it to the others.
+/// The number of nodes that an added node bootstraps from: as many as a node wants as neighbours.
+/// It finds the other nodes through the overlays.
 const BOOTSTRAP_PEERS: usize = 4;

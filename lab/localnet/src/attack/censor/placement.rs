@@ -1,4 +1,5 @@
-//! Whether nodes that have joined are where their ids put them in the overlays.
+//! Checks whether newly joined nodes have taken the positions that their ids give them in the
+//! overlays.
 
 use futures::future::join_all;
 use synod_collections::SharedSort;
@@ -18,8 +19,8 @@ pub(super) struct Member {
     pub(super) client: Client,
 }
 
-/// What still keeps a record or a search for `key` from the nodes that are closest to it, if
-/// anything. `honest` includes the publisher.
+/// Returns the reason why a record or a search for `key` would not yet reach the nodes closest to
+/// `key`, if there is one. `honest` includes the publisher.
 pub(super) async fn obstacle(
     config: &OverlaysConfig,
     key: Id,
@@ -36,7 +37,7 @@ pub(super) async fn obstacle(
         let tables = answer.map_err(|error| LocalnetError::api(name, error))?;
         let is_sybil = sybils.iter().any(|sybil| sybil.id == *id);
         let after = ring[index + 1..].iter().chain(&ring[..index]).map(|member| member.id);
-        // They are the replicas of the keys between this node and the next.
+        // These successors hold the replicas of the keys between this node and the next.
         let successors: Vec<Id> = after.take(config.replica_count().into()).collect();
         if let Some(lack) = lack(&tables, &successors, !is_sybil && !config.defences.is_empty()) {
             return Ok(Some(format!("{name} {lack}")));
@@ -54,7 +55,7 @@ pub(super) async fn obstacle(
         .then(|| format!("a lookup in kademlia-lab finds only {found} of them")))
 }
 
-/// What a node's routing tables lack, as the end of a sentence.
+/// Describes what a node's routing tables still lack, as a phrase that follows the node's name.
 fn lack(tables: &OverlaysInfo, successors: &[Id], has_defences: bool) -> Option<&'static str> {
     if let Some(chord) = &tables.chord {
         let known = Vec::from_iter(chord.successors.iter().map(|node| Id::from(node.id)));

@@ -1,4 +1,4 @@
-//! What the censorship of an item has cost, and what the searches have found.
+//! The report of a censorship attack: its cost and the results of the searches.
 
 use serde::Serialize;
 use synod_machine::Bytes;
@@ -9,15 +9,15 @@ use synod_scenario::attack::script::TimelineEntry;
 /// The report of the attack.
 #[derive(Clone, Debug, Serialize)]
 pub struct CensorReport {
-    /// `censor`.
+    /// The attack's name: `censor`.
     pub attack: &'static str,
     /// The network's directory.
     pub dir: String,
-    /// The id of its chain.
+    /// The chain's id.
     pub chain_id: String,
     /// The search that is censored.
     pub query: FindQuestion,
-    /// The key that it reads.
+    /// The DHT key that the search looks up.
     pub key: Bytes<32>,
     /// Whether the network shared the item before the Sybils joined.
     pub was_shared: bool,
@@ -31,13 +31,13 @@ pub struct CensorReport {
     pub defences: Vec<Defence>,
     /// The number of keys that were drawn for the Sybils' ids; 0 if grinding has not ended.
     pub tries: u64,
-    /// The time that this took on one core.
+    /// The time that grinding took on one core, in milliseconds.
     pub grinding_ms: f64,
     /// The latest searches in each overlay.
     pub overlays: Vec<CensoredOverlay>,
     /// Whether the attack ran to its end.
     pub is_complete: bool,
-    /// Its steps.
+    /// The events of the attack.
     pub timeline: Vec<TimelineEntry>,
 }
 
@@ -46,17 +46,17 @@ pub struct CensorReport {
 pub struct CensoredOverlay {
     /// The overlay.
     pub overlay: FindMode,
-    /// The number of searches for the item, and of those for the control item.
+    /// The number of searches for the item. The control item has equally many.
     pub searches: u64,
-    /// Those that found the item.
+    /// The number of searches that found the item.
     pub found: u64,
-    /// Those that found the control item.
+    /// The number of searches that found the control item.
     pub control_found: u64,
-    /// The searches for the item that tested its key for Sybils.
+    /// The number of searches for the item that tested its key for Sybils.
     pub inspected: u64,
-    /// Those that raised an alarm.
+    /// The number of searches for the item that raised a Sybil alarm.
     pub alarms: u64,
-    /// The searches for the control item that raised one.
+    /// The number of searches for the control item that raised a Sybil alarm.
     pub control_alarms: u64,
 }
 

@@ -11,11 +11,11 @@ use synod_scenario::attack::script::Power;
 
 use super::Host;
 
-/// A node that is frozen must not hold the attack up for longer than this.
+/// The time limit for a node's answer, so that a frozen node does not hold up the attack.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Host<'_> {
-    /// The power of all full nodes, and then that of the attacker's own node.
+    /// The power of each full node, followed by that of the attacker's additional node, if any.
     pub(super) async fn powers(&self) -> Vec<Power> {
         let has_own_node = self.attacker.as_ref().is_some_and(|it| it.own_node().is_some());
         let nodes = 0..self.attack.target.names.len() + usize::from(has_own_node);
@@ -29,7 +29,7 @@ impl Host<'_> {
         let client = self.client(node);
         let (status, faults) = tokio::try_join!(client.status(), client.faults())?;
         let weight = match target.chain.about().makers() {
-            // Its blocks and votes reach nobody.
+            // The blocks and votes of a mute or silent node reach no other node.
             _ if faults.behaviour.as_deref() == Some("mute") => 0,
             _ if status.adversary.as_deref() == Some(Behaviour::Silent.name()) => 0,
             Makers::Miners => return Ok(Power::Hashes(status.hashes_total)),

@@ -8,14 +8,14 @@ use super::{AttackProgress, Host};
 use crate::attack::report::AttackCosts;
 use crate::error::LocalnetError;
 
-/// The result of an attack on the rewards, with what only real nodes can tell.
+/// The result of an attack on the rewards, with the costs that only real nodes can measure.
 pub(crate) struct Played {
     pub(crate) rewards: Rewards,
     pub(crate) costs: AttackCosts,
 }
 
 impl Host<'_> {
-    /// Plays an attack on the rewards, until it ends or `stop` completes.
+    /// Runs an attack on the rewards, until it ends or `stop` completes.
     pub(crate) async fn rewards(
         mut self,
         stop: impl Future<Output = ()>,
@@ -24,7 +24,8 @@ impl Host<'_> {
         let Step::Rewarded(rewards) = self.play(stop, on_progress).await? else {
             unreachable!("`{}` must be an attack on the rewards", self.attack.strategy.name)
         };
-        // A staker's costs are not reported, so its report does not need its node to be up.
+        // A staker's costs are not reported, so skip them: the report then works even if the
+        // staker's node is down.
         let is_pool = self.attacker.as_ref().is_some_and(|it| it.own_node().is_some());
         Ok(Played {
             rewards: rewards.map_err(|timeout| self.timed_out(timeout))?,
@@ -32,7 +33,8 @@ impl Host<'_> {
         })
     }
 
-    /// The costs count from the moment at which the attacker's nodes have become Byzantine.
+    /// Restarts the attacker's nodes with a behaviour. Costs are counted from the moment at which
+    /// the nodes become Byzantine.
     pub(super) async fn turn(&mut self, behaviour: Behaviour) -> Result<(), LocalnetError> {
         let attacker = self.attacker.as_mut().expect("an attacker that turns has nodes");
         attacker.turn(self.network, behaviour).await?;
@@ -86,8 +88,8 @@ impl Host<'_> {
     }
 }
 
-/// The number of heights to request: enough for the attacker's lead, and for the blocks of a
-/// second.
+/// The number of heights of the block tree to request: enough for the attacker's lead and for one
+/// second's new blocks.
 const TREE_DEPTH: u32 = 200;
 /// The number of blocks per request.
 const PAGE_BLOCKS: u32 = 200;

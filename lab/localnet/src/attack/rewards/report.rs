@@ -12,7 +12,7 @@ use crate::attack::host::Played;
 use crate::attack::report::share_fields;
 use crate::error::LocalnetError;
 
-/// What an attacker has earned.
+/// The report of an attack on the rewards: what the attacker earned.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct RewardsReport {
     /// The attack's name.
@@ -23,28 +23,29 @@ pub struct RewardsReport {
     pub chain_id: String,
     /// The number of honest full nodes.
     pub peers: usize,
-    /// The attacker's share of the hash rate as it was set, or of all stake before the attack.
+    /// The attacker's configured share of the hash rate, or its share of all stake before the
+    /// attack.
     pub share: f64,
-    /// The share that it has had; `None` if no node has worked.
+    /// The attacker's measured share; `None` if no node did any work.
     #[serde(flatten, serialize_with = "share_fields")]
     pub measured: Option<Share>,
     /// The number of blocks by which the main chain has grown.
     pub blocks: u64,
-    /// The number of these that pay the attacker.
+    /// The number of new main-chain blocks that pay the attacker.
     pub minted: u64,
-    /// Their share; 0 without blocks.
+    /// `minted / blocks`; 0 without blocks.
     pub revenue: f64,
     /// The 95 per cent confidence interval of the revenue in the long run; `None` with too few
     /// blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interval: Option<Interval>,
-    /// What only a pool has.
+    /// The figures that only a mining pool has.
     #[serde(flatten)]
     pub pool: Option<PoolFigures>,
-    /// What only a staker has.
+    /// The figures that only a staker has.
     #[serde(flatten)]
     pub staker: Option<StakerFigures>,
-    /// What else a reader should know, in a sentence.
+    /// A sentence with further remarks for the reader.
     #[serde(skip)]
     pub remark: String,
     /// Whether the attack ran to its end.
@@ -56,7 +57,7 @@ pub struct RewardsReport {
 /// The figures of an attacker with hash power.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct PoolFigures {
-    /// The report's `share`, by its name in the papers.
+    /// The report's `share`, under the name that the papers use.
     pub alpha: f64,
     /// The pool's measured share of all hashes during the attack.
     pub hash_share: f64,
@@ -66,19 +67,19 @@ pub struct PoolFigures {
     pub others_main: u64,
     /// The number of blocks that the pool found, on any branch.
     pub own_found: u64,
-    /// The number of blocks by others that its node received, on any branch.
+    /// The number of other miners' blocks that the pool's node received, on any branch.
     pub others_found: u64,
     /// The revenue of an honest miner with the same hashes: `hash_share`.
     pub fair: f64,
-    /// The revenue by theory with γ = 0: in a tie, no honest miner mines on the pool's block.
+    /// The theoretical revenue with γ = 0: in a tie, no honest miner mines on the pool's block.
     pub expected_gamma_0: Option<f64>,
-    /// The revenue by theory with γ = 1: in a tie, all honest miners do.
+    /// The theoretical revenue with γ = 1: in a tie, all honest miners mine on the pool's block.
     pub expected_gamma_1: Option<f64>,
     /// The number of the pool's hashes.
     pub hashes: u64,
-    /// Their energy in joules, by the assumed energy of a hash.
+    /// The energy of these hashes in joules, at the assumed energy per hash.
     pub joules: f64,
-    /// The number of messages that its node sent.
+    /// The number of messages that the pool's node sent.
     pub messages: u64,
     /// The size of these messages in bytes.
     pub bytes: u64,
@@ -87,23 +88,24 @@ pub struct PoolFigures {
 /// The figures of an attacker with a stake.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct StakerFigures {
-    /// The name of its node.
+    /// The name of the attacker's node.
     pub peer: String,
-    /// From which seeds the chain's stakes draw.
+    /// The source of the seeds for the chain's stake lottery.
     pub lottery: Lottery,
-    /// Its stake before the attack.
+    /// The attacker's stake before the attack.
     pub stake: Amount,
     /// Whether all other full nodes report that the stake was slashed.
     pub lost: bool,
     /// The height of the block that slashed the stake.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost_at: Option<Height>,
-    /// The evidence in that block: headers of the same height that the attacker signed.
+    /// The evidence in the slashing block: headers of the same height that the attacker signed.
     pub evidence: Vec<EvidenceInfo>,
 }
 
 impl RewardsReport {
-    /// `minter` is the attacker's node, if it has a stake.
+    /// Builds the report. `minter` is the number of the attacker's node, if the attacker is a
+    /// staker.
     pub(super) async fn new(
         network: &AttackedNetwork,
         attack: &Attack,
