@@ -1,7 +1,8 @@
-//! The explorer's queries: what all nodes say of a block, a transaction, an address or the mempool.
+//! The explorer's queries: what each node reports about a block, a transaction, an address or the
+//! mempool.
 //!
-//! A query asks the nodes concurrently, groups those that give the same answer, and names those
-//! that give none. `lab/view/page/ledger.d.ts` describes the JSON of the answers.
+//! A query asks the nodes concurrently, groups the nodes that give the same answer, and lists the
+//! nodes that do not answer. `lab/view/page/ledger.d.ts` describes the JSON of the answers.
 
 mod address;
 mod block;
@@ -32,7 +33,7 @@ pub enum Query {
         owner: String,
         /// The number of UTXOs on earlier pages.
         skip: u32,
-        /// The `next` of the history's previous page.
+        /// The `next` cursor from the previous page of the history.
         before: Option<String>,
     },
     /// A block of any branch.
@@ -53,12 +54,12 @@ pub enum Query {
     },
     /// The wallets, and the latest blocks of each node's main chain.
     Overview {
-        /// Only lower blocks are listed.
+        /// If set, only blocks below this height are listed.
         before: Option<Height>,
     },
-    /// What has this height, id or beginning of an id, address, or wallet's name.
+    /// A search by height, id, id prefix, address or wallet name.
     Search(String),
-    /// A transaction, and those that spend the same UTXOs.
+    /// A transaction, and the transactions that conflict with it.
     Transaction {
         /// Its id.
         id: TxId,
@@ -69,7 +70,8 @@ pub enum Query {
     },
 }
 
-/// Answers a query. It is an error if it names an unknown wallet or node, but not if nodes fail.
+/// Answers a query. An unknown wallet or node in the query is an error, but a node that fails to
+/// answer is not.
 pub fn answer(network: &Network, query: Query) -> BoxFuture<'_, Result<Value, LocalnetError>> {
     Box::pin(async move {
         let indices = if let Query::Mempool { node: Some(node), .. } = &query {

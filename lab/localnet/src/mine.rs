@@ -1,8 +1,8 @@
-//! Blocks on demand, money, the chain's time, and reorganisations, on a devnet.
+//! Devnet commands that mine blocks, fund addresses, advance the chain's time and reorganise.
 //!
-//! Commands hold [`lock_play`](crate::folder::snapshots::lock_play), so that they act one after the
-//! other, and act on a
-//! [`Side`]: the nodes that can be reached, once these are in step.
+//! Commands hold [`lock_play`](crate::folder::snapshots::lock_play), so that they run one at a
+//! time. They act on a [`Side`], a group of nodes that can reach each other, once its nodes are in
+//! sync.
 
 mod reorg;
 
@@ -25,15 +25,16 @@ use crate::pay::sweep::Quantity;
 use crate::query::reach::{self, ReachablePeer};
 use crate::query::side::Side;
 
-/// Makes blocks with the transactions that wait at any node of the side. Its other nodes get them
-/// later; see [`wait_followed`].
+/// Makes blocks with the transactions that are pending at any node of the side. Returns before all
+/// of the side's nodes have the blocks; see [`wait_followed`].
 pub async fn mine(
     network: &Network,
     side: &Side,
     request: &MineRequest,
 ) -> Result<Vec<MinedBlock>, LocalnetError> {
     side.check_quorum(network)?;
-    // Without validators one node makes the blocks. With them, each lets its own transactions go.
+    // Without validators, one node makes the blocks. With validators, every node is asked, so that
+    // each releases its own pending transactions.
     let has_validators = !network.validators().is_empty();
     let mut blocks = Vec::new();
     let mut refusal = None;
@@ -49,7 +50,7 @@ pub async fn mine(
                 refusal = Some(peer.error(error.into()));
                 continue;
             }
-            // The reason of a node with a stake says more.
+            // Keep any earlier refusal: one from a node with a stake is more informative.
             Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
                 refusal.get_or_insert_with(|| peer.error(error.into()));
                 continue;
@@ -68,7 +69,7 @@ pub async fn mine(
     }
 }
 
-/// Moves the time of the next block forward on all `peers`, or on none. Returns the new time.
+/// Moves the time of the next block forward on all nodes, or on none. Returns the new time.
 pub async fn forward_time(network: &Network, by: Duration) -> Result<ChainTime, LocalnetError> {
     let mut peers = Vec::new();
     for index in network.indices() {
@@ -103,8 +104,8 @@ pub fn format_time(time: ChainTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
-/// Pays `amount` from the first test wallet that has it, and confirms the transaction. An error
-/// after the transaction was sent names it.
+/// Pays `amount` from the first test wallet with enough funds, and confirms the transaction. If an
+/// error occurs after the transaction was sent, the error includes the transaction's id.
 pub async fn fund(
     network: &Network,
     side: &Side,
@@ -137,7 +138,8 @@ async fn pay_from_any(
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
     if network.validators().is_empty() {
-        handover::gather(side, peer).await?; // Transactions at other nodes may spend the wallets' UTXOs.
+        // Transactions at other nodes may spend the wallets' UTXOs.
+        handover::gather(side, peer).await?;
     }
     let mut refusal = None;
     for payer in &network.description().chain.wallets {
@@ -160,14 +162,16 @@ async fn pay_from_any(
     }))
 }
 
-/// Waits until all nodes have the transaction in a block. Makes blocks, unless the nodes do.
+/// Waits until all nodes have the transaction in a block. Requests blocks if the network mines only
+/// on demand.
 async fn confirm(
     network: &Network,
     side: &Side,
     id: TxId,
 ) -> Result<TransactionInfo, LocalnetError> {
     let is_confirmed = async |peer: &ReachablePeer| match peer.client.transaction(id).await {
-        // Another node may have seen a conflicting transaction first, which then loses.
+        // The transaction was sent to the first node. Another node may have seen a conflicting one
+        // earlier, but that one will lose, so keep waiting.
         Ok(info) if info.status == TransactionStatus::Conflicted => {
             if peer.name == side.first().name {
                 Err(LocalnetError::Conflicted { id })
@@ -182,7 +186,7 @@ async fn confirm(
     };
     let first = side.first();
     if network.description().mines_on_demand() {
-        // Many other transactions may come first.
+        // Other pending transactions may fill several blocks first.
         for _ in 0..BLOCKS_MAX {
             if is_confirmed(first).await? {
                 break;
@@ -195,10 +199,10 @@ async fn confirm(
     first.client.transaction(id).await.map_err(|error| first.error(error))
 }
 
-/// The number of blocks that are made for a transaction at most.
+/// The maximum number of blocks that are made to confirm one transaction.
 const BLOCKS_MAX: usize = 100;
 
-/// Waits until the main chain of all nodes has these new blocks, of which the last is the highest.
+/// Waits until `blocks` are on every node's main chain. The last block must be the highest.
 pub async fn wait_followed(side: &Side, blocks: &[MinedBlock]) -> Result<(), LocalnetError> {
     let Some(block) = blocks.last() else { return Ok(()) };
     let what = format!("block {}, which was made,", block.height);

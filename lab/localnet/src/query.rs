@@ -1,4 +1,8 @@
-//! Reads the state of a network, of its nodes and of its ledger, and changes nothing.
+//! Reads the state of a network, of its nodes and of its ledger.
+//!
+//! No query changes a running node. But `stores` also runs tasks that write to the stores of
+//! stopped nodes, and reading a store or a log first unpacks any files that the node's machine has
+//! sent back.
 
 pub mod balances;
 pub mod block_tree;

@@ -1,4 +1,4 @@
-//! What an address holds at each node, how it came by that, and what it has lost.
+//! An address's balance, UTXOs, history and conflicted transactions at each node.
 
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
@@ -133,11 +133,12 @@ impl Explorer {
         AddressReport { owner: self.names.owner(address), groups, conflicted, has_more_conflicted }
     }
 
-    /// A node's first page has all pending transactions, so these are divided into pages here.
+    /// Builds one page of history. A node returns all pending transactions on its first page, so
+    /// this function paginates them.
     fn history(&self, page: &HistoryPage, skip_pending: usize) -> History {
         let mut entries = Vec::from_iter(&page.transactions);
         let pending = entries.iter().take_while(|entry| entry.height.is_none()).count();
-        // Each mempool has its own order, which is no disagreement.
+        // Each mempool has its own order, so sort by id to make the nodes' answers comparable.
         entries[..pending].shared_sort_by_key(|entry| entry.id);
         let first = skip_pending.min(pending);
         let end = first + PAGE_ROWS as usize;
@@ -159,7 +160,7 @@ impl Explorer {
     }
 }
 
-/// Begins the `next` of a page that is followed by more pending transactions.
+/// The prefix of a page's `next` cursor if more pending transactions follow.
 const PENDING_CURSOR: &str = "pending:";
 
 impl Funds {
@@ -191,7 +192,8 @@ impl Funds {
 }
 
 impl Holdings {
-    /// A node that knows less of the history does not disagree. The group keeps the fullest one.
+    /// Merges `other` into this answer if the two agree, and returns whether they do. A pruned or
+    /// missing history still agrees, and the group keeps the most complete history.
     fn absorb(&mut self, other: &Self) -> bool {
         if self.funds != other.funds {
             return false;
@@ -216,7 +218,8 @@ impl History {
 }
 
 impl Conflicted {
-    /// A transaction is reversed if any node had confirmed it.
+    /// Merges `other` if it is the same transaction, and returns whether it is. The transaction
+    /// counts as reversed if any node had confirmed it.
     fn absorb(&mut self, other: &Self) -> bool {
         let is_same = self.row.id == other.row.id;
         if is_same && other.status == Outcome::Reversed {

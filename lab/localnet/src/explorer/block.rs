@@ -27,7 +27,7 @@ pub(super) struct Overview {
 #[derive(Clone, PartialEq, Serialize)]
 struct MainChain {
     tip: BlockName,
-    /// Empty if no node with this tip can list them.
+    /// The page's blocks. Empty if no node with this tip can list them.
     blocks: Vec<BlockRow>,
     next: Option<Height>,
 }
@@ -39,7 +39,7 @@ pub(super) struct BlockReport {
     groups: Groups<Standing>,
 }
 
-/// What light clients and pruned nodes know of a block, too.
+/// The data about a block that even light clients and pruned nodes have.
 #[derive(Serialize)]
 struct Header {
     id: BlockId,
@@ -137,7 +137,8 @@ impl Explorer {
 
     pub(super) async fn block(&self, id: BlockId, skip: u32) -> BlockReport {
         let mut headers = self.headers(BlockRef::Id(id)).await;
-        // A node that has never seen the block can still say what it has at that height.
+        // Ask again by height, so that a node that has never seen the block reports what it has
+        // instead.
         let height = headers.iter().find_map(|(_, headers)| Some(headers.first()?.height));
         if let Some(height) = height {
             headers = self.headers(BlockRef::Height(height)).await;
@@ -149,7 +150,8 @@ impl Explorer {
             let header = headers.iter().find(|header| header.id == id);
             holders.extend(header.filter(|_| !peer.status.light).map(|header| (*peer, header)));
         }
-        // A node that has connected the block also knows the amounts of its inputs.
+        // Prefer nodes that have applied the block, because they also know the amounts of its
+        // inputs.
         holders.shared_sort_by_key(|(_, it)| (!it.active, it.status != NodeStatus::Valid));
         let header = Header::of(id, &headers);
         for (peer, _) in holders {
@@ -200,7 +202,8 @@ impl Header {
 }
 
 impl Fork {
-    /// The answer of the first node that knows the most of the block's branch.
+    /// The fork as reported by the node that knows the most blocks of the branch. On a tie, the
+    /// first such node is used.
     pub(super) fn of(id: BlockId, headers: &Headers<'_>) -> Option<Self> {
         let forks = headers.iter().filter_map(|(peer, headers)| {
             let header = headers.iter().find(|header| header.id == id)?;
@@ -221,7 +224,7 @@ async fn body(peer: &ReachablePeer, id: BlockId, skip: u32) -> Result<Option<Blo
 }
 
 impl Standing {
-    /// `headers` are all that a node has at the block's height.
+    /// The status of block `id` at a node, given all of the node's `headers` at that height.
     fn of(id: BlockId, headers: &[HeaderInfo]) -> Self {
         let instead = headers.iter().find(|it| it.active && it.id != id).map(|it| it.id);
         let header = headers.iter().find(|header| header.id == id);
@@ -232,13 +235,14 @@ impl Standing {
             Some(header) if header.status == NodeStatus::Valid || instead.is_some() => {
                 Status::Stale
             }
-            // A node that is catching up has headers which it has not judged yet.
+            // A node that is catching up has headers that it has not validated yet.
             Some(_) | None => Status::Unknown,
         };
         Self { status, confirmations: header.map_or(0, |header| header.confirmations), instead }
     }
 
-    /// A node that is some blocks ahead does not disagree.
+    /// Merges `other` into this answer if the two agree, and returns whether they do. The number of
+    /// confirmations may differ, because a node may be some blocks ahead.
     fn absorb(&mut self, other: &Self) -> bool {
         let agrees = self.status == other.status && self.instead == other.instead;
         if agrees {

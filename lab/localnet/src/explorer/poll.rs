@@ -33,7 +33,7 @@ pub(super) struct Absent {
 #[derive(Debug, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase", tag = "reason", content = "message")]
 pub(super) enum Reason {
-    /// It is slow, loads its chain, or reorganises.
+    /// The node is slow, is loading its chain, or is reorganising.
     Busy,
     Down,
     Failed(String),
@@ -93,7 +93,7 @@ impl Poll {
         self.peers.iter().filter(|peer| !peer.status.light).collect()
     }
 
-    /// Asks `peers` concurrently, and returns the answers of those that give one.
+    /// Asks `peers` concurrently, and returns each node that answered with its answer.
     pub(super) async fn ask_each<'a, T>(
         &self,
         peers: Vec<&'a ReachablePeer>,
@@ -107,7 +107,7 @@ impl Poll {
         peers.into_iter().zip(answers).filter_map(|(peer, answer)| Some((peer, answer?))).collect()
     }
 
-    /// Asks one node. One that was busy is not asked again, so that it delays a query only once.
+    /// Asks one node. A node that was busy earlier is skipped, so that it delays a query only once.
     pub(super) async fn ask<T>(&self, peer: &ReachablePeer, request: Request<'_, T>) -> Option<T> {
         if self.absent().iter().any(|it| it.node == peer.name && it.reason == Reason::Busy) {
             return None;
@@ -129,7 +129,7 @@ impl Poll {
         }
     }
 
-    /// What was noted, in the order of the nodes.
+    /// The recorded reasons for missing or partial answers, in the order of the nodes.
     pub(super) fn into_absent(self, network: &Network) -> Vec<Absent> {
         let mut absent = self.absent.into_inner().unwrap_or_else(PoisonError::into_inner);
         absent.shared_sort_by_key(|it| network.nodes().find(&it.node));
@@ -143,7 +143,8 @@ impl Poll {
 
 /// How long a node may take to send its status.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(3);
-/// How long it may take to answer. That is longer than it needs to say that it is indexing.
+/// How long a node may take to answer a request. This leaves it enough time to report that it is
+/// still indexing.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(8);
 
 impl From<ClientError> for Reason {

@@ -1,4 +1,5 @@
-//! What several answers have: amounts, owners, pages, and the rows of blocks and transactions.
+//! Types shared by the explorer's responses: amounts, owners, pages, and block and transaction
+//! rows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use synod_node::api::types::{BlockSummary, InputInfo, OutputInfo};
 use crate::folder::wallets::Wallets;
 use crate::network::Network;
 
-/// The number of rows on a page, which fill about one screen.
+/// The number of rows on a page: about one screenful.
 pub(super) const PAGE_ROWS: u32 = 25;
 /// The maximum number of payers, and of receivers, that a row names.
 pub(super) const PARTIES_MAX: usize = 3;
@@ -54,7 +55,7 @@ pub(super) struct BlockRow {
     miner: Option<Owner>,
 }
 
-/// Who pays whom how much.
+/// A summary of a transaction: its payers, receivers and amounts.
 #[derive(PartialEq, Serialize)]
 pub(super) struct TransactionRow {
     pub(super) id: TxId,
@@ -75,10 +76,10 @@ struct Receiver {
     kind: OutputKind,
 }
 
-/// Tells which outputs of a transaction are change.
+/// The addresses that fund a transaction, which determine which outputs are change.
 pub(super) struct Payers {
     addresses: BTreeSet<Address>,
-    /// False if the payers only pay themselves. Then no output is more change than another.
+    /// False if the payers pay only themselves. Then no output counts as change.
     has_change: bool,
 }
 
@@ -109,7 +110,7 @@ impl<T> Page<T> {
 }
 
 impl TransactionRow {
-    /// The receivers that it names, each once.
+    /// The addresses of the receivers that the row lists.
     pub(super) fn receivers(&self) -> BTreeSet<Address> {
         self.to.iter().map(|receiver| receiver.owner.address).collect_set()
     }
@@ -141,7 +142,7 @@ impl Names {
         Owner { address, wallet: self.wallets.get(&address).cloned() }
     }
 
-    /// All wallets by name, those of miners last.
+    /// All wallets, sorted by name, with the miners' wallets last.
     pub(super) fn wallets(&self) -> Vec<Owner> {
         let mut wallets = Vec::from_iter(self.wallets.keys().map(|address| self.owner(*address)));
         wallets.shared_sort_by_key(|it| (self.miners.contains_key(&it.address), it.wallet.clone()));
@@ -149,7 +150,7 @@ impl Names {
     }
 
     pub(super) fn block_row(&self, block: &BlockSummary) -> BlockRow {
-        // The outputs of the genesis are no reward.
+        // The genesis block's outputs are not a reward, so the block has no miner.
         let miner = block.miner.filter(|_| block.height > Height(0));
         BlockRow {
             id: block.id,
@@ -164,7 +165,8 @@ impl Names {
         }
     }
 
-    /// A coinbase has no `inputs`. Outputs of one kind to one address are added up.
+    /// Summarises a transaction. `inputs` is empty for a coinbase. Outputs of the same kind to the
+    /// same address are summed.
     pub(super) fn transaction_row(
         &self,
         id: TxId,

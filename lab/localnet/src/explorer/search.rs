@@ -1,4 +1,4 @@
-//! Finds what a text names: wallets, an address, blocks or transactions.
+//! Searches for wallets, addresses, blocks and transactions.
 
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
@@ -54,7 +54,8 @@ impl Explorer {
         Matches { addresses: self.owners(text), blocks, transactions }
     }
 
-    /// The address or wallet that `text` names, or else the wallets that begin so.
+    /// The address or wallet that `text` names, or else the wallets whose name or address starts
+    /// with `text`.
     fn owners(&self, text: &str) -> Vec<Owner> {
         if let Ok(address) = text.parse() {
             return vec![self.names.owner(address)];
@@ -72,13 +73,14 @@ impl Explorer {
     }
 }
 
-/// Digits that begin with zeros are no height, but the id of a mined block.
+/// Parses a height. Digits with leading zeros are not a height, but the prefix of a mined block's
+/// id.
 fn height(text: &str) -> Option<Height> {
     let digits = text.replace(',', "");
     digits.parse().ok().filter(|height: &u64| height.to_string() == digits).map(Height)
 }
 
-/// A UTXO, `ID:INDEX`, stands for its transaction.
+/// Parses an id prefix. For a UTXO, `ID:INDEX`, returns the prefix of its transaction's id.
 fn id_beginning(text: &str) -> Option<IdBeginning> {
     if text.len() < NUMERIC_ID_DIGITS_MIN && height(text).is_some() {
         return None;
@@ -87,7 +89,8 @@ fn id_beginning(text: &str) -> Option<IdBeginning> {
     utxo.map_or(text, |(id, _)| id).parse().ok()
 }
 
-/// A shorter number is only a height, because many ids would begin with it by chance.
+/// The minimum number of digits for a number to be searched as an id prefix too. A shorter number
+/// is only a height, because many ids would start with it by chance.
 const NUMERIC_ID_DIGITS_MIN: usize = 4;
 
 #[cfg(test)]

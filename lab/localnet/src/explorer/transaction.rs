@@ -1,4 +1,4 @@
-//! A transaction: its flow of coins, what each node says of it, and its rivals in a double spend.
+//! A transaction: its inputs and outputs, its status at each node, and conflicting transactions.
 
 use std::collections::BTreeSet;
 
@@ -125,7 +125,7 @@ impl Explorer {
         });
         let (transaction, losers) = tokio::join!(self.describe_transaction(id, skip), losers);
         let Some(transaction) = transaction else { return TransactionView::default() };
-        // The rivals that some node believes come first.
+        // List first the conflicting transactions that are confirmed or pending at some node.
         let mut ids = Vec::from_iter(transaction.groups.0.iter().filter_map(|it| it.answer.rival));
         ids.extend(losers.iter().flat_map(|(_, list)| &list.transactions).map(|loser| loser.id));
         let mut seen = BTreeSet::from([id]);
@@ -152,8 +152,9 @@ impl Explorer {
         }
     }
 
-    /// What a reversed transaction paid to others, less what they get from those among `all` that
-    /// the node believes instead.
+    /// What each receiver of the reversed transaction `loser` has lost: the amount that `loser`
+    /// paid it, minus the amount that the replacements pay it. The replacements are the conflicting
+    /// transactions in `all` that are confirmed or pending at the first node that reversed `loser`.
     fn losses(&self, loser: &Transaction, all: &[&Transaction]) -> Vec<Loss> {
         let Some(node) = loser.was_confirmed_at.first() else { return Vec::new() };
         let winners = all.iter().filter(|it| {
@@ -176,7 +177,7 @@ impl Explorer {
         losses
     }
 
-    /// `None` if no node knows the transaction.
+    /// Describes a transaction from the answers of all full nodes. `None` if no node knows it.
     async fn describe_transaction(&self, id: TxId, skip: Skip) -> Option<Transaction> {
         let lookups = self.poll.ask_each(self.poll.full(), |peer| look_up(peer, id).boxed()).await;
         let info = fullest(&lookups)?;
@@ -219,7 +220,8 @@ impl Explorer {
         })
     }
 
-    /// What `tx show` says if each node in turn is its witness.
+    /// The transaction's status at each node, as `tx show` would report it with that node as the
+    /// witness.
     async fn verdicts(&self, info: &TransactionInfo, lookups: &[Lookup<'_>]) -> Groups<Verdict> {
         let sightings = Vec::from_iter(
             (lookups.iter())
@@ -239,7 +241,8 @@ impl Explorer {
         groups
     }
 
-    /// Asks the nodes at which the transaction's outputs exist who has spent them.
+    /// Finds the spenders of the transaction's outputs, at each node where it is confirmed or
+    /// pending.
     async fn spenders<'a>(
         &self,
         id: TxId,
@@ -254,7 +257,8 @@ impl Explorer {
         let answers = self.poll.ask_each(peers, |peer| peer.client.spenders(id).err_into().boxed());
         let mut answers = answers.await;
         for (peer, spenders) in &mut answers {
-            // Blocks that were pruned below the transaction cannot have spent its outputs.
+            // Pruned blocks below the transaction's block cannot have spent its outputs, so ignore
+            // them.
             let lookup = lookups.iter().find(|(it, _)| it.name == peer.name);
             let height = lookup.and_then(|(_, known)| known.as_ref()?.info.height);
             spenders.pruned_up_to.take_if(|pruned| height.is_none_or(|height| height > *pruned));
@@ -299,7 +303,8 @@ impl Explorer {
     }
 }
 
-/// The maximum number of rivals that an answer describes. Each costs requests to every node.
+/// The maximum number of conflicting transactions that an answer describes. Each costs requests to
+/// every node.
 const RIVALS_MAX: usize = 3;
 
 async fn look_up(peer: &ReachablePeer, id: TxId) -> Result<Option<Verified>, Reason> {
@@ -309,7 +314,7 @@ async fn look_up(peer: &ReachablePeer, id: TxId) -> Result<Option<Verified>, Rea
     }
 }
 
-/// The description with the amounts of the most inputs.
+/// Among the nodes' descriptions of a transaction, the one that gives the most input amounts.
 fn fullest<'a>(lookups: &'a [Lookup<'_>]) -> Option<&'a TransactionInfo> {
     lookups.iter().filter_map(|(_, known)| Some(&known.as_ref()?.info)).max_by_key(|info| {
         let inputs = info.payment.iter().flat_map(|payment| &payment.inputs);
@@ -345,7 +350,8 @@ impl Verdict {
         merkle: None,
     };
 
-    /// `content` is the transaction as any node describes it.
+    /// Determines a transaction's status at one node. `content` is the transaction as any node
+    /// describes it, and is used if this node has not seen it.
     async fn of(
         poll: &Poll,
         (peer, known): &Lookup<'_>,
@@ -361,7 +367,8 @@ impl Verdict {
         };
         let TransactionReport { outcome, info, conflict, search_error, .. } = report;
         if let Some(error) = search_error {
-            // Only a node that has not seen the transaction needs the rival for its verdict.
+            // The status depends on the search for a conflict only if the node has not seen the
+            // transaction.
             if known.is_none() {
                 return Err(error.into());
             }
@@ -381,7 +388,8 @@ impl Verdict {
         })
     }
 
-    /// Nodes agree even if one is some blocks ahead, or once followed another branch.
+    /// Merges `other` into this answer if the two agree, and returns whether they do. Nodes agree
+    /// even if one is some blocks ahead, or once followed another branch.
     fn absorb(&mut self, other: &Self) -> bool {
         let agrees =
             self.status == other.status && self.block == other.block && self.rival == other.rival;

@@ -18,16 +18,16 @@ use crate::query::side::Side;
 pub struct Reorganised {
     /// The new blocks, the lowest first.
     pub blocks: Vec<MinedBlock>,
-    /// The blocks that they have replaced, the lowest first.
+    /// The replaced blocks, the lowest first.
     pub replaced: Vec<MinedBlock>,
-    /// The transaction that took the place of another one.
+    /// The id of the conflicting transaction in the new branch, if a double spend was requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub double_spend: Option<TxId>,
 }
 
-/// Replaces the last `depth` blocks by a longer branch without their transactions, which wait for a
-/// block again. With `replaced`, the branch has a transaction that spends the same UTXOs and
-/// returns them to their owner.
+/// Replaces the last `depth` blocks with a longer branch that omits their transactions, which
+/// become pending again. If `replaced` names a transaction, the new branch contains a conflicting
+/// one that returns the same UTXOs to their owner.
 pub async fn reorganise(
     side: &Side,
     wallets: &Wallets,
@@ -123,8 +123,8 @@ async fn replaceable(
     Ok(info)
 }
 
-/// Makes a block at the first node that can: with proof of stake, one whose wallet has a stake and
-/// has signed no other block of this height.
+/// Makes a block at the first node that is able to. Under proof of stake, the node's wallet must
+/// have a stake and must not have signed another block at this height.
 async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock, LocalnetError> {
     let no_block = || LocalnetError::Check { what: "no block was made".to_owned() };
     let mut refusal = None;
@@ -138,7 +138,7 @@ async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock,
             Err(ClientError::Api(error)) if error.is(ErrorCode::AlreadySigned) => {
                 refusal = Some(peer.error(error.into()));
             }
-            // The reason of a node with a stake says more.
+            // Keep any earlier refusal: one from a node with a stake is more informative.
             Err(ClientError::Api(error)) if error.is(ErrorCode::NoStake) => {
                 refusal.get_or_insert_with(|| peer.error(error.into()));
             }
@@ -148,7 +148,7 @@ async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock,
     Err(refusal.unwrap_or_else(no_block))
 }
 
-/// Another transaction of the same UTXOs, to their owner.
+/// Builds a conflicting transaction that returns the same UTXOs to their owner.
 fn spend_again(
     peer: &ReachablePeer,
     wallets: &Wallets,
@@ -184,6 +184,6 @@ fn spend_again(
     };
     let fee_min = peer.status.chain.fee_min;
     let tx = build(fee_min)?;
-    // If the transaction returns the UTXOs to their owner itself, the fee makes the difference.
+    // If the original is this very transaction, raise the fee to get a different id.
     Ok(if tx.id() == info.id { build(Amount(fee_min.0 + 1))? } else { tx })
 }

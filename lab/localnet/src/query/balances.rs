@@ -27,7 +27,7 @@ pub struct Balance {
     /// The part of `immature` that is locked as stake. `None` on a chain without stakes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub staked: Option<Amount>,
-    /// The part of `immature` that is stake which is being unlocked. `None` as for `staked`.
+    /// The part of `immature` that is stake being unlocked. `None` on a chain without stakes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unlocking: Option<Amount>,
     /// The sum that unconfirmed transactions pay to the address, including change.
@@ -65,7 +65,7 @@ impl Balance {
         }
     }
 
-    /// The part of `immature` that is no stake.
+    /// The part of `immature` that is not stake.
     pub fn immature_rewards(&self) -> Amount {
         let stake: u64 = self.staked.iter().chain(&self.unlocking).map(|amount| amount.0).sum();
         Amount(self.immature.0.saturating_sub(stake))

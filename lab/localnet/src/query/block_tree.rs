@@ -1,4 +1,4 @@
-//! The block tree of a network: the union of its peers' block trees.
+//! The block tree of a network: the union of its nodes' block trees.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,8 +14,8 @@ use crate::query::reach::ReachablePeer;
 /// A block, and the nodes that have it on their active chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TreeBlock {
-    /// The block, as reported by the first node that knows it. It has the status of the node that
-    /// has checked the most.
+    /// The block, as reported by the first node that knows it. Its `status` comes from the node
+    /// that has validated it furthest.
     #[serde(flatten)]
     pub node: TreeNode,
     /// The nodes whose active chain contains the block.
@@ -28,13 +28,13 @@ pub struct TreeBlock {
 #[derive(Clone, Debug, Default)]
 pub struct BlockTree {
     blocks: BTreeMap<BlockId, TreeBlock>,
-    /// Blocks below those that were asked for, down to where the branches join.
+    /// Blocks below the requested depth, down to where the branches join.
     lower_blocks: BTreeMap<BlockId, TreeBlock>,
 }
 
 impl BlockTree {
-    /// Requests the last `depth` heights of each node's tree, and unites them. If the branches join
-    /// further below, requests the blocks down to there, too.
+    /// Requests the last `depth` heights of each node's tree, and merges the trees. If the branches
+    /// join further down, also requests the blocks down to that point.
     pub async fn of(peers: &[ReachablePeer], depth: u32) -> Result<Self, LocalnetError> {
         let mut tree = Self::request(peers, depth).await?;
         let mut depth = depth;
@@ -85,12 +85,12 @@ impl BlockTree {
         self.blocks.get(id).or_else(|| self.lower_blocks.get(id))
     }
 
-    /// Whether the block lies below those that were asked for.
+    /// Whether the block lies below the requested depth.
     pub fn is_lower(&self, id: &BlockId) -> bool {
         self.lower_blocks.contains_key(id)
     }
 
-    /// The blocks that were asked for, highest first.
+    /// The blocks within the requested depth, highest first.
     pub fn blocks(&self) -> Vec<&TreeBlock> {
         highest_first(self.blocks.values())
     }
@@ -119,7 +119,7 @@ fn highest_first<'a>(blocks: impl Iterator<Item = &'a TreeBlock>) -> Vec<&'a Tre
 /// The greatest depth that the API accepts.
 const DEPTH_MAX: u32 = 1_000;
 
-/// How far a node has got with checking a block.
+/// Ranks a block's status by how far the node has validated the block.
 const fn progress(status: NodeStatus) -> u8 {
     match status {
         NodeStatus::Header => 0,

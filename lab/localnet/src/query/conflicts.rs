@@ -1,4 +1,4 @@
-//! Finds conflicting commits that no two certificates prove.
+//! Finds conflicting commits for which no node holds both certificates.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,8 +11,8 @@ use synod_node::api::client::Client;
 use synod_node::api::types::{BlockRef, Status};
 use tokio::time::timeout;
 
-/// Like [`find`], and also compares final blocks of different heights. For that it asks the node
-/// with the highest one for its chain, on which all others must be.
+/// Like [`find`], but also compares final blocks of different heights. Every final block must be on
+/// the chain of the node with the highest final block, so that node is asked for its headers.
 pub(crate) async fn find_among(nodes: &[(&Client, &Status)]) -> Option<String> {
     if let Some(conflict) = find(nodes.iter().map(|(_, status)| *status)) {
         return Some(conflict);
@@ -37,13 +37,15 @@ pub(crate) async fn find_among(nodes: &[(&Client, &Status)]) -> Option<String> {
     join_all(checks).await.into_iter().flatten().next()
 }
 
-/// The node has just sent its status. Commands must not hang if it stops answering then.
+/// How long to wait for a node's headers. The node has just sent its status, but a command must not
+/// hang if the node then stops answering.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// A sentence that names conflicting commits of honest nodes, if their statuses show any.
+/// Describes conflicting commits of honest nodes in one sentence, if their statuses show any.
 ///
-/// Each node's word about its own commits is compared first. That also finds what no validator can
-/// know: a conflict across a partition, or with a single other validator, which might be Byzantine.
+/// The commits that each node reports as its own are compared first. This also finds conflicts that
+/// no validator can detect: one across a partition, or one with a single other validator, which
+/// might be Byzantine.
 pub(crate) fn find<'a>(statuses: impl Iterator<Item = &'a Status>) -> Option<String> {
     let honest = Vec::from_iter(statuses.filter(|status| status.adversary.is_none()));
     let reported = |status: &&Status| {
@@ -56,7 +58,7 @@ pub(crate) fn find<'a>(statuses: impl Iterator<Item = &'a Status>) -> Option<Str
     compare(&honest).or_else(|| honest.iter().find_map(reported))
 }
 
-/// Names the lowest height at which nodes have committed different blocks.
+/// Describes the conflict at the lowest height at which nodes have committed different blocks.
 fn compare(statuses: &[&Status]) -> Option<String> {
     let mut heights: BTreeMap<Height, BTreeMap<BlockId, Vec<&str>>> = BTreeMap::new();
     for status in statuses {
@@ -77,7 +79,8 @@ fn describe(height: Height, blocks: &BTreeMap<BlockId, Vec<&str>>) -> String {
     format!("nodes have committed conflicting blocks at height {height}: {parts}")
 }
 
-/// Under a probabilistic protocol, a commit without a certificate can still lose.
+/// Whether the node's protocol is probabilistic, so that a commit without a certificate can still
+/// be overruled.
 fn may_be_overruled(status: &Status) -> bool {
     engine::find(&status.chain.engine).is_some_and(|about| about.profile().is_probabilistic)
 }

@@ -26,9 +26,10 @@ pub struct Connectivity {
     pub agree: bool,
 }
 
-/// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have
-/// at least three connections (or as many as there are other nodes, or all of a scenario). In a
-/// partition, this holds for each side. After a safety violation, the tips may differ.
+/// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have at
+/// least three connections. A node with fewer than three possible neighbours, or with neighbours
+/// fixed by a scenario, must be connected to all of them. In a partition, this applies to each
+/// side. After a safety violation, the tips may differ.
 pub async fn wait_connected(
     network: &Network,
     indices: &[NodeId],
@@ -44,7 +45,7 @@ pub async fn wait_connected(
     };
     let connections_min =
         |index| partition::linked(network.nodes(), &cuts, index).take(needed(index)).count();
-    // Only the next block breaks a tie, and in a devnet nobody makes one unasked.
+    // Only the next block breaks a tie, and a devnet makes blocks only on demand.
     let description = network.description();
     let allows_ties = description.is_play() && description.validators.is_empty();
     let is_final = description.chain.consensus.about().is_final();
@@ -54,8 +55,9 @@ pub async fn wait_connected(
         let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
         let heights: Option<Vec<Height>> = heights.collect();
         first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
-        // A light client hears of blocks some seconds late, so a fast chain is always ahead.
-        // Under load, final blocks come faster than all nodes can answer.
+        // Some tips need only reach the height seen at the start. A light client learns of blocks
+        // some seconds late, so a fast chain is always ahead of it. And under load, blocks become
+        // final faster than all nodes can answer.
         let has_caught_up = |tip: &Tip| first_height.is_some_and(|first| tip.height >= first);
         let is_same = |(one, other): (&Tip, &Tip)| {
             one.id == other.id
@@ -105,9 +107,9 @@ pub async fn wait_connected(
     }
 }
 
-/// Waits until restarted nodes are connected to the running nodes that no partition separates
-/// from them. Returns those that are not in time. Nodes with other faults are left out, because
-/// a delay or a loss may keep them from connecting for any time.
+/// Waits until restarted nodes are connected to the running nodes on their side of any partition.
+/// Returns the nodes that did not reconnect in time. Nodes with faults other than cut links are
+/// ignored, because delay or loss may keep them from connecting indefinitely.
 pub async fn wait_reconnected(
     network: &Network,
     indices: &[NodeId],
@@ -150,12 +152,12 @@ pub(crate) async fn wait_linked(
     Ok(())
 }
 
-/// Whether two nodes may have a link. Only a scenario says otherwise.
+/// Whether two nodes may have a link. This is always true unless a scenario fixes the topology.
 fn are_neighbours(network: &Network, one: NodeId, other: NodeId) -> bool {
     network.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
 }
 
-/// The faults of the nodes at `indices`. Links that a scenario lacks count as cut.
+/// The faults of the nodes at `indices`. Links missing from a scenario's topology count as cut.
 async fn cuts(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Faults> {
     let cuts = indices.iter().map(async |&index| {
         let mut faults = network.client(index).faults().await.unwrap_or_default();
@@ -202,10 +204,11 @@ struct Tip {
     is_light: bool,
 }
 
-/// The minimum number of connections of each peer. A random graph in which each node has three
+/// The minimum number of connections of each node. A random graph in which each node has three
 /// neighbours is almost always connected.
 pub(crate) const CONNECTIONS_MIN: usize = 3;
-/// A node may never find the others, for example if it has lost their addresses with its store.
+/// The longest wait for a restarted node to reconnect. The node may never find the others, for
+/// example if it has lost their addresses with its store.
 const RECONNECT_TIME_MAX: Duration = Duration::from_secs(20);
 /// The interval between requests to the nodes.
 const POLL: Duration = Duration::from_millis(200);

@@ -1,7 +1,7 @@
 //! Waits until validators that have just started have elected a leader.
 //!
-//! An election is under way at a validator that reports a round without a leader. Engines whose
-//! leaders take turns always name one, so nobody waits for them.
+//! An election is under way if a validator reports a round without a leader. Engines with rotating
+//! leaders always report a leader, so they need no wait.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,7 +18,8 @@ use crate::poll::Poll;
 use crate::query::partition;
 
 /// Waits until a quorum of validators knows its leader. Returns at once if no election is under
-/// way, or if too few honest validators without faults reach each other to be sure of one.
+/// way, or if an election might never end because too few honest, fault-free validators can reach
+/// each other.
 pub async fn wait_for_leader(network: &Network, limit: Duration) -> Result<(), LocalnetError> {
     let validators = network.validators().nodes();
     if validators.is_empty() {
@@ -51,7 +52,7 @@ async fn is_electing(network: &Network, chain: &Chain, validators: &[NodeId]) ->
     let lacks_leader = |engine: &EngineInfo| {
         engine.round.is_some() && engine.leader.is_none() && engine.role != Role::Follower.name()
     };
-    // The others still name a leader that was restarted, until their timeouts end.
+    // After a leader restarts, the other validators still report it as leader until they time out.
     let has_leader = |index: &NodeId| {
         let engine = &engines[index];
         let leader = engine.leader.as_ref().and_then(|name| engines.get(&network.find(name).ok()?));

@@ -13,8 +13,8 @@ use crate::query::status::SafetyViolation;
 pub enum Fork {
     /// Nodes have seen both certificates, and have halted.
     Proven(SafetyViolation),
-    /// The nodes' commits conflict, as this sentence says, but none has both certificates. They
-    /// keep running.
+    /// The nodes' commits conflict, but no node has both certificates, so the nodes keep running.
+    /// The string describes the conflict.
     Unproven(String),
 }
 
@@ -28,8 +28,8 @@ impl Fork {
         conflicts::find_among(&nodes).await.map(Self::Unproven)
     }
 
-    /// The fork that these statuses show by themselves. Final blocks of different heights cannot
-    /// be compared so.
+    /// Finds a fork from the statuses alone, without further requests. This cannot compare final
+    /// blocks of different heights.
     pub(crate) fn find(statuses: &[&Status]) -> Option<Self> {
         let proven = SafetyViolation::find(statuses.iter().copied()).map(Self::Proven);
         proven.or_else(|| conflicts::find(statuses.iter().copied()).map(Self::Unproven))
@@ -44,7 +44,7 @@ impl Fork {
         }
     }
 
-    /// How the chain goes on.
+    /// Advice on how to resume the chain.
     pub const fn remedy(&self) -> &'static str {
         match self {
             Self::Proven(_) => {
@@ -57,7 +57,7 @@ impl Fork {
         }
     }
 
-    /// The fork as an error, which says how to go on.
+    /// The fork as an error that includes the remedy.
     pub(crate) fn error(&self) -> LocalnetError {
         match self {
             Self::Proven(violation) => violation.error(),

@@ -12,7 +12,7 @@ use crate::error::LocalnetError;
 use crate::query::reach::ReachablePeer;
 
 impl ReachablePeer {
-    /// The only block of any branch whose id begins so.
+    /// The id of the only block, on any branch, whose id starts with `beginning`.
     pub async fn block_id(&self, beginning: &IdBeginning) -> Result<BlockId, LocalnetError> {
         match beginning.whole() {
             Some(id) => Ok(BlockId(id)),
@@ -20,7 +20,7 @@ impl ReachablePeer {
         }
     }
 
-    /// The only transaction whose id begins so.
+    /// The id of the only transaction whose id starts with `beginning`.
     pub async fn transaction_id(&self, beginning: &IdBeginning) -> Result<TxId, LocalnetError> {
         match beginning.whole() {
             Some(id) => Ok(TxId(id)),
@@ -36,7 +36,8 @@ impl ReachablePeer {
         self.client.ids(beginning).await.map_err(|error| self.error(error))
     }
 
-    /// Returns the only id of a list, or the error that the node gives for an unknown whole id.
+    /// Returns the only id in `ids`. Several ids are an error. An empty list gives the error that
+    /// the node returns for an unknown full id.
     fn only<T: Copy + Display>(
         &self,
         kind: &str,
@@ -56,8 +57,8 @@ impl ReachablePeer {
     }
 }
 
-/// The hash of the only item that one of `peers` shares and whose hash begins so, or `None` if
-/// there is no such item.
+/// Completes `beginning` to the hash of an item that one of `peers` shares. `None` if no item
+/// matches.
 pub async fn shared_item(
     peers: &[ReachablePeer],
     beginning: &IdBeginning,
@@ -74,9 +75,10 @@ pub async fn shared_item(
     }
 }
 
-/// The question for the only item, block or transaction that one of `peers` knows and whose id
-/// begins so. Overlays know blocks and transactions by their ids as names. Without a match, a whole
-/// id is the hash of an item, and the beginning of one is nothing.
+/// Builds the overlay query for the only item, block or transaction that one of `peers` knows and
+/// whose id starts with `beginning`. Overlays look up blocks and transactions by name, with the id
+/// as the name. If nothing matches, a full id is taken as an item's hash, and a prefix gives
+/// `None`.
 pub async fn question_about(
     peers: &[ReachablePeer],
     beginning: &IdBeginning,
@@ -96,7 +98,7 @@ pub async fn question_about(
     }
 }
 
-/// The ids that begin so at any of the nodes, each once.
+/// The ids that start with `beginning` at any of the nodes, without duplicates.
 async fn known_ids(
     peers: &[ReachablePeer],
     beginning: &IdBeginning,

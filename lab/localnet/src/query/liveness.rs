@@ -1,8 +1,8 @@
-//! Whether a network can make blocks: the one check behind every command that changes it.
+//! Checks whether a network can make blocks. Every command that changes a network uses this check.
 //!
-//! It takes a running maker with its key and its hash rate or stake, or a quorum of validators that
-//! reach each other. A switch and a removal ask before they commit, and may refuse. The other
-//! commands ask afterwards, and warn.
+//! Liveness needs either a running block producer with its key and a hash rate or stake, or a
+//! quorum of validators that can reach each other. A switch and a node removal run the check before
+//! they commit, and may refuse. The other commands run it afterwards, and warn.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,35 +25,38 @@ use crate::query::quorum::{self, NextBlock};
 use crate::query::stores::{self, NodeState};
 use crate::query::{reach, witness};
 
-/// What a network has, or will have after a change.
+/// The state that determines a network's liveness, now or after a planned change.
 pub(crate) struct Outlook<'a> {
     pub(crate) chain: &'a Chain,
     pub(crate) description: &'a Description,
     /// The nodes that make blocks while they run.
     pub(crate) makers: &'a [NodeId],
-    /// The full nodes that run, grouped by who can reach whom.
+    /// The running full nodes, grouped by side of a partition.
     pub(crate) sides: &'a [Vec<NodeId>],
     pub(crate) next_block: NextBlock,
 }
 
-/// Why a network makes no block, or makes none final. Lists name the nodes as commands take them.
+/// Why a network makes no blocks, or finalises none. Each string lists nodes in the form that
+/// commands accept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Stall {
     /// No node has a hash rate.
     NoHashRate,
-    /// No node has the key of a stake that counts.
+    /// No node has the key of an active stake.
     NoStake,
     /// These miners or stakers are stopped or paused, and there are no others.
     MakersDown(Makers, String),
-    /// It takes some of these stopped or paused validators to make a quorum.
+    /// There is no quorum without some of these stopped or paused validators.
     ValidatorsDown(String),
-    /// A quorum runs, but the engine needs more live leaders in a row than it has without these.
+    /// A quorum runs, but without these stopped or paused validators the engine has too few
+    /// consecutive live leaders.
     LeadersDown(String),
     /// Too many validators have lost their stores or their nodes.
     ValidatorsLost,
-    /// A quorum runs, but not on one side of the partition.
+    /// Enough validators run, but no side of the partition has a quorum.
     Partition,
-    /// The time of the last block is ahead of all clocks, by this much more than the engine allows.
+    /// The last block's time is too far ahead of all nodes' clocks. No node can make a block for
+    /// this long.
     TipAhead(Duration),
 }
 
@@ -152,8 +155,8 @@ impl fmt::Display for Stall {
     }
 }
 
-/// The full nodes that mine. It goes by their own files, which may have been edited. With blocks on
-/// demand, each of them can make a block.
+/// The full nodes that mine, according to their configuration files, which may have been edited. In
+/// a devnet, every full node can make a block on demand.
 pub(crate) fn miners(description: &Description, configs: &BTreeMap<NodeId, Config>) -> Vec<NodeId> {
     let mut miners = description.nodes.full();
     if !description.is_play() {
@@ -165,7 +168,7 @@ pub(crate) fn miners(description: &Description, configs: &BTreeMap<NodeId, Confi
     miners
 }
 
-/// The full nodes among `running`, grouped by who can reach whom.
+/// The full nodes among `running`, grouped by side of a partition.
 pub(crate) fn sides(
     description: &Description,
     states: &BTreeMap<NodeId, NodeState>,
@@ -176,13 +179,13 @@ pub(crate) fn sides(
     partition::sides(&description.nodes, &faults.collect_map())
 }
 
-/// Why the network cannot go on, if that is so. A stopped network is judged as `synod up` would
-/// start it, but only a running node can tell the stakes and who has lost a store.
+/// Why the network cannot make blocks, or `None` if it can. A stopped network is judged as
+/// `synod up` would start it, except that only running nodes can report stakes and lost stores.
 pub async fn stall(network: &Network) -> Result<Option<Stall>, LocalnetError> {
     stall_without(network, &[]).await
 }
 
-/// Like [`stall`], once the `leaving` nodes are gone.
+/// Like [`stall`], but as if the `leaving` nodes had been removed.
 pub(crate) async fn stall_without(
     network: &Network,
     leaving: &[NodeId],
@@ -216,7 +219,7 @@ pub(crate) fn mining_nodes(network: &Network) -> Vec<NodeId> {
     miners(network.description(), &network.indices().into_iter().filter_map(config).collect_map())
 }
 
-/// The nodes that make blocks while they run, as far as those with a status can tell.
+/// The nodes that make blocks while they run, as far as `statuses` show.
 async fn makers(
     network: &Network,
     chain: &Chain,
@@ -236,8 +239,8 @@ async fn makers(
     Ok(makers)
 }
 
-/// The nodes that mint with a stake that counts. A new stake counts only after further blocks,
-/// which somebody has to make.
+/// The nodes that mint with an active stake. A new stake becomes active only after further blocks,
+/// so it cannot end a stall.
 async fn minters(
     network: &Network,
     statuses: &BTreeMap<NodeId, Status>,
@@ -260,14 +263,15 @@ async fn minters(
     Ok(minters)
 }
 
-/// The statuses of those of the nodes that answer.
+/// The statuses of the nodes at `indices` that answer.
 async fn statuses(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Status> {
     let ask =
         async |index: &NodeId| Some((*index, reach::reach(network, *index).await.ok()?.status));
     join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
 }
 
-/// The time until the first of the nodes can make a block, if all wait long for their clocks.
+/// The time until the first node can make a block, if all nodes must wait for their clocks for
+/// longer than `CLOCK_WAIT_MIN`.
 fn wait_for_clocks(statuses: &BTreeMap<NodeId, Status>) -> Option<Duration> {
     let until = |status: &Status| {
         status.waiting.as_ref().filter(|info| info.reason == WaitingFor::Clock)?.until_unix_ms
@@ -277,11 +281,13 @@ fn wait_for_clocks(statuses: &BTreeMap<NodeId, Status>) -> Option<Duration> {
     (wait > CLOCK_WAIT_MIN).then_some(wait)
 }
 
-/// A shorter wait is over before the user could do anything about it.
+/// The threshold above which a wait for clocks is a stall. A shorter wait is over before the user
+/// could do anything about it.
 const CLOCK_WAIT_MIN: Duration = Duration::from_secs(10);
 
-/// The commands after which all validators are among the `usable` nodes, or are new. They make
-/// one switch, because a step on the way could lack a quorum or have too few validators.
+/// Suggests commands that leave only `usable` or new nodes as validators. The commands change the
+/// validators in one switch, because an intermediate step could lack a quorum or have too few
+/// validators.
 pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[NodeId]) -> String {
     let nodes = network.nodes();
     let min = network.description().chain.consensus.validators_min();
@@ -305,7 +311,7 @@ pub(crate) fn commands_to_go_on_with(network: &Network, usable: &[NodeId]) -> St
     }
 }
 
-/// The command that adds so many nodes; `None` for none.
+/// The command that adds `missing` nodes, or `None` if `missing` is 0.
 pub(crate) fn add_command(missing: usize) -> Option<String> {
     match missing {
         0 => None,

@@ -10,7 +10,8 @@ use crate::network::Network;
 use crate::process::machines::{self, ClockOffset, Roster, in_parallel};
 use crate::query::processes;
 
-/// How far the clock of a node's machine was ahead when it was started, in milliseconds.
+/// How far ahead the clock of a node's machine was when the network started on that machine, in
+/// milliseconds.
 pub fn clock_ahead_ms(network: &Network, index: NodeId) -> f64 {
     let ahead_ms = |machine| {
         let roster = Roster::load(network.dir()).ok()??;
@@ -25,11 +26,11 @@ pub fn clock_ahead_ms(network: &Network, index: NodeId) -> f64 {
 pub struct MachineStatus {
     /// Its name.
     pub name: String,
-    /// `running`, `failed`, or `stopped` once its peers are collected.
+    /// `running`, `failed`, or `stopped` once its nodes' files have been collected.
     pub state: &'static str,
-    /// The address at which its peers listen.
+    /// The address at which its nodes listen.
     pub address: IpAddr,
-    /// The names of its peers.
+    /// The names of its nodes.
     pub peers: Vec<String>,
     /// Its clock, if it runs.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -39,7 +40,8 @@ pub struct MachineStatus {
     pub error: Option<String>,
 }
 
-/// Fails if the network runs, and a machine's nodes could not be stopped with the others.
+/// Fails if the network is running and a machine does not answer, because that machine's nodes
+/// could not be stopped with the others.
 pub(crate) fn check_machines_answer(network: &Network) -> Result<(), LocalnetError> {
     match network.silent_machines().first() {
         Some(machine) if processes::is_up(network) => Err(LocalnetError::machine(

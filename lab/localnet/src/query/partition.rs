@@ -7,7 +7,7 @@ use synod_node::api::types::Faults;
 
 use crate::description::{NodeId, Nodes};
 
-/// The faults that separate two nodes. It is enough if one of them has such a fault.
+/// The kinds of fault that separate two nodes. A fault at either end of the link is enough.
 #[derive(Clone, Copy)]
 pub(crate) enum Separator {
     /// The link is cut, so the nodes cannot connect.
@@ -48,8 +48,8 @@ pub(crate) fn linked<'a>(
     others.filter(move |&other| other != index && are_linked(nodes, faults, index, other))
 }
 
-/// Groups the nodes in `faults` by who can connect to whom, directly or over others of them. The
-/// sides and their nodes are in the network's order.
+/// Groups the nodes in `faults` that can connect to each other, directly or through other nodes in
+/// `faults`. The sides and their nodes are in the network's order.
 pub(crate) fn sides(nodes: &Nodes, faults: &BTreeMap<NodeId, Faults>) -> Vec<Vec<NodeId>> {
     groups(faults.keys().copied(), |one, other| are_linked(nodes, faults, one, other))
 }

@@ -1,4 +1,4 @@
-//! Reads the logs of nodes, and what they use of their machines, wherever they run.
+//! Reads the logs and resource usage of nodes, on this machine or a remote one.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ use crate::process::machines::{self, Request, Session};
 use crate::process::system::{self, ResourceUsage};
 use crate::process::{LOG_TAIL_LINES, PeerState};
 
-/// The last lines of a node's log, with one that is not complete yet.
+/// The last lines of a node's log, including an unfinished last line.
 pub fn log_lines(
     network: &Network,
     peer: NodeId,
@@ -50,8 +50,8 @@ pub fn follow_log(
     Ok(FollowedLog { unread, source: Source::File(path, follower) })
 }
 
-/// The lines of a node's log that an error shows. If this process or a supervisor has started
-/// the node, earlier lines are left out.
+/// The last lines of a node's log, for an error message. If this process or a supervisor started
+/// the node, lines from before that start are left out.
 pub fn log_tail(network: &Network, index: NodeId) -> Vec<String> {
     if let Some(machine) = machines::holder_of(network, index) {
         return network.machines().ask(machine, &Request::LogTail(index)).unwrap_or_default();
@@ -76,7 +76,7 @@ pub(crate) fn stopped_error(network: &Network, index: NodeId) -> LocalnetError {
     }
 }
 
-/// What a node has said about its damaged store.
+/// The report that a node wrote when it found its store damaged.
 pub(crate) fn damage_report(network: &Network, index: NodeId) -> Option<String> {
     match machines::holder_of(network, index) {
         Some(machine) => network.machines().ask(machine, &Request::Damage(index)).ok()?,
@@ -97,7 +97,7 @@ pub fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
     usage_of(network, &network.indices()).into_values().collect()
 }
 
-/// The resource usage of those of these nodes that run, by their indices.
+/// The resource usage of each running node among `indices`.
 pub(crate) fn usage_of(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, ResourceUsage> {
     let usage = |index| Some((index, ResourceUsage::of(network.state(index).pid()?)?));
     let others = network.ask_each::<BTreeMap<_, _>>(&network.within_reach(indices), Request::Usage);
@@ -132,16 +132,15 @@ impl FollowedLog {
     }
 }
 
-/// Whether a node runs, or a process that watches or starts nodes.
+/// Whether any node, a supervisor or a scenario's process is running.
 pub(crate) fn is_up(network: &Network) -> bool {
     network.running_count() > 0
         || lock::supervisor(network.dir()).is_some()
         || system::scenario_player(network).is_some()
 }
 
-/// Whether the network is not over, even if no node runs. A scenario's actions may start nodes
-/// again. In a devnet, `fault restart` and `snapshot revert` bring back those
-/// that were killed.
+/// Whether nodes may be restarted, even if none runs now. A scenario's actions may start nodes
+/// again, and in a devnet `fault restart` and `snapshot revert` restart killed nodes.
 pub fn awaits_restart(network: &Network) -> bool {
     let was_killed = |index| {
         network.state(index) == PeerState::Stopped

@@ -1,4 +1,4 @@
-//! Which validators can decide without the others.
+//! Checks whether a subset of the validators is a quorum.
 
 use synod_consensus::Chain;
 use synod_consensus::engine::ValidatorId;
@@ -11,8 +11,9 @@ pub(crate) enum NextBlock {
     Within(Height),
 }
 
-/// Whether these validators can decide the next block. In a new era, all validators first have to
-/// decide the changes of members that are due.
+/// Whether `voters` can decide the next block. If a planned membership change is due, they must be
+/// a quorum of the new members. For an era's first block they must also be a quorum of the full
+/// validator set, which has to decide that change first.
 pub(crate) fn can_decide(chain: &Chain, voters: &[ValidatorId], next: NextBlock) -> bool {
     let (NextBlock::FirstOfEra(height) | NextBlock::Within(height)) = next;
     let due = chain.planned_quorums().into_iter().rfind(|planned| planned.height <= height);

@@ -22,9 +22,9 @@ pub struct ReachablePeer {
     pub client: Client,
     /// The status that the node reported when it was reached.
     pub status: Status,
-    /// Present if it is a [witness](crate::query::witness).
+    /// Present if the node is a [witness](crate::query::witness).
     pub(crate) choice: Option<Arc<Choice>>,
-    /// Present unless it was reached by its address.
+    /// Watches the node's network for changes. `None` if the node was reached by its address.
     pub(crate) changes: Option<ChangeWatch>,
 }
 
@@ -66,7 +66,7 @@ impl ReachablePeer {
         match self.client.block(BlockRef::Id(id)).await {
             Ok(block) => Ok(block.active),
             Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
-            // A node says that only of blocks on its main chain.
+            // A node reports a block as pruned only if the block is on its main chain.
             Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned) => Ok(true),
             Err(error) => Err(self.error(error)),
         }

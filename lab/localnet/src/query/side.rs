@@ -1,4 +1,4 @@
-//! Reaches the nodes on each side of a partition, and waits until they are in step.
+//! Reaches the nodes on each side of a partition, and waits until they are in sync.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,18 +22,18 @@ use crate::query::reach::{self, ReachablePeer, UnreachablePeer};
 /// Nodes that answer, and that no partition separates.
 #[derive(Debug)]
 pub struct Side {
-    /// At least one, in the network's order.
+    /// The side's nodes, in the network's order. Never empty.
     peers: Vec<ReachablePeer>,
-    /// The names of those that delay, lose or limit what they send.
+    /// The names of the side's nodes whose outgoing links have delay, loss or a bandwidth limit.
     slow: Vec<String>,
-    /// The validators among them.
+    /// The side's validators.
     validators: Vec<ValidatorId>,
-    /// The network's other nodes, each with the reason.
+    /// The network's other nodes, each with the reason why it is not on this side.
     left_out: Vec<UnreachablePeer>,
 }
 
-/// The side on which commands act, in step: the one with a quorum of validators, or else that
-/// of the first node that answers.
+/// Returns the side on which commands act, once its nodes are in sync. This is the side with a
+/// quorum of validators, or else the side of the first node that answers.
 pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
     snapshots::check_play(network)?;
     let mut sides = reach_sides(network).await?;
@@ -43,7 +43,8 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
     Ok(side)
 }
 
-/// All sides, that of the first node first. It is an error if no node answers.
+/// Returns all sides, starting with the side of the first node that answers. It is an error if no
+/// node answers.
 pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, LocalnetError> {
     let answers = network.indices().into_iter().zip(reach::reach_all(network).await?).collect_map();
     let reached: Vec<(NodeId, &ReachablePeer)> = answers
@@ -83,22 +84,22 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
 }
 
 impl Side {
-    /// Its first node.
+    /// The side's first node.
     pub fn first(&self) -> &ReachablePeer {
         &self.peers[0]
     }
 
-    /// The network's other nodes, each with the reason.
+    /// The network's other nodes, each with the reason why it is not on this side.
     pub fn left_out(&self) -> &[UnreachablePeer] {
         &self.left_out
     }
 
-    /// The fork that its nodes showed when they were reached, if there is one.
+    /// The fork that the side's nodes showed when they were reached, if there is one.
     pub async fn fork(&self) -> Option<Fork> {
         Fork::among(&Vec::from_iter(&self.peers)).await
     }
 
-    /// Whether the node called `name` is on it.
+    /// Whether the node called `name` is on this side.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.peers.iter().any(|peer| peer.name == name)
     }
@@ -136,7 +137,7 @@ impl Side {
         Err(LocalnetError::Check { what })
     }
 
-    /// Waits until all nodes have a chain as heavy as the heaviest that one of them has now. Their
+    /// Waits until every node's chain is at least as heavy as the side's heaviest chain is now. The
     /// tips can still differ, because only the next block breaks a tie.
     pub(crate) async fn wait_in_step(&self) -> Result<(), LocalnetError> {
         // The weights are hexadecimal numbers without leading zeros.
@@ -160,7 +161,8 @@ impl Side {
         try_join_all(waits).await.map(drop)
     }
 
-    /// Waits until `peer` has `what`. The error names the faults that may be the reason.
+    /// Waits until `has` returns true. The timeout error says that `peer` lacks `what`, and names
+    /// the nodes whose slow links may be the reason.
     pub(crate) async fn wait(
         &self,
         peer: &ReachablePeer,

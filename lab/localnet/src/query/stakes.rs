@@ -26,8 +26,8 @@ impl NodeStake {
     }
 }
 
-/// Like [`status`](crate::query::status::status), with the stakes of all nodes, also of those that
-/// are down.
+/// Like [`status`](crate::query::status::status), but adds the stake of every node, including nodes
+/// that are down.
 pub async fn status_with_stakes(network: &Network) -> NetworkStatus {
     let mut status = status::status(network).await;
     let stakes = match status.consensus.makers() {
@@ -52,7 +52,7 @@ fn voting_weights(network: &Network) -> Option<Vec<Option<NodeStake>>> {
     Some(network.indices().into_iter().map(weight).collect())
 }
 
-/// The coins for which each node mints, as a node with the longest chain reports them.
+/// The locked coins of each node's minting address, as reported by a node with the longest chain.
 async fn locked_coins(network: &Network, peers: &[PeerStatus]) -> Option<Vec<Option<NodeStake>>> {
     let mut addresses = Vec::new();
     let mut highest = None;
@@ -73,5 +73,5 @@ async fn locked_coins(network: &Network, peers: &[PeerStatus]) -> Option<Vec<Opt
     Some(stakes)
 }
 
-/// The number of requests that the node gets at once.
+/// The maximum number of concurrent requests to the node that reports the stakes.
 const REQUESTS_MAX: usize = 16;

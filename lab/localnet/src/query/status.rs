@@ -30,10 +30,10 @@ pub struct NetworkStatus {
     pub era: Option<u32>,
     /// Whether all nodes that answer have the same tip and no `conflict`; false if none answers.
     pub agree: bool,
-    /// Conflicting commits of honest nodes, in a sentence that names them.
+    /// A sentence that describes conflicting commits of honest nodes, if there are any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conflict: Option<String>,
-    /// The common tip, if they have one.
+    /// The common tip of the nodes that answer, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tip: Option<BlockId>,
     /// The greatest height of any node.
@@ -42,40 +42,40 @@ pub struct NetworkStatus {
     /// Whether a fault cuts links, as a partition does.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub cut: bool,
-    /// Whether a node has another fault, such as a delay.
+    /// Whether a node has a fault other than cut links, such as a delay.
     #[serde(skip)]
     pub has_other_faults: bool,
     /// All nodes, running or not.
     pub peers: Vec<PeerStatus>,
-    /// The nodes that have joined on their own, such as those of `synod node`.
+    /// The external nodes that have joined on their own, such as those started with `synod node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub joined: Vec<JoinedNode>,
-    /// Its machines, if it spans any.
+    /// The network's machines, if it spans machines.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub machines: Vec<MachineStatus>,
-    /// If validators are stopped, the commands with which the network goes on without them.
+    /// If validators are stopped, the commands that let the network continue without them.
     #[serde(skip)]
     pub without_stopped: Option<String>,
 }
 
-/// A node that is connected to the network without being one of its peers.
+/// An external node: one that is connected to the network but not managed by it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct JoinedNode {
     /// Its libp2p id.
     pub peer_id: String,
-    /// The address at which a node sees it.
+    /// Its address, as one of the network's nodes sees it.
     pub address: String,
-    /// What it calls its program.
+    /// The agent string with which it identifies its software.
     pub agent: String,
-    /// The greatest height that it has told a node.
+    /// The greatest height that it has announced to a node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<Height>,
-    /// The number of the asked nodes that are connected to it.
+    /// How many of the queried nodes are connected to it.
     pub peers: usize,
 }
 
-/// The number of peers that are asked for their connections and faults. Nodes join through the
-/// first ones, and a partition cuts links of every peer.
+/// The maximum number of nodes that are asked for their connections and faults. The first nodes are
+/// enough, because external nodes join through them, and a partition cuts links of every node.
 const ASKED_MAX: usize = 32;
 
 /// The state of a node.
@@ -154,7 +154,7 @@ fn without_stopped(network: &Network, peers: &[PeerStatus]) -> Option<String> {
     Some(liveness::commands_to_go_on_with(network, &Vec::from_iter(usable.map(|(index, _)| index))))
 }
 
-/// The faults of the first of these nodes.
+/// The faults of the first `ASKED_MAX` nodes in `asked`.
 async fn first_faults(network: &Network, asked: &[NodeId]) -> Vec<Faults> {
     let faults =
         asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).faults().await);
@@ -174,7 +174,8 @@ fn does_more_than_cut(network: &Network, faults: Faults) -> bool {
     others != Faults::default()
 }
 
-/// The nodes that have joined on their own, as the first of these peers see them.
+/// The external nodes that have joined on their own, as seen by the first `ASKED_MAX` nodes in
+/// `asked`.
 pub async fn joined(network: &Network, asked: &[NodeId]) -> Vec<JoinedNode> {
     let lists =
         asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).peers().await);
@@ -238,7 +239,7 @@ impl NetworkStatus {
         SafetyViolation::find(reported(&self.peers))
     }
 
-    /// That violation, or else the conflicting commits of the nodes.
+    /// The safety violation that nodes report, or else their conflicting commits.
     pub fn fork(&self) -> Option<Fork> {
         self.violation().map(Fork::Proven).or_else(|| self.conflict.clone().map(Fork::Unproven))
     }

@@ -1,4 +1,5 @@
-//! Does a task in the data folders of nodes, wherever these are.
+//! Runs tasks on the data folders of nodes, on this machine or a remote one. Most tasks only read,
+//! but some create a stopped node's store or add blocks to it.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -15,11 +16,11 @@ use crate::network::Network;
 use crate::process::PeerState;
 use crate::process::machines::{self, Request};
 
-/// A node before a switch.
+/// A node's process state and data folder, as a switch or a liveness check needs them.
 pub(crate) struct NodeState {
     process: PeerState,
     pub(crate) folder: DataFolder,
-    /// Whether it keeps the rules of the chain. It may still sabotage overlays.
+    /// Whether the node follows the consensus rules. It may still sabotage overlays.
     pub(crate) is_honest: bool,
 }
 
@@ -40,13 +41,14 @@ impl NodeState {
         self.folder.has_lost_store
     }
 
-    /// Whether it has faults beside cuts, which may keep it from connecting for any time.
+    /// Whether the node has faults other than cut links. Such faults may keep it from connecting
+    /// indefinitely.
     pub(crate) fn is_impaired(&self) -> bool {
         fault_files::are_more_than_cuts(&self.folder.faults)
     }
 }
 
-/// Does a task wherever the node's folder is.
+/// Runs a task on the machine that holds the node's folder.
 pub(crate) fn on_store(
     network: &Network,
     index: NodeId,
@@ -59,7 +61,7 @@ pub(crate) fn on_store(
     }
 }
 
-/// Does a task for several nodes at the same time. The answers are in their order.
+/// Runs a task for several nodes in parallel. The answers are in the order of `indices`.
 pub(crate) fn on_stores(
     network: &Network,
     indices: &[NodeId],
@@ -77,7 +79,8 @@ pub(crate) fn on_stores(
     answers
 }
 
-/// The state of each node. A folder that is out of reach is reported when its store is read.
+/// The state of each node. An unreachable folder gets default values here; the error is reported
+/// later, when the node's store is read.
 pub(crate) fn node_states(network: &Network) -> BTreeMap<NodeId, NodeState> {
     let indices = network.indices();
     let mut states = BTreeMap::new();
@@ -91,7 +94,8 @@ pub(crate) fn node_states(network: &Network) -> BTreeMap<NodeId, NodeState> {
     states
 }
 
-/// Bounds the memory of a switch. Work on a store mostly waits for the disk.
+/// The maximum number of stores that are open at once, which bounds the memory use of a switch.
+/// Work on a store mostly waits for the disk.
 const OPEN_STORES_MAX: usize = 16;
-/// The behaviours that leave the chain alone, as configurations and faults name them.
+/// The behaviours that do not affect consensus, by their names in configurations and faults.
 const HARMLESS: [&str; 3] = ["honest", SABOTEUR, "sabotage"];

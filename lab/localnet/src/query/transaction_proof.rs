@@ -70,7 +70,7 @@ impl ReachablePeer {
 
     async fn merkle_root(&self, block: BlockRef) -> Result<Bytes<32>, ClientError> {
         let headers = match self.client.headers(block).await {
-            // A node of an earlier release only sends whole blocks.
+            // A node of an earlier release does not serve headers, so fall back to the whole block.
             Err(ClientError::Api(_)) => Vec::new(),
             headers => headers?,
         };

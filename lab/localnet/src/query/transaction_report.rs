@@ -50,11 +50,12 @@ pub struct TransactionReport {
     pub info: TransactionInfo,
     /// Whether it is confirmed, with a valid Merkle proof.
     pub is_proven: bool,
-    /// The other half of a double spend.
+    /// The conflicting transaction, if there is a double spend.
     pub conflict: Option<Conflict>,
     /// Why the node would refuse a transaction that it has not seen.
     pub refusal: Option<String>,
-    /// The other nodes that know the transaction. They are not asked if it is confirmed.
+    /// The other nodes that know the transaction. Empty if the transaction is confirmed, because
+    /// the other nodes are then not asked.
     pub other_nodes: Vec<Sighting>,
     /// Why the search for a conflict has failed.
     pub(crate) search_error: Option<ClientError>,
@@ -85,7 +86,7 @@ pub struct Sighting {
     pub peer: String,
     /// The status at that node.
     pub status: TransactionStatus,
-    /// The blocks that confirmed the transaction until that node's chain left them.
+    /// The blocks that confirmed the transaction at that node until a reorganisation replaced them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub taken_back: Vec<AbandonedBlock>,
 }
@@ -111,7 +112,8 @@ impl<'a> Inquiry<'a> {
         Self { peer, others }
     }
 
-    /// Reports on the transaction whose id begins so. It is an error if the outcome is unknown.
+    /// Reports on the transaction whose id starts with `beginning`. It is an error if the outcome
+    /// is unknown.
     pub async fn by_id(&self, beginning: &IdBeginning) -> Result<TransactionReport, LocalnetError> {
         let id = match self.peer.transaction_id(beginning).await {
             Err(error) if is_unknown(&error) => self.id_elsewhere(beginning).await.ok_or(error)?,
@@ -136,7 +138,7 @@ impl<'a> Inquiry<'a> {
         Err(error)
     }
 
-    /// Reports on a signed transaction, which no node may have seen.
+    /// Reports on a signed transaction, even if no node has seen it.
     pub async fn by_content(&self, tx: &Tx) -> Result<TransactionReport, LocalnetError> {
         match self.peer.verified_transaction(tx.id()).await {
             Err(error) if is_unknown(&error) => {
@@ -167,7 +169,7 @@ impl<'a> Inquiry<'a> {
         join_all(answers).await.into_iter().flatten().collect()
     }
 
-    /// The only id that begins so at the other nodes.
+    /// Completes an id prefix at the other nodes. `None` unless exactly one id matches.
     async fn id_elsewhere(&self, beginning: &IdBeginning) -> Option<TxId> {
         let answers = self.others.iter().map(async |(_, client)| {
             Some(timeout(ANSWER_TIME_MAX, client.ids(beginning)).await.ok()?.ok()?.transactions)
@@ -226,8 +228,8 @@ impl ReachablePeer {
         }
     }
 
-    /// Finds a confirmed or pending transaction that spends one of the UTXOs of `tx`. The double
-    /// spends that the node has noticed come first, because they need no index.
+    /// Finds a confirmed or pending transaction that spends one of the UTXOs of `tx`. Searches the
+    /// double spends that the node has noticed first, because that needs no index.
     async fn find_conflict(&self, tx: &Tx) -> Result<Option<Conflict>, ClientError> {
         let spent: Vec<CoinRef> = (tx.inputs.iter())
             .map(|input| CoinRef { tx: input.coin.tx, index: input.coin.index })
@@ -282,7 +284,8 @@ pub(crate) fn outcome(info: &TransactionInfo, other_nodes: &[Sighting]) -> Outco
     if info.is_final || info.replies.is_some() {
         return Outcome::Final;
     }
-    // After an ordinary fork a node confirms the transaction again, which reverses nothing.
+    // After an ordinary fork, a node confirms the transaction again. So a replaced block counts as
+    // a reversal only if the transaction is now conflicted at that node.
     let has_reversed = |node: &Sighting| {
         node.status == TransactionStatus::Conflicted && !node.taken_back.is_empty()
     };
@@ -303,7 +306,7 @@ pub(crate) fn is_unknown(error: &LocalnetError) -> bool {
 
 /// The maximum number of noticed double spends that are searched for a conflict.
 const SEARCHED_MAX: u32 = 1_000;
-/// How long another node may take to answer. One that hangs must not hold up the report.
+/// How long another node may take to answer, so that a hung node does not hold up the report.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Lists of transactions: the latest of a node, or those of an address from the node's index.
+//! Lists a node's latest transactions, or an address's transactions from the node's index.
 
 use std::time::{Duration, Instant};
 
@@ -27,9 +27,9 @@ pub struct ListedTransaction {
     pub height: Option<Height>,
     /// The number of UTXOs that it spends.
     pub inputs: usize,
-    /// The owners of these UTXOs, each once.
+    /// The owners of the UTXOs that it spends, without duplicates.
     pub from: Vec<Address>,
-    /// What it pays.
+    /// Its outputs.
     pub outputs: Vec<OutputInfo>,
 }
 
@@ -39,7 +39,7 @@ pub struct ListedTransaction {
 pub struct TransactionList {
     /// The transactions.
     pub transactions: Vec<ListedTransaction>,
-    /// Why further transactions may exist, unless the list is complete.
+    /// Why more transactions may exist. `None` if the list is complete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub partial: Option<Partial>,
 }
@@ -48,7 +48,7 @@ pub struct TransactionList {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "reason")]
 pub enum Partial {
-    /// Only so many blocks were to be searched.
+    /// The search reached the requested number of blocks.
     Blocks {
         /// The highest block that was not searched.
         height: Height,
@@ -59,7 +59,7 @@ pub enum Partial {
     Mempool,
     /// The node has deleted the older blocks.
     Pruned {
-        /// The highest of them that the list needs.
+        /// The highest pruned block that the list needs.
         height: Height,
     },
 }
@@ -73,7 +73,7 @@ impl ReachablePeer {
         blocks: u64,
         limit: usize,
     ) -> Result<TransactionList, LocalnetError> {
-        // One transaction more tells whether the limit cuts the list.
+        // Fetch one extra transaction to detect whether the limit truncates the list.
         let wanted = limit.saturating_add(1);
         let end = self.status.height.0.saturating_sub(blocks);
         let mut list = match address {
@@ -125,7 +125,8 @@ impl ReachablePeer {
         Ok(list)
     }
 
-    /// The same for one address. It reads only the blocks that the node's index names.
+    /// Like `latest_transactions`, for one address. Reads only the blocks that the node's index
+    /// lists for the address.
     async fn indexed_transactions(
         &self,
         address: Address,
@@ -141,7 +142,8 @@ impl ReachablePeer {
         Err(LocalnetError::Check { what })
     }
 
-    /// `None` if a reorganisation has replaced a block since the index named its height.
+    /// Makes one attempt to list an address's transactions. Returns `None` if a reorganisation has
+    /// replaced one of their blocks since the index was read.
     async fn read_index(
         &self,
         address: Address,
@@ -224,8 +226,8 @@ impl ReachablePeer {
         ))
     }
 
-    /// The blocks from height `top` down to height `end`, which is excluded. If these are more than
-    /// the API lists at once, the lower blocks are left out. `None` if block `top` is pruned.
+    /// The blocks from height `top` down to height `end`, which is excluded. If the range exceeds
+    /// the API's limit, the lower blocks are left out. `None` if block `top` is pruned.
     async fn summaries(
         &self,
         top: u64,
@@ -246,7 +248,7 @@ impl ReachablePeer {
         Ok(Some(found))
     }
 
-    /// A transaction that was just pending, or `None` if the node has dropped it since.
+    /// Fetches a transaction that was listed as pending. `None` if the node has dropped it since.
     async fn pending_transaction(
         &self,
         id: TxId,
@@ -280,9 +282,10 @@ impl TransactionList {
     }
 }
 
-/// The maximum number of times that a list is begun, if reorganisations interrupt it.
+/// The maximum number of attempts to read a list that reorganisations keep interrupting.
 const READINGS_MAX: usize = 5;
-/// How long a list waits for the node's index. The next list goes on where the node has got to.
+/// How long to wait for the node to build its index. After a timeout, the next request resumes the
+/// indexing.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(300);
 /// The maximum number of blocks that the API lists at once.
 const BLOCKS_MAX: u64 = 500;

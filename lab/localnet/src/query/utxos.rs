@@ -14,9 +14,9 @@ use crate::query::reach::ReachablePeer;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct UtxoList {
-    /// The UTXOs, largest first. Those that pending transactions create or spend are included.
+    /// The UTXOs, largest first, including UTXOs that pending transactions create or spend.
     pub utxos: Vec<CoinInfo>,
-    /// The number of all its UTXOs.
+    /// The address's total number of UTXOs.
     pub total: u64,
 }
 
@@ -68,8 +68,8 @@ impl FromStr for UtxoName {
     }
 }
 
-/// Finds the named ones among the `utxos` of `wallet`. A UTXO that a pending transaction spends is
-/// found, too: to name it is how a user makes a double spend.
+/// Looks up `names` among the `utxos` of `wallet`. A UTXO that a pending transaction spends also
+/// matches, because naming such a UTXO is how a user makes a double spend.
 pub(crate) fn find_named<'a>(
     wallet: &str,
     utxos: &'a [CoinInfo],

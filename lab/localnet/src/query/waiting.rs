@@ -1,4 +1,4 @@
-//! Why a network makes no blocks: unites what its peers wait for.
+//! Explains why a network makes no blocks, from what each of its nodes is waiting for.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -22,8 +22,8 @@ pub fn is_halted(waiting: &WaitingInfo) -> bool {
     matches!(waiting.reason, Clock | Disk | Era | Leader | Quorum)
 }
 
-/// Why the network makes no blocks, one sentence each. Empty if it does, or if no node knows the
-/// reason.
+/// The reasons why the network makes no blocks, one sentence each. Empty if it is making blocks, or
+/// if no node knows the reason.
 pub fn reasons(network: &NetworkStatus) -> Vec<String> {
     let answers: Vec<&Status> = network
         .peers
@@ -70,7 +70,7 @@ fn by_group(waiting: &[(&str, &WaitingInfo)], reason: WaitingFor) -> Vec<String>
     groups.iter().map(sentence).collect()
 }
 
-/// Why there is no block although all nodes are well. All of them wait for something.
+/// Why there is no block when all nodes are healthy and all are waiting.
 fn common_reason(
     makers: Makers,
     answers: &[&Status],
@@ -78,7 +78,7 @@ fn common_reason(
 ) -> Option<String> {
     let all = |reason| waiting.iter().all(|(_, info)| info.reason == reason);
     if all(WaitingFor::Clock) {
-        // The first node that can go on makes the next block.
+        // The node whose wait ends first makes the next block.
         return waiting
             .iter()
             .map(|(_, info)| *info)
@@ -108,7 +108,7 @@ fn common_reason(
         ));
     }
     let hashes = waiting.iter().filter_map(|(_, info)| info.hashes).reduce(f64::max)?;
-    // A hash rate is measured over some seconds.
+    // A node needs some seconds of uptime to measure its hash rate.
     let is_measured =
         answers.iter().all(|status| Duration::from_millis(status.uptime_ms) > LONG_WAIT_MIN);
     let hash_rate: f64 = answers.iter().map(|status| status.hash_rate).sum();
@@ -125,14 +125,14 @@ fn time_left(until_unix_ms: u64) -> Duration {
 
 /// Formats a wait in whole seconds.
 fn format_wait(wait: Duration) -> String {
-    // A wait of a moment is still a wait.
+    // Show at least 1 s, because "0 s" would read as no wait.
     format_duration(Duration::from_secs(wait.as_secs().max(1)))
 }
 
-/// A wait for more than this many block times is worth a reason: by chance, it happens once in 150
-/// blocks.
+/// A wait longer than this many block times gets an explanation. By chance alone, such a wait
+/// happens once in 150 blocks.
 const LONG_WAIT_BLOCKS: u32 = 5;
-/// The shortest wait that is worth a reason.
+/// A wait must be longer than this to get an explanation.
 const LONG_WAIT_MIN: Duration = Duration::from_secs(10);
 
 #[cfg(test)]

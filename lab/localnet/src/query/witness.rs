@@ -1,11 +1,11 @@
 //! Chooses the witness: the node that a command asks if the user names none.
 //!
-//! The witness has a chain at least as good as any other node had when it was chosen. Among such
-//! nodes, it is on the side of a partition with the most block producers. The order of the nodes
-//! only breaks ties, so that consecutive commands on a healthy network ask the same node.
+//! When it is chosen, the witness has a chain at least as good as any other node's. If several
+//! nodes qualify, the side of a partition with the most block producers wins. The order of the
+//! nodes only breaks ties, so that consecutive commands on a healthy network ask the same node.
 //!
-//! If the engine chooses the head, a longer branch may lose. The side then counts before the
-//! weight, and only final blocks count before the side.
+//! If the engine chooses the head, a longer branch may lose. Nodes are then ranked by their final
+//! blocks first, then by their side, and only then by the weight of their chain.
 
 mod successor;
 
@@ -41,11 +41,11 @@ pub(crate) struct Candidate {
     pub(crate) weight: u64,
 }
 
-/// What a witness knows of the nodes among which it was chosen.
+/// The nodes among which a witness was chosen, and their state at that time.
 #[derive(Clone, Debug)]
 pub(crate) struct Choice {
     candidates: Vec<Candidate>,
-    /// The names of those that no partition separated from the witness.
+    /// The names of the nodes on the witness's side of any partition.
     side: BTreeSet<String>,
     fork: Option<Fork>,
 }
@@ -61,7 +61,8 @@ async fn candidates(network: &Network) -> Result<Vec<Candidate>, LocalnetError> 
     let mut indices = network.indices();
     let description = network.description();
     if description.is_play() && description.validators.is_empty() {
-        // Here the user decides which side goes on, and `synod mine` extends this one.
+        // In a devnet without validators, the user decides which side wins. Use the side that
+        // `synod mine` extends.
         let side = side::reach_sides(network).await?.swap_remove(0);
         indices.retain(|index| side.has(&network.nodes()[*index].name));
     }
@@ -127,12 +128,14 @@ pub(crate) async fn choose(candidates: Vec<Candidate>) -> Result<ReachablePeer, 
 }
 
 impl ReachablePeer {
-    /// Whether the node called `name` was out of this witness's reach when it was chosen.
+    /// Whether the node called `name` was unreachable from this witness when the witness was
+    /// chosen.
     pub fn is_apart_from(&self, name: &str) -> bool {
         self.choice.as_ref().is_some_and(|choice| !choice.side.contains(name))
     }
 
-    /// The fork that this node reports or, if it is a witness, that all nodes show together.
+    /// The fork that this node reports. For a witness, a fork found by comparing all candidates
+    /// takes precedence.
     pub fn fork(&self) -> Option<Fork> {
         let of_all = self.choice.as_ref().and_then(|choice| choice.fork.clone());
         of_all.or_else(|| Fork::find(&[&self.status]))
@@ -143,10 +146,11 @@ impl ReachablePeer {
     }
 }
 
-/// How long a node may lag and stay the witness: several times what a block takes around the world.
+/// How long a node may lag and still be the witness: several times the time that a block takes to
+/// travel around the world.
 pub const CATCH_UP_TIME: Duration = Duration::from_millis(500);
 
-/// Groups nodes by who can reach whom. Those that do not answer are left out.
+/// Groups the nodes that can reach each other. Nodes that do not answer are left out.
 pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<ReachablePeer>> {
     let answers = ask_all(candidates).await.unwrap_or_default();
     let peers = |side: Vec<usize>| side.into_iter().map(|it| answers[it].peer.clone()).collect();
@@ -160,7 +164,8 @@ struct Answer {
     faults: Faults,
 }
 
-/// The answers in the order of the candidates, at least one. A node that hangs is left out.
+/// Asks all candidates and returns their answers in order. A node that hangs is left out. It is an
+/// error if no node answers.
 async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError> {
     let mut asked = FuturesUnordered::new();
     for (index, candidate) in candidates.iter().enumerate() {
@@ -188,19 +193,19 @@ async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError>
     Ok(answers.into_iter().map(|(_, answer)| answer).collect())
 }
 
-/// How long after the first answer the others are awaited.
+/// How long to wait for the other nodes after the first answer.
 const ANSWER_SPREAD_MAX: Duration = Duration::from_secs(2);
 
 async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), LocalnetError> {
     let Candidate { name, client, weight } = candidate.clone();
     let peer = ReachablePeer::reach(name, client).await?;
-    // A node that takes no faults has none.
+    // A node that does not allow fault injection has no faults.
     let faults = peer.client.faults().await.unwrap_or_default();
     Ok((index, Answer { peer, weight, faults }))
 }
 
-/// The sides, as positions in `answers`. A node that hears nothing cannot keep up with its side, so
-/// lost messages separate nodes, too.
+/// The sides of a partition, as positions in `answers`. A link that loses all messages counts as
+/// cut, because a node that receives nothing cannot keep up with its side.
 fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
     let end = |position: usize| {
         let Answer { peer, faults, .. } = &answers[position];
@@ -210,7 +215,7 @@ fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
     partition::groups(0..answers.len(), are_linked)
 }
 
-/// What speaks for a node as the witness.
+/// The criteria by which a candidate is ranked.
 struct Standing {
     index: usize,
     chain: ChainRank,
@@ -232,7 +237,7 @@ fn ignore_weights_of_smaller_sides(standings: &mut [Standing]) {
 struct Shortlist {
     /// The node with the best chain.
     best: usize,
-    /// The node that would be the best if all had that chain.
+    /// The node that would be chosen if all nodes had the best chain.
     usual: usize,
 }
 
@@ -244,7 +249,8 @@ fn shortlist(standings: &[Standing]) -> Shortlist {
     Shortlist { best, usual }
 }
 
-/// Whether a node's chain is as good as `bar` within `grace`. Updates the node's status.
+/// Waits up to `grace` for a node's chain to be as good as `bar`, and returns whether it is.
+/// Updates the node's status.
 async fn catches_up(peer: &mut ReachablePeer, bar: &ChainRank, grace: Duration) -> bool {
     let poll = Poll::endless().every(CATCH_UP_POLL);
     let catching_up = async {

@@ -1,4 +1,4 @@
-//! The node at which a command goes on when its own has fallen behind or was removed.
+//! Finds the node to which a command fails over when its node falls behind or is removed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,9 +15,9 @@ use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 
 impl ReachablePeer {
-    /// Waits until this node is removed, or another has a better chain that this one does not get
-    /// within `grace`. Returns the node to go on with. One that the user has named is no witness,
-    /// and is left only if it is removed. Fails when the network is reset.
+    /// Waits until this node is removed, or fails to catch up with another node's better chain
+    /// within `grace`. Returns the node to use instead. A node that the user has named is not a
+    /// witness, and is replaced only if it is removed. Fails when the network is reset.
     pub async fn successor(&self, grace: Duration) -> Result<Self, LocalnetError> {
         let Some(mut changes) = self.changes.clone() else {
             self.clone().until_reset().await;
@@ -36,7 +36,7 @@ impl ReachablePeer {
             own.changes = Some(changes.clone());
             if let Some(choice) = &mut own.choice {
                 let candidates = super::candidates(&network).await;
-                // No node may answer in the middle of a change.
+                // During a change it can happen that no node answers. Then keep all as candidates.
                 let all = || network.indices().into_iter().map(|it| super::candidate(&network, it));
                 Arc::make_mut(choice).candidates = candidates.unwrap_or_else(|_| all().collect());
             }
@@ -78,12 +78,12 @@ impl ReachablePeer {
         std::future::pending().await
     }
 
-    /// Waits until the node's network has another chain.
+    /// Waits until the node's network is reset to a new chain.
     pub(crate) async fn until_reset(self) {
         if let Some(changes) = self.changes {
             return changes.until_reset().await;
         }
-        // Without its network's directory, only the node itself can tell.
+        // Without the network's directory, only the node's chain id reveals a reset.
         let poll = Poll::endless().every(REVIEW_INTERVAL);
         loop {
             poll.again().await;
