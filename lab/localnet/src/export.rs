@@ -31,27 +31,27 @@ use crate::query::machines;
 /// How long a scenario goes on after its last action.
 const AFTERMATH: Span = Span::from_millis(30_000);
 
-/// An episode as a scenario.
+/// A network's fault history as a scenario.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Export {
     /// The scenario.
     pub scenario: Scenario,
-    /// Each way in which it differs from what has happened.
+    /// The ways in which the scenario differs from what happened.
     pub caveats: Vec<String>,
 }
 
-/// What the journal and the nodes' files say about an episode.
+/// A network's fault history, as read from the journal and the nodes' files.
 struct History {
     /// When the nodes were connected.
     origin_unix_ms: Option<u64>,
     first: Roster,
     eras: Eras,
-    /// Those of the first nodes that did not start with the others.
+    /// The initial nodes that did not start with the others.
     never_started: Vec<NodeId>,
-    /// For an added node, the node whose cuts it has copied.
+    /// Maps each added node to the node whose cut links it copied.
     sides: BTreeMap<NodeId, NodeId>,
-    /// In the order of their times.
+    /// The events, each with its Unix time in milliseconds, in order of time.
     events: Vec<(u64, Event)>,
 }
 
@@ -70,8 +70,8 @@ impl Export {
     }
 }
 
-/// A scenario of this network with all faults, switches and changes of its nodes since it was
-/// last started, at their times. Under proof of stake, it asks a running node for the stakes.
+/// Exports the network as a scenario, with all faults, switches and node changes since its last
+/// start, each at its original time. Under proof of stake, asks a running node for the stakes.
 pub async fn run(network: &Network) -> Result<Export, LocalnetError> {
     let history = self::history(network)?;
     let mut locked = BTreeMap::new();
@@ -81,8 +81,7 @@ pub async fn run(network: &Network) -> Result<Export, LocalnetError> {
     export_of(network, &history, &locked)
 }
 
-/// Like [`run`], but it waits for no node. So it knows nothing of the stakes
-/// that transactions have locked.
+/// Like [`run`], but queries no node, so the export omits the stakes that transactions have locked.
 pub fn from_files(network: &Network) -> Result<Export, LocalnetError> {
     export_of(network, &history(network)?, &BTreeMap::new())
 }
@@ -143,7 +142,8 @@ fn history(network: &Network) -> Result<History, LocalnetError> {
     }
     history.first = first.unwrap_or(history.first);
     let is_running = journal::is_open(network) || network.running_count() > 0;
-    // A command was killed before its note, or a configuration was edited by hand.
+    // The journal lacks the current roster if a command was killed before recording it, or if a
+    // configuration was edited by hand.
     if is_running && history.rosters().last() != Some(&&present) {
         history.events.push((now_unix_ms(), Event::Roster(present)));
     }
@@ -154,7 +154,8 @@ fn history(network: &Network) -> Result<History, LocalnetError> {
     Ok(history)
 }
 
-/// Adds the noted eras. The user has picked the terminal blocks before the `chosen` ones.
+/// Adds the eras that the journal records. `chosen` lists the eras that build on a terminal block
+/// which the user chose.
 fn add_eras(
     network: &Network,
     history: &mut History,
@@ -163,7 +164,7 @@ fn add_eras(
     is_running: bool,
 ) -> Result<(), LocalnetError> {
     let genesis = load_genesis(&network.genesis_path())?;
-    // A command was killed before its note.
+    // The journal lacks the current era if a command was killed before recording it.
     if is_running && notes.last().is_some_and(|(_, note)| note.id != genesis.era_id()) {
         notes.push((now_unix_ms(), EraNote::of(network.description(), &genesis)));
     }
@@ -181,12 +182,12 @@ fn add_eras(
     Ok(())
 }
 
-/// Adds the faults that were no actions, and sorts the events.
+/// Adds the faults that only the nodes' files record, and sorts the events.
 fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_running: bool) {
     let events = &mut history.events;
     let mut signals = Vec::new();
     for Traces { index, changes, signal, has_shut_down } in traces {
-        // To stop the whole network is no fault.
+        // Stopping the whole network is not a fault.
         let signal = signal.filter(|_| is_running || !has_shut_down);
         let ours = |time: u64| {
             time.saturating_add_signed(-machines::clock_ahead_ms(network, index) as i64)
@@ -200,7 +201,8 @@ fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_
     events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
     let explained = halted_by(events, &history.never_started);
     for (index, (time_unix_ms, signal)) in signals {
-        // A node that has never run was last written to before it was added.
+        // The files of a node that has never run are older than its addition, so use the later of
+        // the two times.
         let adds_it = |event: &Event| matches!(event, Event::Roster(it) if it.has(index));
         let added = events.iter().find(|(_, it)| !history.first.has(index) && adds_it(it));
         let time_unix_ms = added.map_or(0, |(time, _)| *time).max(time_unix_ms);
@@ -216,7 +218,7 @@ fn set_index_server(network: &Network, export: &mut Export, rosters: &[&Roster])
     let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
         return;
     };
-    // Several servers stay as they were set, unless all of them have left.
+    // If the network has several index servers, keep them, unless all have been removed.
     if overlays.servers.listed().count() > 1
         && network.description().overlays.index_server.is_none()
     {
@@ -289,8 +291,8 @@ impl History {
         rosters
     }
 
-    /// Gives the scenario its absent nodes, its actions and its end. `pausing` are the miners
-    /// whose hash rate is zero at times, and `switches` begin the eras.
+    /// Sets the scenario's absent nodes, actions and stop time. `pausing` lists the miners whose
+    /// hash rate is sometimes zero, and `switches` has the switch that begins each era.
     fn set_actions(&self, export: &mut Export, pausing: Vec<NodeId>, switches: &[Option<Switch>]) {
         let is_absent =
             |index: &NodeId| !self.first.has(*index) || self.never_started.contains(index);
@@ -320,12 +322,13 @@ impl History {
     }
 }
 
-/// The nodes that are dead or paused after these events, if the `absent` ones were before.
+/// Returns the nodes that are down or paused after `events`, given that the `absent` nodes were
+/// down at first.
 fn halted_by(events: &[(u64, Event)], absent: &[NodeId]) -> BTreeSet<NodeId> {
     let mut halted = absent.iter().copied().collect_set();
     let mut wiped = BTreeSet::new();
     for (_, event) in events {
-        // A switch starts the nodes that are down since they were wiped.
+        // A switch starts the nodes that have been down since a wipe.
         if matches!(event, Event::Era(_)) {
             halted.retain(|index| !wiped.contains(index));
         }

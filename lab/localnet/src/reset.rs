@@ -1,7 +1,8 @@
 //! Gives a network a new chain, and keeps its settings, nodes and wallets.
 //!
 //! A reset is a change like any other: the new genesis is staged, and the new manifest commits it.
-//! The new chain has another id, so nodes, stores and signatures of the old one do not fit it.
+//! The new chain has another id, so the old chain's nodes, stores and signatures are incompatible
+//! with it.
 
 mod genesis;
 mod repair;
@@ -24,7 +25,7 @@ use crate::network::Network;
 use crate::process::system::{self, stop_processes};
 use crate::query::{machines, processes, status};
 
-/// What a reset deletes.
+/// The chain that a reset deletes.
 #[derive(Clone, Debug, Serialize)]
 #[non_exhaustive]
 pub struct OldChain {
@@ -42,13 +43,15 @@ pub struct OldChain {
 pub struct Reset {
     /// Whether the network was running, and should be [started](start_after_reset).
     pub was_running: bool,
-    /// The missing or damaged files that were made again, by their paths within the directory.
+    /// The missing or damaged files that were recreated, as paths relative to the network's
+    /// directory.
     pub repaired: Vec<String>,
-    /// Tells the next `synod up` if this command is killed while the nodes start.
+    /// The network's lock. If this command is killed while the nodes start, the lock file lets the
+    /// next `synod up` detect the interrupted start.
     _start: Option<NetworkLock>,
 }
 
-/// What a reset would delete now.
+/// Describes the chain that a reset would delete now.
 pub async fn old_chain(network: &Network) -> Result<OldChain, LocalnetError> {
     let height =
         if network.running_count() > 0 { status::status(network).await.height_max } else { None };
@@ -56,7 +59,7 @@ pub async fn old_chain(network: &Network) -> Result<OldChain, LocalnetError> {
     Ok(OldChain { chain_id, height, snapshots: snapshots::snapshot_names(network)? })
 }
 
-/// Ends all nodes, and replaces the chain. What can be refused is refused before a node ends.
+/// Kills all nodes, and replaces the chain. All checks run before the first node is killed.
 pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, LocalnetError> {
     let _faults = faults::lock_faults(network).await?;
     let was_running = processes::is_up(network);
@@ -75,7 +78,8 @@ pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, L
     let genesis = genesis::successor(&old, &new)?;
     new.chain.id = genesis.chain_id().to_string();
     new.chain.era = 1;
-    // No block of the new chain was made by an earlier version of a user's protocol.
+    // Record the current version of a user's protocol: the new chain has no blocks from an earlier
+    // one.
     new.chain.protocol = Fingerprint::of(new.chain.consensus.about().name);
     if genesis.engine.stake_rules().is_some() && !new.has_scenario {
         new.chain.follow_stakes(&genesis);
@@ -116,7 +120,8 @@ pub async fn start_after_reset(
     up::start_peers(network, &indices, false, limit, on_progress).await
 }
 
-/// Kills the nodes, whose stores need not be closed. The supervisors of machines go on.
+/// Kills the nodes, because their stores need no clean shutdown. The machines' supervisors keep
+/// running.
 async fn end_old_nodes(network: &mut Network) -> Result<(), LocalnetError> {
     journal::end(network);
     stop_processes(system::scenario_player(network).into_iter().collect()).await?;

@@ -1,8 +1,8 @@
-//! Snapshots of a devnet: the state and the faults of all nodes, to which the network
-//! can go back while it runs, or from which another network begins.
+//! Snapshots of a devnet: the saved state and faults of all nodes. A running network can revert to
+//! a snapshot, and a new network can start from one.
 //!
-//! To save it, all nodes are suspended while their stores are copied. What a suspended process has
-//! written is what a crash would leave, and a store opens after any crash.
+//! To save a snapshot, all nodes are suspended while their stores are copied. A suspended process
+//! leaves its files as a crash would, and a store can be opened after any crash.
 
 mod copy;
 mod revert;
@@ -38,13 +38,13 @@ use crate::process::PeerState;
 use crate::query::reach::ReachablePeer;
 use crate::query::side;
 
-/// The result of [`list`], by name.
+/// The result of [`list`], sorted by name.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct SnapshotList {
     /// The snapshots that have all their files. The files' content is checked when it is used.
     pub snapshots: Vec<Snapshot>,
-    /// The others.
+    /// The snapshots with missing files or an unreadable description.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub damaged: Vec<DamagedSnapshot>,
 }
@@ -59,7 +59,7 @@ pub struct DamagedSnapshot {
     pub error: String,
 }
 
-/// The saved states.
+/// Lists the network's snapshots.
 pub fn list(network: &Network) -> Result<SnapshotList, LocalnetError> {
     let mut list = SnapshotList::default();
     for name in snapshot_names(network)? {
@@ -82,11 +82,11 @@ pub fn list(network: &Network) -> Result<SnapshotList, LocalnetError> {
     Ok(list)
 }
 
-/// Saves the state of all nodes, once those that can reach each other are in step.
+/// Saves a snapshot of all nodes, once the nodes on each side of any partition are in sync.
 pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, LocalnetError> {
     check_play(network)?;
     let _lock = change::lock_changes(network).await?;
-    // Like a wallet's name, it becomes that of a file.
+    // The name becomes a file name, so the rules for wallet names apply.
     description::check_name(name)
         .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
     let path = network.dir().join(FOLDER).join(name);
@@ -127,7 +127,7 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
     Err(LocalnetError::Check { what })
 }
 
-/// Removes a saved state. Returns it, unless its description is damaged.
+/// Deletes a snapshot. Returns the snapshot, unless its description is damaged.
 pub async fn delete(network: &Network, name: &str) -> Result<Option<Snapshot>, LocalnetError> {
     let _lock = lock_play(network).await?;
     snapshots::complete_revert(network)?; // It may need this snapshot.
@@ -141,7 +141,7 @@ pub async fn delete(network: &Network, name: &str) -> Result<Option<Snapshot>, L
 fn find_snapshot(network: &Network, name: &str) -> Result<PathBuf, LocalnetError> {
     let names = snapshot_names(network)?;
     let path = network.dir().join(FOLDER).join(name);
-    // A file with a snapshot's name is in the way of `save`, so `remove` must find it.
+    // A plain file with a snapshot's name blocks `save`, so `delete` must find such a file too.
     if names.iter().any(|known| known == name)
         || description::check_name(name).is_ok() && path.symlink_metadata().is_ok()
     {
@@ -157,7 +157,8 @@ fn has_no_store_yet(network: &Network, index: NodeId) -> bool {
     !data.join(STORE).exists() && Identity::is_unused(&data.join(IDENTITY_FILE))
 }
 
-/// Copies the stores and the faults of all nodes into a folder, and a genesis with eras.
+/// Copies the stores and faults of all nodes into `folder`. Also copies the genesis if it has more
+/// than one era.
 async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, LocalnetError> {
     let mut contents = Contents::default();
     let mut sources = Vec::new();
@@ -211,7 +212,7 @@ async fn while_suspended(
     work()
 }
 
-/// Suspended nodes, which go on when this is dropped, whatever happens.
+/// A guard that resumes suspended nodes when it is dropped.
 struct Suspended<'a> {
     network: &'a Network,
     indices: Vec<NodeId>,
@@ -219,12 +220,12 @@ struct Suspended<'a> {
 
 impl Drop for Suspended<'_> {
     fn drop(&mut self) {
-        // Nodes may have ended.
+        // Ignore errors, because some nodes may have exited.
         let _ = self.network.signal(&self.indices, Signal::SIGCONT);
     }
 }
 
-/// How often the stores are copied until they have the last block.
+/// The most attempts to get a copy of the stores that includes the last block.
 const ATTEMPTS_MAX: usize = 20;
 
 /// The last block of a node's main chain that is among `blocks`, or the genesis.

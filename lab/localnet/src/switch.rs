@@ -1,8 +1,9 @@
 //! Begins a new era of a network's chain, with another engine, parameters or validators.
 //!
 //! A switch checks the request, stops the nodes, chooses the terminal block from their stores, and
-//! copies the blocks that they lack. None of this harms the old era. The new genesis is then
-//! committed like any other change, and each node enters the era when it starts.
+//! copies to each store the blocks that it lacks. Up to here, the old era can still continue. The
+//! new genesis is then committed like any other change, and each node enters the era when it
+//! starts.
 
 mod blocks;
 mod future;
@@ -36,7 +37,7 @@ use crate::network::Network;
 pub struct Switched {
     /// The number of the new era. The genesis begins era 1.
     pub era: u32,
-    /// Its id, which its headers and votes name.
+    /// The new era's id, which its headers and votes contain.
     pub era_id: String,
     /// The engine of the era that has ended.
     pub previous_engine: String,
@@ -44,13 +45,13 @@ pub struct Switched {
     pub engine: String,
     /// The last block of the era that has ended.
     pub terminal: BlockId,
-    /// Its height.
+    /// The height of the terminal block.
     pub terminal_height: Height,
-    /// Its child, with which the new era begins.
+    /// The first block of the new era, a child of the terminal block.
     pub first_block: BlockId,
-    /// The number of blocks that an honest node had on its chain, and that are dropped.
+    /// The number of blocks that the switch dropped from the chains of honest nodes.
     pub dropped_blocks: usize,
-    /// How many of these a node held final.
+    /// How many of the dropped blocks a node considered final.
     pub dropped_final_blocks: usize,
     /// The transactions of the dropped blocks that no other block confirms. They are pending again,
     /// unless they conflict with the chain.
@@ -67,14 +68,15 @@ pub struct Switched {
     pub stopped: Vec<String>,
     /// The nodes that are paused again.
     pub paused: Vec<String>,
-    /// The time from stopping the nodes until they were connected again.
+    /// The time from stopping the nodes until they were connected again, in milliseconds.
     pub pause_ms: Option<u64>,
-    /// What the user may not expect.
+    /// Warnings about effects that the user may not expect.
     pub warnings: Vec<String>,
 }
 
 impl Switched {
-    /// The error for a node that has not started. It takes the place of this report.
+    /// Builds the error for a node that failed to start. The caller gets the error instead of this
+    /// report, so the error includes the outcome of the switch.
     fn start_error(&self, cause: LocalnetError) -> SwitchError {
         let mut outcome = format!(
             "; the switch has dropped {} ({} final), and created a stake of {}",
@@ -100,10 +102,11 @@ pub struct EraValidator {
     pub stake: u64,
 }
 
-/// Ends the current era and begins the next. `on_step` gets a text for each step.
+/// Ends the current era and begins the next. Calls `on_step` with a description of each step.
 ///
-/// Nodes keep their states and faults, except that wiped ones start. After a refusal, or if the
-/// future is dropped, the nodes that ran are started again, in the era that the files have.
+/// Nodes keep their states and faults, except that wiped nodes are started. If the switch is
+/// refused or the future is dropped, the nodes that were running are started again, in whichever
+/// era is on disk.
 pub async fn run(
     network: &mut Network,
     request: &SwitchRequest,
@@ -113,7 +116,7 @@ pub async fn run(
     run_locked(network, &lock, request, on_step).await
 }
 
-/// Like [`run`], after [`lock_changes`](crate::control::change::lock_changes).
+/// Like [`run`], for a caller that holds [`lock_changes`](crate::control::change::lock_changes).
 pub async fn run_locked(
     network: &mut Network,
     lock: &ChangeLock,
@@ -124,7 +127,7 @@ pub async fn run_locked(
     run_from(network, lock, network.description().clone(), request, on_step).await
 }
 
-/// Makes the checks of [`run_from`] for which no node must stop.
+/// Runs the checks of [`run_from`] that do not require stopping the nodes.
 pub(crate) fn check(
     network: &Network,
     base: Description,
@@ -133,8 +136,8 @@ pub(crate) fn check(
     Plan::new(network, base, request).map(drop)
 }
 
-/// Switches, and removes the nodes that `base` lacks in the same commit. The caller holds
-/// [`lock_faults`](crate::control::faults::lock_faults).
+/// Begins the next era and, in the same commit, removes the nodes that are not in `base`. The
+/// caller holds [`lock_faults`](crate::control::faults::lock_faults).
 pub(crate) async fn run_from(
     network: &mut Network,
     lock: &ChangeLock,
@@ -171,7 +174,7 @@ pub(crate) async fn run_from(
     Ok(switched)
 }
 
-/// The steps from stopping the nodes to the commit.
+/// Runs the steps from stopping the nodes to the commit.
 async fn begin_era(
     pause: &mut Pause<'_>,
     lock: &ChangeLock,
@@ -188,7 +191,7 @@ async fn begin_era(
     let terminal = stores.choose_terminal(network, plan, request.at.as_deref())?;
     plan.set_terminal(network, &stores, &terminal)?;
     let copies = blocks::find_copies(network, plan, &stores, &terminal)?;
-    // Some nodes may have turned out to be unable to run, or to have no stake.
+    // Check again: the stores may have shown that some nodes cannot run or have no stake.
     let stall = plan.check_liveness().map_err(|error| plan.blame_stores(error, planned))?;
     let genesis = plan.genesis_after(&terminal)?;
     let unconfirmed = unconfirmed::find(network, &stores, &terminal).unwrap_or_else(|error| {
@@ -196,7 +199,7 @@ async fn begin_era(
         Vec::new()
     });
 
-    // The steps above and below block, so a signal is heard only between them.
+    // The steps above and below block the thread, so yield to let a signal cancel the switch.
     tokio::task::yield_now().await;
     on_step("copying the blocks that nodes lack".to_owned());
     copies.make(network).await?;

@@ -1,4 +1,4 @@
-//! Describes a network as a scenario, without what has happened to it.
+//! Describes a network's settings as a scenario, without its fault history.
 
 use synod_consensus::Chain;
 use synod_consensus::engine::params_of;
@@ -15,14 +15,15 @@ use crate::export::Export;
 use crate::folder::scenario;
 use crate::network::Network;
 
-/// The network that has had these rosters and eras, in the first era.
+/// Describes the network as it was in the first of `eras`, with all nodes of `rosters`.
 pub(super) fn of(
     network: &Network,
     rosters: &[&Roster],
     eras: &[EraState],
 ) -> Result<Export, LocalnetError> {
     let mut description = eras[0].description.clone();
-    // The defaults of the release that made the genesis may have been others.
+    // Take these values from the genesis, because the release that made it may have had other
+    // defaults.
     description.chain.lottery = eras[0].genesis.lottery();
     description.chain.params = params_of(&eras[0].genesis);
     for (index, node) in description.nodes.iter_mut() {
@@ -47,14 +48,16 @@ pub(super) fn of(
     Ok(Export { scenario, caveats: Vec::new() })
 }
 
-/// Notes a schedule of leaders that no scenario has.
+/// Returns a caveat if the chain has an earlier release's leader schedule, which no scenario can
+/// express.
 pub(super) fn schedule_caveat(genesis: &VersionedGenesis) -> Option<String> {
     let caveat = "the leaders have taken the consecutive turns of an earlier release; the scenario \
                   interleaves them";
     Chain::real(genesis.clone()).ok()?.stakes().has_consecutive_turns().then(|| caveat.to_owned())
 }
 
-/// The scenario from which a network was made, with what switches have changed.
+/// Returns the scenario from which the network was created, updated with the changes made by
+/// switches.
 fn stored_in_era(
     network: &Network,
     description: &Description,
@@ -73,7 +76,7 @@ fn stored_in_era(
         is_switched |= essence(plan.chain.genesis()) != essence(&eras[0].genesis);
     }
     let plans_switch = stored.actions.iter().any(|action| action.as_switch().is_some());
-    // The episode has the actions and the churn that have taken place.
+    // Drop the planned actions and churn: the fault history has those that took place.
     let mut scenario = Scenario { actions: Vec::new(), churn: None, ..stored };
     if is_switched || plans_switch || eras.len() > 1 {
         let own = description.scenario()?;
@@ -100,8 +103,8 @@ pub(super) fn undescribed(error: ScenarioError) -> LocalnetError {
     LocalnetError::Check { what: format!("no scenario describes this network: {error}") }
 }
 
-/// Widens the scenario from which a network was made. What was drawn for its own nodes is listed,
-/// because another number of nodes would give another draw.
+/// Extends the network's original scenario with the added nodes. Random choices for the original
+/// nodes become explicit lists, because another number of nodes would change the draw.
 fn with_added_nodes(
     mut scenario: Scenario,
     network: &Network,
@@ -115,7 +118,7 @@ fn with_added_nodes(
     }
     let plan = scenario.draw_in(seed, network.dir())?;
     if let Some(known) = plan.links.regions() {
-        // Added nodes take the regions of the first in turn.
+        // Added nodes cycle through the regions of the original nodes.
         let regions = plan.links.regions_of(founders, seed).into_iter();
         scenario.links.locations =
             regions.map(|it| known.regions[usize::from(it)].name.clone()).collect();

@@ -1,4 +1,5 @@
-//! The hash rates and stakes of an exported scenario, which has one of each for a node.
+//! Sets the hash rates and stakes of an exported scenario, in which each node has one fixed hash
+//! rate and one initial stake.
 
 use std::collections::BTreeMap;
 
@@ -19,8 +20,8 @@ use crate::folder::scenario;
 use crate::network::Network;
 use crate::query::witness;
 
-/// Gives each miner its last hash rate other than zero. Returns those that had zero at times.
-/// `rosters` are those under proof of work.
+/// Gives each miner its last non-zero hash rate. Returns the miners whose rate was sometimes zero.
+/// `rosters` are the rosters under proof of work.
 pub(super) fn set_hash_rates(
     export: &mut Export,
     network: &Network,
@@ -29,7 +30,7 @@ pub(super) fn set_hash_rates(
 ) -> Result<Vec<NodeId>, LocalnetError> {
     let description = network.description();
     let work = Vec::from_iter(eras.iter().map(|era| era.genesis.engine.pow()));
-    // A rest would also keep a node from making the blocks of other engines.
+    // A `rest` action would also stop a node from making blocks under other engines.
     let may_rest = work.iter().all(Option::is_some);
     let Some(pow) = work.iter().flatten().next().filter(|_| !description.is_play()) else {
         return Ok(Vec::new());
@@ -91,8 +92,9 @@ const PRECISION: f64 = 10_000.0;
 /// The highest `mining.hash-rate` of a scenario.
 const FACTOR_MAX: f64 = 1_000.0;
 
-/// Gives each node the stake for which it has minted last: as the genesis has it, or else as it is
-/// locked now. A scenario repeats slashing itself, but no transaction that locks stake.
+/// Gives each node the stake with which it last minted: the amount in the genesis, or else the
+/// amount that is locked now. A scenario reproduces slashing, but not the transactions that lock
+/// stake.
 pub(super) fn set_stakes(
     export: &mut Export,
     rosters: &[&Roster],
@@ -165,7 +167,7 @@ pub(super) fn set_stakes(
     }
 }
 
-/// The caveats for nodes whose stake is not the one that switches have created.
+/// Returns a caveat for each node whose locked stake differs from the stake that switches created.
 fn changed_stakes(
     roster: &Roster,
     created: &BTreeMap<Address, Amount>,

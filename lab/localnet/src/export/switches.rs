@@ -18,17 +18,18 @@ use crate::description::{
 use crate::error::LocalnetError;
 use crate::export::Export;
 
-/// The eras of an episode; at least one.
+/// The eras of a fault history; at least one.
 #[derive(Default)]
 pub(super) struct Eras {
     pub(super) states: Vec<EraState>,
-    /// When each began, in milliseconds since the Unix epoch.
+    /// When each era began, in milliseconds since the Unix epoch.
     pub(super) times: Vec<u64>,
     pub(super) caveats: Vec<String>,
 }
 
 impl Eras {
-    /// The noted eras that the chain still has, each from its first note on.
+    /// Collects the journal's eras that the chain still has. Each begins at the time of its first
+    /// entry.
     pub(super) fn new(
         notes: &[(u64, EraNote)],
         present: &Description,
@@ -65,8 +66,8 @@ impl Eras {
     }
 }
 
-/// The switch that begins each era. The first needs one only if its validators are not the first
-/// nodes, which a scenario's chain has.
+/// Returns the switch that begins each era. A scenario's chain starts with its first nodes as
+/// validators, so the first era needs a switch only if it has other validators.
 pub(super) fn of(
     export: &mut Export,
     eras: &[EraState],
@@ -95,7 +96,7 @@ pub(super) fn has_stakers(era: &EraState) -> bool {
     era.description.chain.consensus.makers() == Makers::Stakers
 }
 
-/// All of a switch but its time and its new stakes.
+/// Builds the switch from `before` to `era`, without its time and its new stakes.
 fn switch_to(before: &EraState, era: &EraState) -> Result<Switch, LocalnetError> {
     let EraState { genesis, description } = era;
     let chain = description.chain_config()?;
@@ -123,8 +124,8 @@ fn switch_to(before: &EraState, era: &EraState) -> Result<Switch, LocalnetError>
     Ok(switch)
 }
 
-/// Lets a switch create the stakes that the chain has in `era`, beyond those that the scenario has
-/// `created`.
+/// Makes `switch` create the stakes that the chain has in `era`, minus the stakes that the scenario
+/// has already `created`.
 fn set_minters(switch: &mut Switch, era: &EraState, created: &BTreeMap<Address, Amount>) {
     let genesis = &era.genesis;
     let total = genesis.created_stakes();
@@ -146,7 +147,8 @@ fn set_minters(switch: &mut Switch, era: &EraState, created: &BTreeMap<Address, 
     }
 }
 
-/// A scenario has all its nodes in all eras, but some eras had no room for these light clients.
+/// Turns the light clients into full nodes if some era cannot have them, because a scenario has the
+/// same nodes in all eras.
 fn make_light_clients_full(export: &mut Export, eras: &[EraState]) {
     let Description { nodes, validators, .. } = &eras[0].description;
     let light = nodes.light();
@@ -165,7 +167,8 @@ fn make_light_clients_full(export: &mut Export, eras: &[EraState]) {
     ));
 }
 
-/// In a scenario, a node has its last behaviour in each era whose engine knows that.
+/// Adds a caveat for each node whose behaviour a switch changed. In a scenario, a node has its last
+/// Byzantine behaviour in every era whose engine supports that behaviour.
 fn note_changed_adversaries(export: &mut Export, eras: &[EraState]) {
     for index in eras[0].description.nodes.indices() {
         let networks = || eras.iter().map(|era| &era.description);

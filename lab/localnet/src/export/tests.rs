@@ -75,7 +75,8 @@ impl Script {
         self.change(|description| description.nodes[index].own_hash_rate = Some(rate));
     }
 
-    /// The export, and the network that real nodes make of its file.
+    /// Exports the network. Also returns the description that real nodes get from the exported
+    /// file.
     async fn export(&self) -> (Export, Description) {
         let export = run(&self.network).await.expect("a scenario");
         let scenario = Scenario::parse(&export.to_toml()).expect("a valid file");
@@ -88,7 +89,7 @@ fn three() -> Settings {
     Settings { nodes: 3, hash_rate: 1_000, ..Settings::default() }
 }
 
-/// Each action as its second, its kind and the nodes of each of its groups.
+/// Formats each action as its time in seconds, its kind and its groups of nodes.
 fn actions(export: &Export) -> Vec<String> {
     let line = |mut action: Action| {
         let groups = action.selections_mut().iter();

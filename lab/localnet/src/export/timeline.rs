@@ -1,6 +1,7 @@
 //! Writes the actions of a network whose nodes change, for a scenario whose nodes are fixed.
 //!
-//! An added node starts late, and a removed one crashes. No other action may start either.
+//! An added node becomes a node that starts late, and a removed node becomes one that crashes. No
+//! other action may start a node before it is added or after it is removed.
 
 use std::collections::BTreeMap;
 
@@ -17,11 +18,12 @@ pub(super) struct Timeline<'a> {
     export: &'a mut Export,
     /// The nodes that the network has at this time.
     roster: &'a Roster,
-    /// The turns of the nodes that are configured as adversaries.
+    /// The actions that turn the configured adversaries Byzantine.
     configured: Vec<Action>,
-    /// The miners that rest while their hash rate is zero.
+    /// The miners that get a `rest` action, which stops their mining, while their hash rate is
+    /// zero.
     pausing: Vec<NodeId>,
-    /// The position of the first action whose cuts may still hold.
+    /// The position of the first action whose cut links may still be cut.
     cuts_from: usize,
     /// Whether there may be a fault that a repair would end.
     has_faults: bool,
@@ -76,7 +78,8 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// `sides` has, for an added node, the node whose cuts it has copied.
+    /// Appends the actions for a change to `roster`. `sides` maps each added node to the node whose
+    /// cut links it copied.
     pub(super) fn on_roster(
         &mut self,
         at: Span,
@@ -106,8 +109,8 @@ impl<'a> Timeline<'a> {
         }
     }
 
-    /// Writes a node that is about to start into the earlier actions that cut off `beside`. To cut
-    /// anew would restart the time in which the other nodes notice it.
+    /// Adds node `index`, which is about to start, to the earlier actions that cut off `beside`.
+    /// Cutting the links again would reset the time that the other nodes take to notice the cut.
     fn copy_cuts(&mut self, index: NodeId, beside: NodeId) {
         let [own, beside] = [index, beside].map(|it| it.peer());
         for mut action in self.export.scenario.actions.split_off(self.cuts_from) {
@@ -132,15 +135,16 @@ impl<'a> Timeline<'a> {
     }
 
     fn repair(&mut self, at: Span, indices: &[NodeId]) {
-        // A cut ends when both its ends are repaired, and one of them may be yet to join.
+        // A cut link is restored only when both its ends are repaired, and one end may not have
+        // joined yet.
         let needs_all = indices.len() == self.roster.members.len() && !self.has_all();
         let peers = if needs_all { PeerSelection::All } else { selection(indices) };
         self.push(Action::Repair { at, peers });
         self.on_repaired(at, indices);
     }
 
-    /// A repair gives a real node its configured behaviour and hash rate back, but makes a
-    /// simulated one honest and lets it mine.
+    /// Repeats the adversary and `rest` actions after a repair. A repair restores a real node's
+    /// configured behaviour and hash rate, but makes a simulated node honest and lets it mine.
     fn on_repaired(&mut self, at: Span, indices: &[NodeId]) {
         if indices.len() == self.roster.members.len() {
             self.cuts_from = self.export.scenario.actions.len();
@@ -151,7 +155,7 @@ impl<'a> Timeline<'a> {
         self.rest_idle(at, indices);
     }
 
-    /// Lets those of these nodes rest that have no hash rate now.
+    /// Appends a `rest` action for the nodes among `indices` whose hash rate is now zero.
     fn rest_idle(&mut self, at: Span, indices: &[NodeId]) {
         let mut idle = self.idle_in(self.roster);
         idle.retain(|index| indices.contains(index));

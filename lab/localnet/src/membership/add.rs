@@ -30,15 +30,17 @@ use crate::process::system;
 /// The nodes to add.
 #[derive(Clone, Debug)]
 pub struct NewNodes {
-    /// Their number.
+    /// The number of nodes.
     pub count: usize,
     /// Whether they are light clients.
     pub light: bool,
     /// Their hash rate and miner. By default, each has the network's rate and a new wallet.
     pub mining: NodeChange,
-    /// The node whose side of a partition they join. By default, it is the witness.
+    /// The node whose side of a partition the new nodes join. The default is the witness, or the
+    /// first node if the network is stopped.
     pub beside: Option<String>,
-    /// The machine that runs them. By default, each goes to the one with the fewest nodes.
+    /// The machine that runs the new nodes. By default, each goes to the machine with the fewest
+    /// nodes.
     pub machine: Option<String>,
 }
 
@@ -53,16 +55,16 @@ impl Default for NewNodes {
 pub struct Addition {
     /// The new nodes.
     pub indices: Vec<NodeId>,
-    /// The earlier nodes on their side, if faults cut them off from others.
+    /// The existing nodes on the new nodes' side, if faults cut that side off from other nodes.
     pub side: Option<Vec<NodeId>>,
-    /// The running nodes that have not heard of the change.
+    /// The running nodes that missed the change.
     pub stale: Vec<StaleNode>,
     /// `None` if the network does not run.
     goal: Option<Goal>,
 }
 
 impl Addition {
-    /// Whether the nodes were started. They are not if no other node runs.
+    /// Whether the new nodes were started, which happens only if the network is running.
     pub const fn is_running(&self) -> bool {
         self.goal.is_some()
     }
@@ -71,15 +73,15 @@ impl Addition {
 /// The chain with which new nodes catch up.
 #[derive(Clone, Copy, Debug)]
 struct Goal {
-    /// The node with the best chain of their side.
+    /// The node with the best chain on the new nodes' side.
     node: NodeId,
-    /// Its height when they were added.
+    /// The height of that chain when the nodes were added.
     height: Height,
 }
 
-/// Adds nodes, all or none. If the network runs, starts them and waits for their APIs, at most
-/// for `limit`; [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) then waits for
-/// their chains.
+/// Adds nodes, all or none. If the network is running, starts them and waits up to `limit` for
+/// their APIs. Call [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) to wait
+/// for their chains.
 pub async fn add_nodes(
     network: &mut Network,
     request: &NewNodes,
@@ -120,7 +122,7 @@ pub async fn add_nodes(
     Ok(Addition { indices, side: members, stale, goal: side.goal })
 }
 
-/// The description with the new nodes, which have no keys yet, and their indices.
+/// Returns the description with the new nodes, which have no keys yet, and their indices.
 pub(crate) fn describe_added(
     network: &Network,
     request: &NewNodes,
@@ -226,7 +228,7 @@ fn check_name_is_free(dir: &Path, name: &str) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Gives the test wallets that are made in `staging` the passphrase of those in `dir`.
+/// Copies the test wallets' passphrase from `dir` to `staging`, so that new wallets use it too.
 fn copy_passphrase(dir: &Path, staging: &Path) -> Result<(), LocalnetError> {
     let [from, to] = [dir, staging].map(|it| Wallets::of(it).passphrase_path());
     if !from.exists() {

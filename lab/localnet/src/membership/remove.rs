@@ -1,9 +1,9 @@
-//! Removes nodes from a network, once others have what only they had.
+//! Removes nodes from a network, after handing the data that only they have to other nodes.
 //!
-//! [`hand_over`] drains the nodes and copies their data. It can be given up at any point.
-//! [`Handover::complete`] stops them, and only then commits the change: a drain ends with its
-//! command, so a removed node that still ran could acknowledge transactions again. If a validator
-//! leaves, that commit also begins a new era.
+//! [`hand_over`] drains the nodes and copies their data. It can be cancelled at any point.
+//! [`Handover::complete`] stops the nodes, and only then commits the change: a drain lasts only as
+//! long as the command, so a removed node that still ran could acknowledge transactions again. If a
+//! validator is removed, the commit also begins a new era.
 
 mod awake;
 mod checks;
@@ -33,9 +33,9 @@ use crate::switch::{self, SwitchRequest, Switched, ValidatorChange};
 /// Which nodes to remove, and how.
 #[derive(Clone, Debug)]
 pub struct RemoveRequest {
-    /// A list such as `peer1,peer3`.
+    /// The nodes to remove, as a list such as `peer1,peer3`.
     pub nodes: String,
-    /// Whether to give up what cannot be handed on.
+    /// Whether to remove the nodes even if some of their data cannot be handed over.
     pub force: bool,
     /// The time limit for each step.
     pub limit: Duration,
@@ -44,15 +44,15 @@ pub struct RemoveRequest {
 /// The result of a removal.
 #[derive(Debug, Default, Serialize)]
 pub struct Removal {
-    /// The nodes.
+    /// The removed nodes.
     pub removed: Vec<RemovedNode>,
     /// The node that has taken over the central index, if its server was removed.
     pub index_server: Option<String>,
-    /// The records that have moved in each DHT. The caller counts them once these have settled.
+    /// The records that have moved in each DHT. The caller counts them once the DHTs have settled.
     pub moved_records: Vec<MovedRecords>,
     /// Whether the network runs.
     pub running: bool,
-    /// The stakes with which these nodes have minted.
+    /// The stakes with which the removed nodes minted.
     pub idle_stakes: Vec<IdleStake>,
     /// The era that has begun, if a validator was removed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -62,22 +62,23 @@ pub struct Removal {
     pub stale: Vec<StaleNode>,
 }
 
-/// A removed node, and what it has handed on.
+/// A removed node, and the data that it handed over.
 #[derive(Debug, Default, Serialize)]
 pub struct RemovedNode {
     /// Its name.
     pub name: String,
-    /// The wallet of its block rewards, which stays.
+    /// The wallet that received the node's block rewards. The wallet is not removed.
     pub wallet: String,
-    /// How many of its transactions each node has taken.
+    /// The number of the node's transactions that each successor accepted, by successor name.
     pub transactions: BTreeMap<String, usize>,
-    /// The files that only it had.
+    /// The files that only this node had.
     pub files: Vec<HandedFile>,
     /// The refusals that [`RemoveRequest::force`] has overruled.
     pub lost: Vec<String>,
 }
 
-/// Nodes that are ready to leave. If this is dropped, they stay in the network as they were.
+/// Nodes that are ready to be removed. Dropping the handover leaves them in the network as they
+/// were.
 pub struct Handover<'a> {
     // The fields are dropped in this order.
     drains: BTreeMap<NodeId, Drain>,
@@ -95,8 +96,8 @@ struct Plan {
     limit: Duration,
 }
 
-/// Checks that nodes can leave, drains them, and hands their data on. `on_step` gets a text for
-/// each step.
+/// Checks that nodes can be removed, drains them, and hands their data over. Calls `on_step` with a
+/// description of each step.
 pub async fn hand_over<'a>(
     network: &'a mut Network,
     request: &RemoveRequest,
@@ -134,8 +135,8 @@ pub async fn hand_over<'a>(
 }
 
 impl Handover<'_> {
-    /// Stops the nodes and deletes their folders. If this is interrupted before its commit, they
-    /// stay in the network as stopped nodes.
+    /// Stops the nodes and deletes their folders. If the call is interrupted before the commit, the
+    /// nodes stay in the network, stopped.
     pub async fn complete(mut self) -> Result<Removal, LocalnetError> {
         let Plan { leaving, staying, .. } = &self.plan;
         let network = &mut *self.awake.network;

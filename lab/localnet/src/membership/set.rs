@@ -18,7 +18,7 @@ use crate::folder::node_list::full_nodes_in;
 use crate::network::Network;
 use crate::process::{PeerState, STOP_GRACE};
 
-/// What to set. `None` leaves a value as it is.
+/// The mining settings to change. `None` leaves a value as it is.
 #[derive(Clone, Debug, Default)]
 pub struct NodeChange {
     /// The hashes per second, under proof of work. With 0, the node does not mine.
@@ -32,14 +32,14 @@ pub struct NodeChange {
 pub struct ChangedNodes {
     /// The nodes that were changed.
     pub indices: Vec<NodeId>,
-    /// Those that were restarted, to mint with another key.
+    /// The nodes that were restarted to mint with another key.
     pub restarted: Vec<NodeId>,
-    /// The running nodes that have not heard of the change.
+    /// The running nodes that missed the change.
     pub stale: Vec<StaleNode>,
 }
 
-/// Changes the full nodes in a list, such as `peer1,peer3` or `all`. `limit` applies to a
-/// restart.
+/// Changes the full nodes in a list, such as `peer1,peer3` or `all`. `limit` is the time limit for
+/// restarting a node.
 pub async fn set_nodes(
     network: &mut Network,
     names: &str,
@@ -82,7 +82,8 @@ pub async fn set_nodes(
             machines::write_data_file(network, index, &name, &key)?;
         }
     }
-    // If this command is killed, no process may mint with a stake that counts as free.
+    // Stop the nodes before the commit. Otherwise, if this command were killed, a node could keep
+    // minting with a stake that the description shows as unused.
     restart::note_restart_begun(network, &restarted)?;
     network.stop(&restarted, STOP_GRACE).await?;
     synod_crash::point("set/stopped");
@@ -101,8 +102,7 @@ pub async fn set_nodes(
     Ok(ChangedNodes { indices, restarted, stale })
 }
 
-/// Stages a node's configuration with the new values, so that they also replace those that
-/// were edited by hand.
+/// Stages a node's configuration with the new values, so that they also override manual edits.
 fn stage_mining(
     network: &Network,
     staging: &Path,
@@ -122,7 +122,7 @@ fn stage_mining(
 }
 
 impl NodeChange {
-    /// Checks that the values have an effect on a node of this network, or on a new one.
+    /// Checks that the values would have an effect on `node`, or on a new node if `node` is `None`.
     pub(super) fn check(
         &self,
         network: &Network,

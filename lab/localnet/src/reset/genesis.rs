@@ -1,7 +1,7 @@
 //! The genesis of the chain that a reset begins.
 //!
-//! It is the stored one with another time, so a network of an earlier release keeps its rules and
-//! parameters. The stakes and the first difficulty follow the nodes that the network has now.
+//! The new genesis is the stored one with a new time, so a network of an earlier release keeps its
+//! rules and parameters. The stakes and the initial difficulty are adjusted to the current nodes.
 //! After a switch, the engine and the validators are those of the last era.
 
 use std::collections::BTreeMap;
@@ -38,7 +38,7 @@ pub(super) fn genesis_from_settings(network: &Network) -> Result<VersionedGenesi
         || validators.filter(|it| founded.nodes.contains(*it)).count() < founded.validators.count()
         || stored.as_ref().is_some_and(|it| it.chain.engine.about().name != engine);
     if is_switched {
-        // Only the lost file knew which nodes were the validators.
+        // Only the lost genesis recorded the validators, so treat all full nodes as founders.
         let full = network.nodes().values().filter(|node| !node.light);
         founded.nodes = full.map(|node| Node { is_added: false, ..node.clone() }).collect();
     }
@@ -66,7 +66,7 @@ pub(super) fn successor(
 ) -> Result<VersionedGenesis, LocalnetError> {
     let mut genesis = Genesis { engine: old.engine.clone(), ..Genesis::clone(&old.until_era(1)) };
     genesis.time_unix_ms = if old.is_play() {
-        // No clock enters, so a seed still determines all ids.
+        // Ignore the clock, so that a seed still determines all ids.
         PLAY_START_UNIX_MS + 1_000 * u64::from(network.chain.resets)
     } else {
         now_unix_ms()
@@ -90,8 +90,8 @@ pub(super) fn successor(
     check_route(&genesis, network.chain.payments).map(|()| genesis)
 }
 
-/// The stakes of the present nodes, each owned by the address for which its node mints. A node that
-/// has none in a scenario gets none, unless nobody could make a block then.
+/// Returns the stakes of the current nodes, each owned by the address for which its node mints. A
+/// node to which a scenario gave no stake gets none, unless no node could then make a block.
 fn stakes(old: &VersionedGenesis, network: &Description) -> Vec<Balance> {
     let first = old.balances.iter().map(|balance| (&balance.name, balance.stake));
     let later = old.eras().iter().flat_map(|era| &era.stakes).map(|it| (&it.name, it.amount));
@@ -114,7 +114,8 @@ fn stakes(old: &VersionedGenesis, network: &Description) -> Vec<Balance> {
     network.nodes.values().filter_map(balance).collect()
 }
 
-/// Lets all miners or stakes together make one block per block time, on average.
+/// Sets the difficulty so that all miners or stakes together make one block per block time, on
+/// average.
 fn set_difficulty(genesis: &mut Genesis, hash_rate: u64) {
     match &mut genesis.engine {
         Engine::Pos(params) => {

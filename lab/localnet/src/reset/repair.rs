@@ -1,4 +1,4 @@
-//! Makes the lost keys and configurations of nodes again.
+//! Recreates the lost keys and configurations of nodes.
 
 use std::fs;
 use std::path::Path;
@@ -31,8 +31,8 @@ impl Repair {
     }
 }
 
-/// The files without which a node would not start. A configuration with a mistake is an error,
-/// because it may have the user's edits.
+/// Finds the lost files that nodes need in order to start. An invalid configuration is an error and
+/// is not replaced, because it may contain the user's edits.
 pub(super) fn find_repairs(network: &Network) -> Result<Vec<Repair>, LocalnetError> {
     let mut repairs = Vec::new();
     for (index, node) in network.nodes().iter() {
@@ -54,7 +54,7 @@ pub(super) fn find_repairs(network: &Network) -> Result<Vec<Repair>, LocalnetErr
     Ok(repairs)
 }
 
-/// The wallet for a node's block rewards has the node's key.
+/// Recovers a node's key from the wallet for its block rewards, which has the same key.
 fn key_from_wallet(network: &Network, node: &Node) -> Result<Repair, LocalnetError> {
     let name = format!("{}/{DATA}/{IDENTITY_FILE}", node.name);
     let wallet = miner_wallet(&node.name);

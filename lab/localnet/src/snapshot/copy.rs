@@ -26,8 +26,8 @@ use crate::process::machines::Placement;
 use crate::query::connectivity::CONNECTIONS_MIN;
 use crate::query::partition;
 
-/// Creates a network in `dir` from the state of another one, with the same keys and link faults
-/// and other ports. `from` is the directory of a network, or that of one of its snapshots.
+/// Creates a network in `dir` from another network's state, with the same keys and link faults but
+/// new ports. `from` is the directory of a network or of one of its snapshots.
 pub async fn create(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLock, LocalnetError> {
     let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
     let is_among_snapshots = from.parent().is_some_and(|parent| parent.ends_with(FOLDER));
@@ -61,7 +61,7 @@ pub async fn create(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLo
     create::create_with(&absolute, |draft| fill_copy(&origin, state.path(), era, draft))
 }
 
-/// Creates a network in `dir` from the present state of this one, which need not be a devnet.
+/// Creates a network in `dir` from the current state of `network`, which need not be a devnet.
 /// `scratch` is a folder that may be overwritten.
 pub(crate) async fn copy_running(
     network: &Network,
@@ -76,7 +76,7 @@ pub(crate) async fn copy_running(
     create::create_with(dir, |draft| fill_copy(origin, state.path(), None, draft)).map(drop)
 }
 
-/// Copies a network that spans machines into `dir`, as if it had been stopped on this one.
+/// Copies a network that spans machines into `dir`, as a stopped network on this machine.
 async fn gather(network: &Network, dir: &Path) -> Result<Network, LocalnetError> {
     Placement::Here.check(network.description())?;
     crate::snapshot::while_suspended(network, &network.indices(), || {
@@ -118,7 +118,7 @@ fn copy_stake_key(network: &Network, index: NodeId, data: &Path) -> Result<(), L
     })
 }
 
-/// Copies the files that belong to no single node, but for the manifest.
+/// Copies the files that belong to no single node, except for the manifest.
 fn copy_common_files(network: &Network, draft: &Path) -> Result<(), LocalnetError> {
     copy_tree(&network.genesis_path(), &draft.join(GENESIS))?;
     copy_tree(
@@ -132,8 +132,8 @@ fn copy_common_files(network: &Network, draft: &Path) -> Result<(), LocalnetErro
     Ok(())
 }
 
-/// Writes the files of a copy to `draft`, with the stores and faults in the folder `state`.
-/// `era` is theirs, if that is not the network's.
+/// Writes the files of the new network to `draft`, taking the stores and faults from the folder
+/// `state`. `era` is the era of those stores, if it differs from the network's current era.
 fn fill_copy(
     network: &Network,
     state: &Path,
@@ -176,7 +176,7 @@ fn fill_copy(
     let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
     for (index, entry) in description.nodes.iter() {
         let mut config = description.node_config(index);
-        // The usual first nodes may all be on other sides of a partition.
+        // The usual bootstrap nodes may all be on other sides of a partition.
         let linked = partition::linked(&description.nodes, &cuts, index).filter(|_| has_cuts);
         for other in linked.take(CONNECTIONS_MIN) {
             let mut addresses =

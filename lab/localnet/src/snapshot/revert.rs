@@ -1,9 +1,9 @@
-//! Brings a network back to a snapshot.
+//! Reverts a network to a snapshot.
 //!
 //! The snapshot is copied, checked and synced while the nodes still run. Once they are killed, the
-//! copy gets the name [`REVERTING`], and its stores move to the nodes. If that is interrupted, the
-//! next command that starts a node completes it, whatever has become of the snapshot.
-//! For another era, the copy gets that name by the change that also replaces the genesis.
+//! copy is renamed to [`REVERTING`], and its stores are moved to the nodes. If the move is
+//! interrupted, the next command that starts a node completes it, even if the snapshot is gone. If
+//! the snapshot is of another era, the rename is part of the change that replaces the genesis.
 
 use std::time::Duration;
 
@@ -25,18 +25,18 @@ use crate::query::{processes, side};
 /// The result of [`revert`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Returned {
-    /// The state to which the network has returned.
+    /// The snapshot to which the network has reverted.
     #[serde(flatten)]
     pub snapshot: Snapshot,
-    /// The transactions that nodes had accepted since, and that no longer exist.
+    /// The transactions that nodes accepted after the snapshot, and that no longer exist.
     pub dropped: Vec<TxId>,
-    /// The names of the files that were shared since, and that no longer exist.
+    /// The names of the files that were shared after the snapshot, and that no longer exist.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dropped_files: Vec<String>,
-    /// The nodes that were added since. They stay, and have the snapshot's chain.
+    /// The nodes that were added after the snapshot. They stay, and have the snapshot's chain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub added_since: Vec<String>,
-    /// The nodes that were removed since. They do not come back.
+    /// The nodes that were removed after the snapshot. They do not come back.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub removed_since: Vec<String>,
     /// The snapshot's era, if the network was in another.
@@ -44,7 +44,7 @@ pub struct Returned {
     pub entered_era: Option<ReturnedEra>,
 }
 
-/// An era that a snapshot has brought back.
+/// An era that a revert has restored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct ReturnedEra {
@@ -52,12 +52,12 @@ pub struct ReturnedEra {
     pub number: u32,
     /// The name of its engine.
     pub engine: String,
-    /// Its validators whose nodes were removed since. They count as crashed.
+    /// The era's validators whose nodes were removed after the snapshot. They count as crashed.
     pub missing_validators: Vec<String>,
 }
 
-/// Brings all nodes back to a saved state, with its era, its time and its faults. Accepted
-/// transactions may be lost, and are listed. A network that is stopped stays so.
+/// Reverts all nodes to a snapshot, including its era, time and faults. Accepted transactions may
+/// be lost; the result lists them. A stopped network stays stopped.
 pub async fn revert(
     network: &mut Network,
     name: &str,
@@ -79,7 +79,7 @@ pub async fn revert(
     let dropped = match stores::record_dropped(network, draft.path()) {
         Ok(dropped) => dropped,
         Err(error) => {
-            // The nodes go on as they were. The first error is the one to report.
+            // Restart the nodes unchanged. The first error is the one to report.
             let _ = start_again(network, &running, &[], limit).await;
             return Err(error);
         }
@@ -103,7 +103,7 @@ pub async fn revert(
         entered_era,
     };
     if running.is_empty() {
-        // In the foreground, a network goes on even if all its peers were killed.
+        // A network in the foreground is still up even if all its nodes were killed.
         if !processes::awaits_restart(network) || lock::supervisor(network.dir()).is_none() {
             return Ok(returned);
         }
@@ -119,10 +119,11 @@ pub async fn revert(
     }
     self::start_again(network, &running, &paused, limit).await?;
     if running.is_empty() {
-        // All nodes that ran then have been removed.
+        // All nodes that were running when the snapshot was saved have been removed.
         return Ok(returned);
     }
-    // A snapshot without faults, from an earlier release, may have had a better branch.
+    // Ask a node for the tip: snapshots of earlier releases have no faults, so the nodes may have
+    // switched to a better branch.
     let side = side::acting(network).await?;
     let status = side.first().status_now().await?;
     returned.snapshot.height = status.height;
@@ -130,7 +131,8 @@ pub async fn revert(
     Ok(returned)
 }
 
-/// Replaces the genesis and begins the return in one change, because stores fit only their era.
+/// Replaces the genesis and begins the revert in one change, because a store is valid only in its
+/// own era.
 async fn commit_era(
     network: &mut Network,
     lock: &ChangeLock,
@@ -156,7 +158,8 @@ async fn start_again(
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     configs::wait_for_ports(network, &[running, paused].concat()).await;
-    // These start alone, so that they exchange no blocks before they are paused again.
+    // Start paused nodes one at a time, so that they exchange no blocks before they are paused
+    // again.
     for &index in paused {
         start_by_command(network, index)?;
         faults::pause(network, &[index]).await?;

@@ -1,8 +1,8 @@
 //! Makes sure that every node can get to the terminal block.
 //!
-//! That block may be only on a crashed node, or beyond a partition. So nodes get the blocks that
-//! they lack from the others' stores. A long chain is left to the node if it can download that
-//! later, because the whole network would wait for the copy.
+//! The terminal block may exist only on a crashed node, or on another side of a partition. So
+//! missing blocks are copied from store to store. A long range of blocks is not copied if the node
+//! can download it later, because the whole network would wait for the copy.
 
 use std::collections::BTreeMap;
 
@@ -17,12 +17,12 @@ use crate::query::stores;
 use crate::switch::plan::Plan;
 use crate::switch::terminal::Stores;
 
-/// What has to be written to stores before the commit.
+/// The stores to create and the blocks to copy before the commit.
 #[derive(Default)]
 pub(super) struct Copies {
     /// The nodes that need a store.
     new_stores: Vec<NodeId>,
-    /// Parts of the chain, lowest first, and the nodes that lack just these.
+    /// Maps parts of the chain, lowest first, to the nodes that lack exactly those parts.
     receivers: BTreeMap<Vec<Part>, Vec<NodeId>>,
 }
 
@@ -69,15 +69,15 @@ pub(super) fn find_copies(
     Ok(copies)
 }
 
-/// So many blocks are always copied, so that the era depends on no single disk. It is the depth of
-/// the longest pipeline of an engine.
+/// Ranges of up to this many blocks are always copied, so that the era does not depend on a single
+/// disk. The value is the greatest pipeline depth of any engine.
 const SHORT_COPY_BLOCKS_MAX: usize = 64;
 
-/// Whether `source` will keep its blocks, and serve them to a node when that runs.
+/// Whether `source` will keep its blocks, and serve them to node `index` once that node runs.
 fn can_download(plan: &Plan, sides: &[Vec<NodeId>], index: NodeId, source: NodeId) -> bool {
     let side_of = |node: NodeId| sides.iter().find(|side| side.contains(&node));
     let Some(side) = side_of(source) else { return false };
-    // With fixed neighbours, the way may lead over a node that is down.
+    // With fixed neighbours, the only path may go through a node that is down.
     let is_sound = |node: &NodeId| {
         !plan.nodes[node].is_impaired() && plan.new.nodes[*node].neighbours.is_none()
     };
@@ -118,19 +118,19 @@ impl Copies {
     }
 }
 
-/// Bounds a request to another machine.
+/// The most blocks to copy at once, which bounds the size of a request to another machine.
 const BATCH_BLOCKS_MAX: usize = 8_192;
 
 struct Sources<'a> {
     network: &'a Network,
     stores: &'a Stores,
-    /// The answers so far, because each takes opening a store.
+    /// Cached results of `has_body`, because each query opens a store.
     has_body: BTreeMap<(NodeId, BlockId), bool>,
 }
 
 impl Sources<'_> {
-    /// Where the blocks are that a node lacks. `None` if one of them was pruned everywhere, or if
-    /// the node has pruned one that it must undo.
+    /// Finds the stores that have a node's missing blocks. Returns `None` if all stores have pruned
+    /// one of those blocks, or if the node has pruned a block that it must undo.
     fn parts_for(
         &mut self,
         index: NodeId,
@@ -154,7 +154,8 @@ impl Sources<'_> {
         Ok(Some(parts))
     }
 
-    /// The longest beginning of `blocks` that one store has. Blocks are pruned in order.
+    /// Finds the longest prefix of `blocks` in a single store. Blocks are pruned in order, so it is
+    /// enough to check that the first has its body.
     fn longest_part(&mut self, blocks: &[BlockId]) -> Result<Option<Part>, LocalnetError> {
         let mut longest: Option<Part> = None;
         for (source, store) in self.stores.iter().filter(|(_, store)| !store.is_light()) {

@@ -1,7 +1,7 @@
-//! Keeps a block from the future from ending an era.
+//! Avoids ending an era with a block whose timestamp is in the future.
 //!
-//! A node whose clock is ahead can have the heaviest branch, which the others refuse. If a switch
-//! made that branch final, they could make no block until their clocks had caught up.
+//! A node whose clock is ahead can have the heaviest branch, which the other nodes reject. If a
+//! switch made that branch final, they could make no block until their clocks had caught up.
 
 use std::slice;
 use std::time::Duration;
@@ -14,19 +14,19 @@ use crate::description::{NodeId, Nodes};
 use crate::folder::clock::now_unix_ms;
 use crate::switch::plan::Plan;
 
-/// The nodes that go on after a switch, and for whose clocks a terminal block is in the future.
+/// The nodes that will run after a switch, and by whose clocks the terminal block is in the future.
 pub(super) struct Objection {
     nodes: Vec<NodeId>,
-    /// The latest time that all of them accept.
+    /// The latest timestamp that all of `nodes` accept.
     time_max: Time,
-    /// Whether at least half of the honest full nodes that go on would refuse its branch. A node
-    /// that follows blocks from the future itself does not count.
+    /// Whether at least half of the honest full nodes that will run would reject the block's
+    /// branch. A node whose own tip is in the future does not count as rejecting it.
     prevails: bool,
 }
 
 impl Objection {
-    /// `None` if all accept the block by the rule of the era that ends. `stores` are those from
-    /// which it was chosen, and `owners` their nodes.
+    /// Finds the nodes that reject `terminal` under the ending era's rule, or `None` if all accept
+    /// it. `stores` are the stores from which the block was chosen, and `owners` are their nodes.
     pub(super) fn find(
         plan: &Plan,
         owners: &[NodeId],
@@ -36,8 +36,9 @@ impl Objection {
         Self::by_rule(plan.old.rule().early_max()?, plan, owners, stores, terminal)
     }
 
-    /// The warning if a block that ends the era is in the future by the rule of either era. An
-    /// engine whose blocks are final at once dates each just after its parent, and never waits.
+    /// Returns a warning if the terminal block is in the future under the rule of either era. A new
+    /// engine with instant finality is exempt: it dates each block just after its parent, and never
+    /// waits.
     pub(super) fn warning(
         plan: &Plan,
         owners: &[NodeId],
@@ -84,9 +85,9 @@ impl Objection {
         (!nodes.is_empty()).then_some(Self { nodes, time_max, prevails })
     }
 
-    /// The block to take in place of `refused`: the tip of a node whose chain is not ahead, or the
-    /// last block of the refused branch that is not, whichever is higher. `None` if the objection
-    /// does not prevail, or if that would drop a final block.
+    /// Chooses a terminal block to replace `refused`: the best tip that is not in the future, or
+    /// the last ancestor of `refused` that is not in the future, whichever is higher. Returns
+    /// `None` if the objection does not prevail, or if the replacement would drop a final block.
     pub(super) fn alternative(
         &self,
         plan: &Plan,
@@ -111,7 +112,7 @@ impl Objection {
         (terminal.dropped_final == 0).then_some(terminal)
     }
 
-    /// The warning if the block is left out.
+    /// The warning for when `refused` is dropped.
     pub(super) fn dropped_warning(&self, names: &Nodes, refused: &Terminal) -> String {
         format!(
             "blocks up to height {} are dropped, because they are ahead of the clocks of {}",
@@ -120,7 +121,7 @@ impl Objection {
         )
     }
 
-    /// The warning if the block ends the era all the same.
+    /// The warning for when `terminal` ends the era despite the objection.
     fn kept_warning(&self, names: &Nodes, terminal: &Terminal) -> String {
         let wait = Duration::from_secs(terminal.time.since(self.time_max).as_secs() + 1);
         format!(
@@ -138,8 +139,8 @@ fn has_tip_after(plan: &Plan, store: &StoreSummary, time: Time) -> bool {
     tip.is_ok_and(|tip| tip.time > time)
 }
 
-/// The chain's time at a node. A clock that is behind counts as right, because that node would
-/// refuse even the blocks on which all others agree.
+/// The chain time by a node's clock. A clock that is behind is treated as correct, because its node
+/// would reject even the blocks on which all other nodes agree.
 fn clock_of(plan: &Plan, index: NodeId) -> Time {
     let now_ms = now_unix_ms();
     let error = plan.nodes[&index].folder.faults.clock;

@@ -19,8 +19,8 @@ impl Plan {
         }
     }
 
-    /// Refuses an era in which the running nodes can make no block. Returns a warning if they
-    /// cannot make all progress, or not yet.
+    /// Refuses an era in which the running nodes can make no block. Returns a warning instead if
+    /// liveness is only partial or delayed.
     pub(super) fn check_liveness(&self) -> Result<Option<String>, SwitchError> {
         let active = self.active();
         let outlook = Outlook {
@@ -53,7 +53,8 @@ impl Plan {
         Err(SwitchError::NoMaker { reason: stall.to_string(), remedy })
     }
 
-    /// Corrects a refusal if stores have ruled out `planned` nodes, which no restart would help.
+    /// Replaces `error` if block makers among `planned` cannot start because of their stores.
+    /// Restarting those nodes would not help.
     pub(super) fn blame_stores(&self, error: SwitchError, mut planned: Vec<NodeId>) -> SwitchError {
         planned.retain(|index| self.makers.contains(index) && !self.starting.contains(index));
         if planned.is_empty() {
@@ -66,7 +67,7 @@ impl Plan {
         }
     }
 
-    /// The nodes that will run, without those that are paused again.
+    /// The nodes that will run, except for those that will be paused again.
     pub(super) fn active(&self) -> Vec<NodeId> {
         self.starting.iter().copied().filter(|index| !self.nodes[index].is_paused()).collect()
     }
@@ -76,7 +77,8 @@ impl Plan {
         liveness::sides(&self.new, &self.nodes, &self.active())
     }
 
-    /// The nodes that have a stake or get one. Until a store has told, any node may have one.
+    /// The nodes that have a stake or get one. Until the stakes are read from a store, assumes that
+    /// every node inherits one, if the era inherits stakes.
     fn find_stakers(&self) -> Vec<NodeId> {
         let new_stakes = &self.chain.genesis().era().expect("an era was added").stakes;
         let has_stake = |owner: Address| match &self.stakes {

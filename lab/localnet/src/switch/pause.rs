@@ -1,4 +1,4 @@
-//! Stops the nodes for a switch, and starts them again however that ends.
+//! Stops the nodes for a switch, and starts them again whether or not the switch succeeds.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -24,7 +24,7 @@ use crate::query::stores::NodeState;
 use crate::switch::Switched;
 use crate::switch::plan::Plan;
 
-/// A network whose nodes are stopped for a while. If this is dropped, they are started.
+/// A network whose nodes are temporarily stopped. Dropping this guard starts them again.
 pub(super) struct Pause<'a> {
     network: &'a mut Network,
     /// The nodes that were told to stop, and may not have ended yet.
@@ -34,7 +34,8 @@ pub(super) struct Pause<'a> {
     to_pause: Vec<NodeId>,
     /// The locks that keep other commands from starting nodes.
     folders: Vec<File>,
-    /// If this process is killed, tells the next `synod up` to stop the nodes that are left.
+    /// The network's lock. If this process is killed, the lock file makes the next `synod up` stop
+    /// the remaining nodes.
     _start: Option<NetworkLock>,
 }
 
@@ -65,7 +66,7 @@ impl<'a> Pause<'a> {
         self.check_stopped()
     }
 
-    /// Commits the new era. Returns the nodes whose machines have missed it, which stay down.
+    /// Commits the new era. Returns the nodes whose machines missed the commit; they stay down.
     pub(super) async fn commit(
         &mut self,
         lock: &ChangeLock,
@@ -92,7 +93,8 @@ impl<'a> Pause<'a> {
         committed
     }
 
-    /// Starts the nodes, and waits for their APIs. Returns those that are not paused.
+    /// Starts the nodes, and waits for their APIs. Returns the nodes that were started and not
+    /// paused.
     pub(super) async fn end(&mut self, limit: Duration) -> Result<Vec<NodeId>, LocalnetError> {
         let started = self.to_start.clone();
         configs::wait_for_ports(self.network, &started).await;
@@ -107,8 +109,8 @@ impl<'a> Pause<'a> {
         Ok(started)
     }
 
-    /// Starts the nodes, and waits until they are connected and above the terminal block. Returns a
-    /// warning if they run, but that takes too long.
+    /// Starts the nodes, and waits until they are connected and past the terminal block. Returns a
+    /// warning if the nodes run but the wait times out.
     pub(super) async fn enter_era(
         &mut self,
         plan: &Plan,
@@ -135,7 +137,8 @@ impl<'a> Pause<'a> {
         }
     }
 
-    /// Lists the nodes in a report by the states of their processes.
+    /// Adds each node to the report's started, paused or stopped nodes, by the state of its
+    /// process.
     pub(super) fn report_states(&self, report: &mut Switched) {
         for (index, node) in self.network.nodes().iter() {
             let list = match self.network.state(index) {
@@ -154,13 +157,13 @@ impl<'a> Pause<'a> {
         }
     }
 
-    /// Starts the nodes that are not to be paused, even if that fails for one.
+    /// Starts the nodes that are not to be paused, and continues if one fails to start.
     fn start(&mut self) -> Result<(), LocalnetError> {
         self.folders.clear();
         let mut result = Ok(());
         for index in mem::take(&mut self.to_start) {
             match self.network.start(index, self.network.is_attached()) {
-                // Another command has waited for the lock of its folder.
+                // Another command was waiting for the folder's lock, and has started the node.
                 Err(LocalnetError::Running { .. }) => {}
                 started => result = result.and(started),
             }
@@ -187,7 +190,7 @@ impl Drop for Pause<'_> {
     }
 }
 
-/// Waits until each of these nodes holds a block above `terminal` final, in the new era.
+/// Waits until each node has a final block above height `terminal`, and so is in the new era.
 async fn wait_above(
     network: &Network,
     indices: &[NodeId],

@@ -1,9 +1,10 @@
 //! Saves the pending transactions that no running full node has on its disk.
 //!
-//! A transaction is only on the disk of the node that has acknowledged it. So before the running
-//! nodes stop, they acknowledge what they have only in memory. What only a crashed node has is safe
-//! in its store, and is submitted in the new era: in the old one, it could cause a block that
-//! competes with that node's. A failure is a warning, because it must not prevent a revival.
+//! Only the node that acknowledged a transaction has it on disk. So before the running nodes stop,
+//! their in-memory transactions are submitted to them again, which stores them. Transactions that
+//! only a crashed node has are safe in its store, and are submitted in the new era: in the old era,
+//! they could cause a block that competes with the crashed node's block. Failures are only
+//! warnings, because they must not prevent a switch from reviving a chain.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -29,16 +30,17 @@ use crate::query::reach::{self, ReachablePeer};
 use crate::query::stores;
 use crate::switch::plan::Plan;
 
-/// What is left to do for pending transactions once the new era runs.
+/// The pending transactions to submit once the new era runs, and the warnings so far.
 pub(super) struct Pending {
-    /// The transactions that each node had in memory and did not store, as when it had halted.
+    /// For each node, the transactions that it had in memory and failed to store, for example
+    /// because it had halted.
     unstored: BTreeMap<NodeId, Vec<Tx>>,
     warnings: Vec<String>,
 }
 
 impl Pending {
-    /// Makes an honest node on each side of a partition store what that side has only in memory.
-    /// It always asks, because only the nodes know whether a store was lost.
+    /// Makes an honest node on each side of a partition store the transactions that its side has
+    /// only in memory. Always queries the nodes, because only they know whether a store was lost.
     pub(super) async fn save(network: &Network, plan: &Plan, limit: Duration) -> Self {
         let mut pending = Self { unstored: read_unstored(network, plan), warnings: Vec::new() };
         let answers = |index: &NodeId| {
@@ -71,7 +73,8 @@ impl Pending {
         pending
     }
 
-    /// Submits the rest, and the transactions of honest nodes that stay down. Returns all warnings.
+    /// Submits the unstored transactions, and the transactions of honest nodes that stay down.
+    /// Returns all warnings.
     pub(super) async fn hand_on(
         mut self,
         network: &Network,
@@ -92,7 +95,7 @@ impl Pending {
                 continue;
             }
             let Some(successor) = find_successor(plan, index) else { continue };
-            // A store that cannot be read has its warning already.
+            // An unreadable store has already caused a warning.
             let answer = stores::on_store(network, index, &StoreTask::ReadTransactions);
             let Ok(StoreAnswer::Transactions(texts)) = answer else { continue };
             let txs = texts.iter().flat_map(|text| decode(text)).collect();
@@ -114,8 +117,8 @@ impl Pending {
     }
 }
 
-/// The file that keeps [`Pending::unstored`] for the next try, because a refused switch restarts
-/// the nodes, too. Each line has a node's index and a transaction.
+/// The file that keeps [`Pending::unstored`] for the next attempt, because even a refused switch
+/// restarts the nodes. Each line has a node's index and a transaction.
 fn unstored_path(network: &Network, plan: &Plan) -> PathBuf {
     network.dir().join(format!(".pending-{}", plan.old.era_id()))
 }
@@ -160,8 +163,8 @@ async fn list_mempool(
     Ok((peer, mempool))
 }
 
-/// Submits a node's transactions to itself, but for those that are `saved`. However this ends,
-/// `unstored` has those that were read and may not be on its disk.
+/// Submits a node's mempool to the same node, except for the transactions in `saved`. Even after an
+/// error, `unstored` has the transactions that were fetched and may not be on disk.
 async fn save_mempool(
     peer: &ReachablePeer,
     mempool: &Mempool,
@@ -181,7 +184,7 @@ async fn save_mempool(
     Ok(())
 }
 
-/// An honest full node that runs, on the largest side that a node would join if it started.
+/// Finds a running, honest full node on the largest side that node `index` would join if started.
 fn find_successor(plan: &Plan, index: NodeId) -> Option<NodeId> {
     let is_linked = |other: &NodeId| {
         let pair = [index, *other].map(|node| (node, plan.nodes[&node].folder.faults.clone()));
@@ -192,7 +195,7 @@ fn find_successor(plan: &Plan, index: NodeId) -> Option<NodeId> {
     honest.min_by_key(|it| (plan.configs[it].adversary.is_some(), plan.nodes[it].is_impaired()))
 }
 
-/// Submits transactions to a node. It is no error if another transaction has won against one.
+/// Submits transactions to a node. Losing to a conflicting transaction is not an error.
 async fn give(network: &Network, successor: NodeId, txs: Vec<Tx>) -> Result<(), LocalnetError> {
     if txs.is_empty() {
         return Ok(());

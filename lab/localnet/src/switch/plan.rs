@@ -41,9 +41,9 @@ pub(super) struct Plan {
     pub(super) chain: Arc<Chain>,
     /// The network in the new era.
     pub(super) new: Description,
-    /// The configurations of its nodes, with what people have edited.
+    /// The nodes' configurations in the new era, including manual edits.
     pub(super) configs: BTreeMap<NodeId, Config>,
-    /// The nodes before the switch, also those that leave with it.
+    /// The states of the nodes before the switch, including nodes that the switch removes.
     pub(super) nodes: BTreeMap<NodeId, NodeState>,
     /// The nodes that will run, at once or after `synod up`. Some may be paused again.
     pub(super) starting: BTreeSet<NodeId>,
@@ -127,7 +127,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Adds and checks what depends on the terminal block.
+    /// Completes and checks the parts of the plan that depend on the terminal block.
     pub(super) fn set_terminal(
         &mut self,
         network: &Network,
@@ -148,7 +148,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Whether stakes of earlier eras make blocks in the new one.
+    /// Whether stakes from earlier eras can mint blocks in the new era.
     pub(super) fn inherits_stakes(&self) -> bool {
         self.chain.about().makers() == Makers::Stakers && self.old.genesis().stake_rules().is_some()
     }
@@ -171,13 +171,14 @@ impl Plan {
     pub(super) fn genesis_after(&self, last: &Terminal) -> Result<VersionedGenesis, LocalnetError> {
         let genesis = self.old.genesis();
         let now = Time::from_millis(now_unix_ms().saturating_sub(genesis.time_unix_ms));
-        // No clock enters a devnet with blocks on demand, so a seed still determines all ids.
+        // A devnet with blocks on demand ignores the clock, so that a seed determines all ids.
         let time = if genesis.is_play() { last.time } else { last.time.max(now) };
         next_genesis(&self.old, &self.action, &self.context, last.id, last.height, time)
     }
 
-    /// Gives nodes their new behaviours. Another one that no longer fits ends if its node has lost
-    /// its vote, or if the request is an action, which cannot name behaviours.
+    /// Sets the requested behaviours. An existing adversary that is invalid in the new era becomes
+    /// honest if its node no longer makes blocks, or if the request is a scenario's action, which
+    /// cannot name behaviours. Otherwise the adversary is an error.
     fn set_adversaries(
         &mut self,
         network: &Network,
@@ -210,8 +211,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Under proof of stake, a node mints for its own wallet, unless it has the key of another from
-    /// an earlier era. To mine for a wallet it needed no key.
+    /// Under proof of stake, makes each node mint for its own wallet, unless it has another
+    /// wallet's key from an earlier era. Minting needs the wallet's key, which mining did not.
     fn set_minters(&mut self) -> Result<(), LocalnetError> {
         if self.chain.about().makers() != Makers::Stakers {
             return Ok(());
@@ -271,7 +272,8 @@ impl Plan {
                 ));
             }
         }
-        // Lists may name heights, or validators by their places.
+        // Warn of list parameters that the new era drops. They may refer to heights, or to
+        // validators by position.
         let [before, after] = [old, new].map(params_of);
         let has_items = |params: &EngineFields, name: &str| {
             params.get(name).and_then(|it| it.as_array()).is_some_and(|list| !list.is_empty())
@@ -284,8 +286,8 @@ impl Plan {
     }
 }
 
-/// Nodes keep rates of their own, unless nobody would mine then: `synod node set` can change those
-/// only under proof of work.
+/// Sets the default hash rate. Nodes keep their own rates, unless no node would then mine:
+/// `synod node set` cannot change those rates until the network runs proof of work.
 fn set_hash_rate(network: &mut Description, rate: u64) {
     network.deployment.hash_rate = rate;
     if network.total_hash_rate() == 0 {
@@ -295,7 +297,8 @@ fn set_hash_rate(network: &mut Description, rate: u64) {
     }
 }
 
-/// What the genesis does not know of the network, and the defaults of `synod up`.
+/// Collects the facts about the network that are not in the genesis, and the defaults of
+/// `synod up`.
 fn context(
     network: &Network,
     base: &Description,
@@ -315,7 +318,8 @@ fn context(
         founders,
         full: base.nodes.full().into_iter().map(|index| index.peer()).collect(),
         has_light_clients: !base.nodes.light().is_empty(),
-        // The route is no part of the genesis, and has a check that names its option.
+        // Dissemination is not part of the genesis. `check_route` checks it separately, so that the
+        // error can name `--payments`.
         payments: None,
         block_time: Span::from_millis(chain.block_time.as_millis() as u64),
         retarget: match chain.retarget_window {
@@ -341,7 +345,7 @@ fn next_genesis(
     match action.next_era(old.genesis(), context, terminal, height, time) {
         Ok(next) => Ok(next.genesis),
         Err(ScenarioError::Field { field, expected, got, .. }) => Err(match field.as_str() {
-            // The ledger or the engine has said what is wrong.
+            // `got` is already a complete message from the ledger or the engine.
             "engine" | "params" => invalid(got),
             "block-time" | "stake" => invalid(format!("`--{field}` must be {expected}, not {got}")),
             _ => invalid(format!("{field}: expected {expected}, got {got}")),

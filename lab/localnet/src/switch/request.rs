@@ -1,4 +1,4 @@
-//! What a user asks of a switch, and its translation into the action of scenarios.
+//! A user's request for a switch, and its translation into a scenario's `switch` action.
 
 use std::time::Duration;
 
@@ -20,12 +20,12 @@ use crate::process::PeerState;
 use crate::query::liveness::{add_command, commands_to_go_on_with};
 use crate::switch::EraValidator;
 
-/// What changes with a new era. What it leaves out stays as it is.
+/// The settings to change in a new era. Omitted settings stay as they are.
 #[derive(Clone, Debug)]
 pub struct SwitchRequest {
     /// The engine.
     pub consensus: Option<Consensus>,
-    /// Its parameters. The others have their defaults if the engine changes.
+    /// The engine's parameters. If the engine changes, omitted parameters get their defaults.
     pub params: EngineFields,
     /// The validators. Under proof of stake, the nodes that get new stake.
     pub validators: ValidatorChange,
@@ -33,7 +33,7 @@ pub struct SwitchRequest {
     pub block_time: Option<Duration>,
     /// The hashes per second of each node without a rate of its own.
     pub hash_rate: Option<u64>,
-    /// From which seed stakes draw.
+    /// The seed of the proof-of-stake lottery.
     pub lottery: Option<Lottery>,
     /// Whether double signing costs the stake.
     pub slasher: Option<bool>,
@@ -41,7 +41,7 @@ pub struct SwitchRequest {
     pub payments: Option<PaymentRoute>,
     /// Nodes with their new behaviours, which may be `honest`.
     pub adversaries: Vec<(String, String)>,
-    /// The terminal block: its height, or the beginning of its id.
+    /// The terminal block: its height, or a prefix of its id.
     pub at: Option<String>,
     /// The action of a scenario, which the other fields override.
     pub action: Option<Switch>,
@@ -49,24 +49,24 @@ pub struct SwitchRequest {
     pub limit: Duration,
 }
 
-/// Who the next validators are. Nodes are given as a list, such as `peer1,peer3`.
+/// How to choose the next validators. Nodes are given as a list, such as `peer1,peer3`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ValidatorChange {
-    /// The present ones and these.
+    /// Adds nodes to the current validators.
     Add {
-        /// The nodes. With a stake, they may be validators already.
+        /// The nodes to add. If `stake` is set, they may be validators already.
         nodes: String,
-        /// The weight of each one's vote, or its new coins under proof of stake.
+        /// The weight of each node's vote, or its newly staked coins under proof of stake.
         stake: Option<u64>,
     },
     /// This many of the first full nodes; 0 for as many as possible.
     Count(usize),
-    /// The present ones, or all full nodes if there are none.
+    /// Keeps the current validators, or takes all full nodes if there are no validators.
     #[default]
     Keep,
-    /// Just these.
+    /// Replaces the validators with the listed nodes.
     List(String),
-    /// The present ones without these.
+    /// Removes the listed nodes from the current validators.
     Remove(String),
 }
 
@@ -97,13 +97,13 @@ impl From<&Switch> for SwitchRequest {
 }
 
 impl SwitchRequest {
-    /// Whether it gives some node a stake, or adds a validator, which gets a default one.
+    /// Whether the request sets a stake, or adds a validator, which gets a default stake.
     pub fn sets_stakes(&self) -> bool {
         self.params.contains_key(STAKES) || matches!(self.validators, ValidatorChange::Add { .. })
     }
 
-    /// The warning if stakes and nodes are listed in different orders. Stakes go to the nodes in
-    /// the order of their numbers, as released commands expect.
+    /// Returns a warning if `stakes` is set and `--validators` is not in ascending order. Stakes go
+    /// to the nodes in the order of their numbers, as released commands expect.
     pub(super) fn order_warning(&self, network: &Network) -> Option<String> {
         let ValidatorChange::List(list) = &self.validators else { return None };
         self.params.get(STAKES)?;
@@ -125,7 +125,8 @@ impl SwitchRequest {
         Ok(self.consensus.or(named).unwrap_or(current))
     }
 
-    /// The action that asks for the same, but for the stakes of added validators.
+    /// Converts the request to a scenario's action, without the weights of added validators, which
+    /// `stakes_in` supplies.
     pub(super) fn to_action(
         &self,
         network: &Network,
@@ -167,7 +168,8 @@ impl SwitchRequest {
         Ok(action)
     }
 
-    /// The parameter that gives added validators their stake, unless `next` has that already.
+    /// Returns the `stakes` parameter that gives the added validators their stake, or no parameter
+    /// if they already have that stake in `next`.
     pub(super) fn stakes_in(
         &self,
         network: &Network,
@@ -286,7 +288,7 @@ impl ValidatorChange {
         Ok(next)
     }
 
-    /// The full nodes that it names.
+    /// The full nodes that this change names.
     fn named(&self, network: &Network) -> Result<Vec<NodeId>, LocalnetError> {
         let full = network.nodes().full();
         let present = network.validators().nodes();

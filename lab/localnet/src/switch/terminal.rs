@@ -22,12 +22,12 @@ use crate::switch::plan::Plan;
 pub(super) struct Stores {
     /// The nodes whose stores can be read, or are missing. The honest ones come first.
     nodes: Vec<NodeId>,
-    /// The summary of each.
+    /// The summary of each store, in the order of `nodes`.
     summaries: Vec<StoreSummary>,
     honest_count: usize,
     /// The nodes without a store.
     pub(super) missing: Vec<NodeId>,
-    /// The full nodes that have lost a store in this era, also if they have run since.
+    /// The full nodes that have lost a store in this era, even if they have run since.
     wiped: Vec<NodeId>,
     /// The errors of the stores that cannot be read, by node.
     unreadable: BTreeMap<NodeId, String>,
@@ -51,7 +51,8 @@ impl Stores {
                     StoreSummary::read(&plan.old, node.light, std::iter::empty())
                         .expect("an empty store names no era")
                 }
-                // Only `--force` removes such a node, and that has given its data up.
+                // A node with an unreadable store is removed only with `--force`, which accepts the
+                // loss of its data.
                 Err(_) if !plan.new.nodes.contains(index) => continue,
                 Err(error) => {
                     let name = &node.name;
@@ -81,8 +82,8 @@ impl Stores {
         self.nodes.iter().copied().zip(&self.summaries)
     }
 
-    /// The best block of the honest nodes that those which go on accept, or the one that the user
-    /// has chosen.
+    /// Chooses the terminal block: the one that `at` names, or else the honest nodes' best block.
+    /// Avoids a block that is in the future for the nodes that will run.
     pub(super) fn choose_terminal(
         &self,
         network: &Network,
@@ -95,7 +96,7 @@ impl Stores {
         let has_honest_store = (self.iter().take(self.honest_count))
             .any(|(index, store)| !store.is_light() && !self.missing.contains(&index));
         let is_untrusted = !has_honest_store && byzantine.iter().any(has_blocks);
-        // A scenario cannot choose a block, and goes on as in the simulator.
+        // A scenario cannot name a block with `--at`, so it continues as the simulator does.
         let may_be_lost = !plan.is_scheduled && self.may_have_lost_chain(network, plan);
         let stores = if is_untrusted || may_be_lost { &self.summaries } else { honest };
         let best = eras::choose_terminal(&plan.old, stores, None);
@@ -133,7 +134,7 @@ impl Stores {
         Err(SwitchError::Unsure { reason, best: best.id })
     }
 
-    /// The stakes after the terminal block, from the first store that can tell.
+    /// Returns the stakes after the terminal block, from the first store that can compute them.
     pub(super) fn stakes_after(
         &self,
         network: &Network,
@@ -158,8 +159,8 @@ impl Stores {
         Ok(stakes.expect("a terminal block without holders follows from the genesis"))
     }
 
-    /// Whether a wipe has left a quorum of the old era without an honest store, or no full node
-    /// with any store.
+    /// Whether wipes may have lost confirmed blocks: either a quorum of the old era has no intact,
+    /// honest store, or no full node has kept its store.
     fn may_have_lost_chain(&self, network: &Network, plan: &Plan) -> bool {
         let has_no_past = |index| self.wiped.contains(&index) || self.missing.contains(&index);
         let are_all = self.iter().all(|(index, store)| store.is_light() || has_no_past(index));
@@ -199,8 +200,8 @@ impl Stores {
     }
 }
 
-/// Checks that a chosen block drops only final blocks that conflict or are lost. `doubt` is why no
-/// block is the best.
+/// Checks that the user's chosen block drops no final blocks, except for conflicting or lost ones.
+/// `doubt` is the error of the automatic choice, if it failed.
 fn check_choice(
     stores: &[StoreSummary],
     chosen: &Terminal,
@@ -225,7 +226,7 @@ fn check_choice(
     Err(SwitchError::At { reason })
 }
 
-/// The highest block, at most at `limit`, that a full node holds final.
+/// The highest block, up to height `limit`, that a full node considers final.
 fn last_final_up_to(stores: &[StoreSummary], limit: Height) -> Option<(Height, BlockId)> {
     let blocks = stores.iter().filter(|store| !store.is_light()).filter_map(|store| {
         let height = store.last_final().1.min(limit);
@@ -234,13 +235,14 @@ fn last_final_up_to(stores: &[StoreSummary], limit: Height) -> Option<(Height, B
     blocks.max()
 }
 
-/// The height of the last block below a conflict that a node has.
+/// The height just below `conflict`, or the height of the highest tip if that is lower.
 fn undisputed_height(conflict: Height, tips: &[(usize, BlockId, Height)]) -> Height {
     let highest = tips.iter().map(|(_, _, height)| *height).max().unwrap_or(Height::GENESIS);
     highest.min(Height(conflict.0.saturating_sub(1)))
 }
 
-/// The only block with this height on a node's chain, or with an id that begins so.
+/// Finds the block that `text` names: a height on a node's chain, or a prefix of an id. Fails
+/// unless exactly one block matches.
 fn find_block(stores: &[StoreSummary], text: &str) -> Result<BlockId, SwitchError> {
     let refuse = |reason| SwitchError::At { reason };
     let full = stores.iter().filter(|store| !store.is_light());
@@ -261,5 +263,6 @@ fn find_block(stores: &[StoreSummary], text: &str) -> Result<BlockId, SwitchErro
     }
 }
 
-/// Tables show twelve digits of an id, and all of them can be decimal.
+/// The most digits of a height. A longer number is an id prefix, because tables show twelve digits
+/// of an id, and all of them can be decimal.
 const HEIGHT_DIGITS_MAX: usize = 11;

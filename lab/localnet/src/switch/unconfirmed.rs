@@ -11,7 +11,7 @@ use crate::network::Network;
 use crate::query::stores;
 use crate::switch::terminal::Stores;
 
-/// The transactions of the dropped blocks that are in no block which stays.
+/// Returns the transactions that are in a dropped block and in no kept block.
 pub(super) fn find(
     network: &Network,
     stores: &Stores,
@@ -32,7 +32,8 @@ pub(super) fn find(
     Ok(Vec::from_iter(unconfirmed))
 }
 
-/// Reads each block from the first full node that has it. Blocks that all have pruned are left out.
+/// Returns the ids of the transactions in `blocks`, reading each block from the first full node
+/// that has it. Skips blocks that all nodes have pruned.
 fn transactions_in(
     network: &Network,
     stores: &Stores,

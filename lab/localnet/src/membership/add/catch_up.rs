@@ -1,4 +1,4 @@
-//! Waits until new nodes have the chain of their side.
+//! Waits until new nodes have caught up with the chain on their side of any partition.
 
 use std::time::Duration;
 
@@ -16,15 +16,15 @@ use crate::query::{processes, reach};
 /// How far new nodes have caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CatchUp {
-    /// The height of the slowest.
+    /// The height of the slowest new node.
     pub height: Height,
-    /// The height that all must reach.
+    /// The height that all new nodes must reach.
     pub goal: Height,
 }
 
-/// Waits until the new nodes have a peer and the height that their side had when they were
-/// added. Returns their heights, or none if they were not started. A chain can have any length,
-/// so `limit` applies to the time without progress.
+/// Waits until each new node has a peer and has reached the height that its side had when the node
+/// was added. Returns the nodes' heights, or an empty list if they were not started. A chain can
+/// have any length, so `limit` applies to the time without progress.
 pub async fn wait_caught_up(
     network: &mut Network,
     addition: &Addition,

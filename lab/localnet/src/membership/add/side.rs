@@ -1,7 +1,7 @@
 //! Chooses the side of a partition that new nodes join, and checks that it has all blocks.
 //!
-//! A new node gets the cuts of one node of that side, so it connects nobody whom that node does not
-//! connect. It has them before its first dial, and one end of a link is enough to cut it.
+//! A new node copies the cut links of one node on that side, so it cannot bridge the partition. The
+//! faults are in place before its first dial, and a fault at one end is enough to cut a link.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,11 +31,12 @@ use crate::query::witness;
 
 /// Where new nodes join.
 pub(super) struct JoinedSide {
-    /// The node whose cuts they get.
+    /// The node whose cut links the new nodes copy.
     pub(super) beside: NodeId,
-    /// The nodes from which they are not cut off, running or not.
+    /// The nodes from which the new nodes are not cut off, running or not.
     pub(super) members: Vec<NodeId>,
-    /// Some members that answer. The first has all blocks.
+    /// The members that the new nodes dial first. In a running network, they all answer, and the
+    /// first has all the blocks that the new nodes need.
     pub(super) contacts: Vec<NodeId>,
     /// `None` if the network does not run.
     pub(super) goal: Option<Goal>,
@@ -49,7 +50,7 @@ impl JoinedSide {
     }
 }
 
-/// The side that new nodes join. It is an error if they could not catch up there.
+/// Chooses the side that new nodes join. Fails if they could not catch up there.
 pub(super) async fn choose_side(
     network: &Network,
     request: &NewNodes,
@@ -75,7 +76,7 @@ pub(super) async fn choose_side(
     Ok(side)
 }
 
-/// Writes the faults with which a new node starts to its data folder.
+/// Writes a new node's initial faults to its data folder.
 pub(super) fn stage_faults(
     network: &Network,
     side: &JoinedSide,
@@ -84,12 +85,14 @@ pub(super) fn stage_faults(
     if !side.is_apart() {
         return Ok(());
     }
-    // The faults of a snapshot are in another file, which outlasts `synod up`.
+    // Use the same file name as `beside`: faults restored from a snapshot are in a separate file,
+    // which survives `synod up`.
     let path = data.join(network.faults_path(side.beside).file_name().unwrap_or_default());
     fault_files::write(&path, &side.faults).map_err(|error| LocalnetError::io(&path, error))
 }
 
-/// Has the other sides cut their links to a new node, as they have to all nodes of its side.
+/// Makes the nodes on other sides cut their links to a new node, as they have cut their links to
+/// the rest of its side.
 pub(super) async fn cut_far_ends(
     network: &mut Network,
     side: &JoinedSide,
@@ -104,7 +107,7 @@ pub(super) async fn cut_far_ends(
     Ok(())
 }
 
-/// The links of a node that either end has cut, as faults of that node alone.
+/// Returns a node's links that either end has cut, expressed as faults of that node alone.
 async fn cuts_of(network: &Network, index: NodeId) -> Faults {
     let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
     let all: BTreeMap<NodeId, Faults> = join_all(all).await.collect_map();
@@ -127,7 +130,7 @@ async fn cuts_of(network: &Network, index: NodeId) -> Faults {
     }
 }
 
-/// The faults that a node has, or with which it will go on.
+/// Returns a node's current faults, or the faults in its file if it does not answer.
 async fn last_faults(network: &Network, index: NodeId) -> Faults {
     if matches!(network.state(index), PeerState::Ready(_))
         && let Ok(faults) = network.client(index).faults().await
@@ -177,7 +180,8 @@ async fn find_contacts(
     ))
 }
 
-/// Whether `peer` has the blocks up to its tip, and `best` the rest. Blocks are pruned in order.
+/// Whether `peer` has all blocks up to its tip, and `best` has the later blocks. Blocks are pruned
+/// in order, so only the lowest block of each range is checked.
 async fn has_all_blocks(peer: &ReachablePeer, best: &ReachablePeer) -> Result<bool, LocalnetError> {
     Ok(has_blocks_above(peer, Height::GENESIS).await?
         && has_blocks_above(best, peer.status.height).await?)

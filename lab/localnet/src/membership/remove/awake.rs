@@ -15,22 +15,22 @@ use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::{PeerState, STOP_GRACE};
 
-/// A network whose nodes return to their earlier states when this is dropped.
+/// A guard that returns a network's nodes to their earlier states when it is dropped.
 pub(super) struct Awake<'a> {
     pub(super) network: &'a mut Network,
     resumed: Vec<NodeId>,
     started: Vec<Started>,
-    /// Whether nodes were to end with this process, before it started some for the handover.
+    /// The value of `is_attached` before the handover: whether started nodes end with this process.
     was_attached: bool,
-    /// The lock of a network that was stopped. If this process is killed, it tells the next `synod
-    /// up` to stop the nodes that are left.
+    /// The network's lock, if the network was stopped. If this process is killed, the lock file
+    /// makes the next `synod up` stop the remaining nodes.
     lock: Option<NetworkLock>,
 }
 
 struct Started {
     index: NodeId,
     had_crashed: bool,
-    /// Whether its next start was to take the faults of a snapshot.
+    /// Whether the node had faults from a snapshot to restore at its next start.
     was_reverted: bool,
 }
 
@@ -40,7 +40,8 @@ impl<'a> Awake<'a> {
         Self { network, resumed: Vec::new(), started: Vec::new(), was_attached, lock: None }
     }
 
-    /// Starts these nodes of a stopped network. Only `synod up` starts other machines.
+    /// Starts the given nodes of a stopped network. Does nothing if the network spans machines,
+    /// because only `synod up` starts other machines.
     pub(super) async fn start_network(
         &mut self,
         indices: &[NodeId],
@@ -49,7 +50,7 @@ impl<'a> Awake<'a> {
         if self.network.spans_machines() {
             return Ok(());
         }
-        // A `synod up` whose nodes have all crashed may still hold it.
+        // A `synod up` whose nodes have all crashed may still hold the lock.
         self.lock = self.network.lock().ok();
         if let Some(lock) = &mut self.lock {
             lock.note_start(false).map_err(|error| LocalnetError::io(self.network.dir(), error))?;
@@ -61,7 +62,7 @@ impl<'a> Awake<'a> {
             self.start(index).await?;
         }
         for &index in indices {
-            // The handover refuses if it needs a node that has failed.
+            // Ignore the error: the handover is refused later if it needs the failed node.
             let _ = restart::wait_ready(self.network, &[index], limit, |_| {}).await;
         }
         Ok(())
@@ -89,8 +90,8 @@ impl<'a> Awake<'a> {
         restart::wait_ready(self.network, &[index], limit, |_| {}).await
     }
 
-    /// Pauses and stops the nodes again. Errors are ignored, because a started node also ends with
-    /// this process.
+    /// Pauses the resumed nodes and stops the started ones. Errors are ignored, because a started
+    /// node also ends with this process.
     pub(super) fn undo(&mut self) {
         let _ = self.network.signal(&std::mem::take(&mut self.resumed), Signal::SIGSTOP);
         for node in &self.started {

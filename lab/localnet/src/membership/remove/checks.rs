@@ -14,12 +14,12 @@ use crate::query::partition::groups;
 use crate::query::witness;
 use crate::switch;
 
-/// A stake that stays locked, and loses the node that mints with it.
+/// A stake that stays locked after the node that mints with it is removed.
 #[derive(Debug, Serialize)]
 pub struct IdleStake {
-    /// Its wallet.
+    /// The wallet that owns the stake.
     pub wallet: String,
-    /// Its amount.
+    /// The locked amount.
     pub locked: Amount,
     /// The sum of all stakes.
     pub total: Amount,
@@ -41,7 +41,8 @@ pub(super) fn check_validators(network: &Network, plan: &Plan) -> Result<(), Loc
     }
 }
 
-/// The checks that need no running node.
+/// Checks that a full node and any needed miner remain, and that the remaining nodes stay
+/// connected. Needs no running node.
 pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), Refusal> {
     let name = |index: NodeId| description.nodes[index].name.clone();
     let nodes = leaving_names(description, plan);
@@ -59,7 +60,8 @@ pub(super) fn check_roles(description: &Description, plan: &Plan) -> Result<(), 
     }
 }
 
-/// Checks that blocks go on if miners or minters leave. Returns the stakes that go idle.
+/// Checks that blocks are still made without the removed miners or minters. Returns the stakes that
+/// become idle.
 pub(super) async fn check_makers(
     network: &Network,
     plan: &Plan,
@@ -119,7 +121,7 @@ fn needs_work(description: &Description) -> bool {
     description.chain.consensus.about().makers() == Makers::Miners && !description.is_play()
 }
 
-/// Two staying nodes that only the leaving ones connect.
+/// Finds two remaining nodes that are connected only through the nodes to remove.
 fn separated(description: &Description, plan: &Plan) -> Option<[NodeId; 2]> {
     let nodes = &description.nodes;
     if nodes.values().all(|node| node.neighbours.is_none()) {

@@ -1,8 +1,9 @@
-//! Hands on the blocks and transactions of a drained node.
+//! Hands the blocks and transactions of a drained node over to its successors.
 //!
-//! Each transaction that it has acknowledged is either in a block of its chain or pending. An heir
-//! must have followed that chain, because a node stores the transactions of every block that it
-//! disconnects. The pending ones are submitted to an heir, which acknowledges them as its own.
+//! Each transaction that the node has acknowledged is either in a block of its chain or pending.
+//! For the transactions in blocks, it is enough that a successor has followed that chain, because a
+//! node stores the transactions of every block that it disconnects. Pending transactions are
+//! submitted to a successor, which acknowledges them as its own.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +26,8 @@ use crate::poll::Poll;
 use crate::query::reach::{self, ReachablePeer};
 use crate::query::witness::{self, connected_groups};
 
-/// Tries until the time limit, or until it is clear that waiting does not help.
+/// Hands over the blocks and transactions of node `index`. Retries until the time limit, or until
+/// it is clear that waiting does not help.
 pub(super) async fn hand_on(
     network: &Network,
     plan: &Plan,
@@ -41,7 +43,7 @@ pub(super) async fn hand_on(
         let attempt = Attempt { network, successors: &successors.nodes, is_forced, is_overdue };
         let refusals = match attempt.run(index, &mut report.transactions).await {
             Ok(refusals) => Some(refusals),
-            // An error may pass, even in a partition.
+            // The error may be transient, even in a partition, so retry until the time limit.
             Err(error) => is_overdue.then(|| vec![Refusal::unreadable(&report.name, &error)]),
         };
         if let Some(refusals) = refusals
@@ -56,11 +58,13 @@ pub(super) async fn hand_on(
 /// The time between two attempts, in a small network.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The honest full nodes that answer and stay.
+/// The honest full nodes that answer and are not being removed.
 struct Successors {
-    /// Those on the leaving node's side of a partition come first, and then the larger sides.
+    /// The successors: first those on the removed node's side of a partition, then the other sides
+    /// from the largest down.
     nodes: Vec<ReachablePeer>,
-    /// Whether none is on its side, or is about to be.
+    /// Whether no successor is on the removed node's side. False while an active node does not
+    /// answer, because that node may yet join the side.
     are_cut_off: bool,
 }
 
@@ -91,14 +95,16 @@ impl Successors {
 struct Attempt<'a> {
     network: &'a Network,
     successors: &'a [ReachablePeer],
-    /// Whether it saves the transactions of blocks that no heir has.
+    /// Whether to resubmit the transactions of blocks that no successor has.
     is_forced: bool,
-    /// Whether no attempt follows an error, so that this one must save what it can.
+    /// Whether the time limit has passed. No retry follows, so the attempt must save as much as it
+    /// can despite errors.
     is_overdue: bool,
 }
 
 impl Attempt<'_> {
-    /// Returns what was not handed on, and counts the transactions of each heir in `taken`.
+    /// Returns a refusal for each kind of data that was not handed over. Records in `taken` how
+    /// many transactions each successor accepted.
     async fn run(
         &self,
         index: NodeId,
@@ -139,16 +145,17 @@ impl Attempt<'_> {
         Ok(refusals)
     }
 
-    /// Whether an heir has this block on its main chain, and on its disk.
+    /// Whether a successor has `block` on its main chain and on disk.
     async fn is_followed(&self, block: BlockId) -> bool {
         for successor in self.successors {
             if !successor.has_followed(block).await.unwrap_or(false) {
                 continue;
             }
-            // This answer comes once the heir's tip is stored, and so all blocks below it.
+            // The successor answers only once it has stored its tip, and so all blocks below.
             match successor.client.drain_info(DrainQuery::default()).await {
                 Ok(_) => return true,
-                // A node of an earlier release cannot tell. It is writing the block, if not done.
+                // A node of an earlier release lacks this endpoint. It has either written the block
+                // or is writing it.
                 Err(ClientError::Api(error)) if error.status == 404 => return true,
                 Err(_) => {}
             }
@@ -176,7 +183,7 @@ impl Attempt<'_> {
         !matches!(first, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned))
     }
 
-    /// Offers each heir the transactions that those before it have refused.
+    /// Submits `txs` to the first successor, and any refused transactions to the next, and so on.
     async fn submit(
         &self,
         removed_node: &str,
