@@ -1,5 +1,5 @@
-//! The steps that operations share: faults, the journal, committing a change, starting and stopping
-//! nodes, and handing transactions over.
+//! Steps shared by the operations: injecting faults, writing the journal, committing a change,
+//! starting and stopping nodes, and copying transactions between nodes.
 
 pub mod change;
 pub mod collect;

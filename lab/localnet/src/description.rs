@@ -1,7 +1,7 @@
 //! The one description of a network of real nodes, which all commands read.
 //!
-//! It is made from [settings] or from a scenario file, and stored in the
-//! [manifest](crate::folder::manifest). Each node's configuration follows from it alone.
+//! The description is built from [settings] or from a scenario file, and stored in the
+//! [manifest](crate::folder::manifest). It alone determines each node's configuration.
 
 pub mod behaviours;
 mod chain;
@@ -49,7 +49,7 @@ pub struct Description {
     pub nodes: Nodes,
     /// Which nodes are the chain's validators.
     pub validators: Validators,
-    /// Whether it was made from a scenario file, which its directory then has.
+    /// Whether the network was created from a scenario file, which is then stored in its directory.
     pub has_scenario: bool,
 }
 
@@ -58,7 +58,7 @@ pub struct Description {
 pub struct Overlays {
     /// The distributed hash tables.
     pub dht: Vec<DhtKind>,
-    /// The number of nodes that store a provider record, unless it is the default.
+    /// The number of nodes that store a provider record; `None` for the default.
     pub replicas: Option<u8>,
     /// The defences of `kademlia-lab` against Sybils.
     pub defences: Vec<Defence>,
@@ -68,25 +68,25 @@ pub struct Overlays {
     pub params: OverlayFields,
     /// The name of a node that serves the central index, besides the `servers` in `params`.
     pub index_server: Option<String>,
-    /// The interval of their maintenance, if a scenario sets it.
+    /// The interval of the overlays' maintenance, if a scenario sets it.
     pub round_ms: Option<u64>,
 }
 
-/// How the nodes of a network run and connect. The machines that they run on are a
-/// [`Placement`](crate::process::machines::Placement), which may be another at each start.
+/// How the nodes of a network run and connect. The machines that they run on are described by a
+/// [`Placement`](crate::process::machines::Placement), which may differ at each start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deployment {
     /// The transport of connections.
     pub transport: Transport,
     /// The gossip protocol for blocks and transactions.
     pub gossip: Gossip,
-    /// Regions of Amazon Web Services, which the nodes take in turn.
+    /// Regions of Amazon Web Services, assigned to the nodes round-robin.
     pub regions: Vec<String>,
     /// Whether the full nodes delete old blocks.
     pub prune: bool,
     /// The hashes per second of each full node that has no rate of its own.
     pub hash_rate: u64,
-    /// What a devnet with blocks on demand needs.
+    /// The settings of a devnet with blocks on demand; `None` for other networks.
     pub play: Option<PlaySettings>,
 }
 
@@ -102,7 +102,8 @@ impl Description {
         self.nodes.iter().map(|(index, _)| self.hash_rate(index)).fold(0, u64::saturating_add)
     }
 
-    /// The rate for which a scenario's target is made. Its miners may have more or less.
+    /// The total hash rate for which a scenario's proof-of-work target is set. The miners' actual
+    /// total may be higher or lower.
     pub(crate) fn scenario_hash_rate(&self) -> u64 {
         self.deployment.hash_rate.saturating_mul(self.nodes.founder_count() as u64)
     }
@@ -130,7 +131,8 @@ impl Description {
         servers
     }
 
-    /// Whether it is a devnet with blocks on demand, or with a block for each transaction.
+    /// Whether the network is a devnet that makes blocks on demand, or a block for each
+    /// transaction.
     pub const fn is_play(&self) -> bool {
         self.deployment.play.is_some()
     }
@@ -145,9 +147,10 @@ impl Description {
         self.nodes[index].addresses(self.deployment.transport)
     }
 
-    /// The links between the regions of the nodes' machines, or between those of the deployment.
+    /// The links between the regions of the nodes' machines if every machine has a region, or else
+    /// between the deployment's regions.
     pub(crate) fn links(&self) -> Option<Links> {
-        // Locations go by index, so a removed node needs one, too.
+        // Locations are assigned by index, so a removed node needs a location too.
         let region = |index| {
             let node = self.nodes.get(index).or_else(|| self.nodes.values().next())?;
             node.place.as_ref()?.region.clone()
@@ -159,18 +162,18 @@ impl Description {
 }
 
 impl Deployment {
-    /// The seed of all keys. Without it, they are random.
+    /// The seed of all keys, or `None` if the keys are random.
     pub(crate) fn key_seed(&self) -> Option<u64> {
         self.play.as_ref()?.seed
     }
 
-    /// The port of the API of the node with this index, unless the system chooses it.
+    /// The API port of the node with this index, or `None` if the system chooses the port.
     pub(crate) fn api_port(&self, index: NodeId) -> Option<u16> {
         self.play.as_ref()?.api_port?.checked_add(index.0.try_into().ok()?)
     }
 }
 
-/// The links between nodes that take these regions in turn, if there are any.
+/// The links between nodes that are assigned these regions round-robin, or `None` without regions.
 fn links_between(locations: Vec<String>) -> Option<Links> {
     let regions = Some("aws".to_owned());
     (!locations.is_empty()).then(|| Links { regions, locations, ..Links::default() })

@@ -1,4 +1,4 @@
-//! Waits for a state by looking again and again.
+//! Polls until a condition holds.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use crate::error::LocalnetError;
 
-/// The pace and the time limit of one wait. The limit counts from the creation of this value.
+/// The polling interval and the time limit of one wait. The limit counts from the creation of this
+/// value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Poll {
     start: Instant,
@@ -23,17 +24,18 @@ impl Poll {
         Self::within(Duration::MAX)
     }
 
-    /// Sets the time between two looks.
+    /// Sets the time between two checks.
     pub(crate) const fn every(self, interval: Duration) -> Self {
         Self { interval, ..self }
     }
 
-    /// Looks less often if each look asks many nodes, so that the requests do not slow them down.
+    /// Lengthens the interval if each check queries many nodes, so that the requests do not slow
+    /// the nodes down.
     pub(crate) fn for_nodes(self, count: usize) -> Self {
         self.every(self.interval.max(INTERVAL_PER_NODE * count as u32))
     }
 
-    /// Waits until `is_reached`, and returns whether that was in time.
+    /// Waits until `is_reached` returns `true`. Returns `false` if the time limit passes first.
     pub(crate) async fn until(self, mut is_reached: impl FnMut() -> bool) -> bool {
         while !is_reached() {
             if !self.again().await {
@@ -54,8 +56,8 @@ impl Poll {
         true
     }
 
-    /// One step of a loop that awaits its looks: sleeps until the next one. Returns `false` at once
-    /// if the time is over.
+    /// Sleeps until the next check, for loops whose checks are asynchronous. Returns `false` at
+    /// once if the time limit has passed.
     pub(crate) async fn again(&self) -> bool {
         if self.is_overdue() {
             return false;
@@ -68,7 +70,8 @@ impl Poll {
         self.start.elapsed() >= self.limit
     }
 
-    /// The error for a wait whose time is over. `log` has the last lines of the node concerned.
+    /// The error for a wait that has timed out. `log` holds the last log lines of the node
+    /// concerned.
     pub(crate) const fn timed_out(&self, what: String, log: Vec<String>) -> LocalnetError {
         LocalnetError::TimedOut { what, limit: self.limit, log }
     }
@@ -86,7 +89,7 @@ pub(crate) async fn lock(file: &File) -> io::Result<()> {
     }
 }
 
-/// The usual time between two looks at files and processes.
+/// The default interval for polling files and processes.
 pub(crate) const POLL: Duration = Duration::from_millis(50);
 const INTERVAL_PER_NODE: Duration = Duration::from_millis(10);
 

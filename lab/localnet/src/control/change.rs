@@ -4,13 +4,14 @@
 //!
 //! 1. New files are written to [`STAGING`], where no other command reads them.
 //! 2. The new manifest is written to [`PENDING`]. This is the commit point.
-//! 3. The staged files move to their places, and the nodes' folders follow the new manifest.
+//! 3. The staged files move into place, and the nodes' folders are updated to the new manifest.
 //! 4. The new manifest replaces `net.toml`.
-//! 5. Machines and running nodes are told, and [`STAGING`] is removed.
+//! 5. Machines and running nodes are notified, and [`STAGING`] is removed.
 //!
-//! The steps after the commit point can be repeated. The next command that changes or starts nodes
-//! completes an interrupted change if it was committed, and discards it otherwise. It also repeats
-//! step 5 if a machine that has missed it answers. Any other command completes steps 3 and 4.
+//! The steps after the commit point are idempotent. The next command that changes or starts nodes
+//! completes an interrupted change if it was committed, and discards it otherwise. That command
+//! also repeats step 5 if a machine that missed the step is reachable again. Any other command
+//! completes steps 3 and 4.
 
 #[cfg(test)]
 mod tests;
@@ -42,11 +43,12 @@ use crate::folder::snapshots;
 use crate::network::{KILL_TIMEOUT, Network};
 use crate::poll::Poll;
 
-/// Waits until no other command changes or starts the network, and keeps them out until the
-/// lock is dropped. Then reads the description again, and completes what an interrupted command
-/// has left. It is an error if an attack is running.
+/// Waits until no other command is changing or starting the network, and blocks such commands until
+/// the lock is dropped. Then reloads the description, and completes any interrupted change or
+/// revert. Fails if an attack is running.
 ///
-/// The lock includes [`lock_play`](crate::folder::snapshots::lock_play).
+/// On a devnet with blocks on demand, the lock includes
+/// [`lock_play`](crate::folder::snapshots::lock_play).
 pub async fn lock_changes(network: &mut Network) -> Result<ChangeLock, LocalnetError> {
     machines::check_original(network)?;
     let mut lock = ChangeLock::for_change(network.dir()).await?;
@@ -58,21 +60,23 @@ pub async fn lock_changes(network: &mut Network) -> Result<ChangeLock, LocalnetE
     Ok(lock)
 }
 
-/// Gives the network the description `new`, and the files in [`ChangeLock::staging`]. The
-/// folders of removed nodes are deleted. Returns the running nodes that have missed the change.
+/// Commits the description `new` and the files in [`ChangeLock::staging`], and deletes the folders
+/// of removed nodes. Returns the running nodes that missed the change.
 pub(crate) async fn commit(
     network: &mut Network,
     lock: &ChangeLock,
     new: Description,
 ) -> Result<Vec<StaleNode>, LocalnetError> {
-    // With a file that cannot be read, the change could not be completed.
+    // Read the configurations first: an unreadable one would make the change impossible to
+    // complete.
     let configs = configs::updated_configs(network, &new)?;
     journal::note_nodes(network)?;
     let mut leaving = network.indices();
     leaving.retain(|index| !new.nodes.contains(*index));
     journal::note_leaving(network, &leaving)?;
     let staging = lock.staging()?;
-    // Once the genesis is replaced, the old manifest no longer tells what the nodes had.
+    // Stage the configurations too: once the genesis is replaced, the nodes' old settings can no
+    // longer be derived from the old manifest.
     if staging.join(GENESIS).exists() {
         for (index, config) in &configs {
             let folder = staging.join(&new.nodes[*index].name);
@@ -88,7 +92,7 @@ pub(crate) async fn commit(
     announce_change(network).await
 }
 
-/// Like [`commit`], but without new files, and for nodes that will be started.
+/// Like [`commit`], but for stopped nodes: stages no files and notifies no node.
 pub(crate) fn commit_stopped(network: &mut Network, new: Description) -> Result<(), LocalnetError> {
     if new == *network.description() {
         return Ok(());
@@ -98,13 +102,13 @@ pub(crate) fn commit_stopped(network: &mut Network, new: Description) -> Result<
     apply_change(network, new)
 }
 
-/// Completes the files of an interrupted change. No node may be running.
+/// Finishes the file updates of an interrupted change. No node may be running.
 pub(crate) fn complete_change(network: &mut Network) -> Result<(), LocalnetError> {
     apply_pending(network)?;
     remove(&network.dir().join(STAGING))
 }
 
-/// Completes or discards a change whose command has ended. It waits for no lock.
+/// Completes or discards a change whose command has exited. Does nothing if the lock is taken.
 pub(crate) async fn complete_abandoned_change(network: &mut Network) -> Result<(), LocalnetError> {
     if has_unfinished_change(network)
         && !network.is_changed_for_now
@@ -115,19 +119,19 @@ pub(crate) async fn complete_abandoned_change(network: &mut Network) -> Result<(
     Ok(())
 }
 
-/// Completes the files of a change whose command was killed behind its commit point, so that a
-/// command which only reads describes the network that `synod up` would start.
-/// Returns whether there was one.
+/// Finishes the file updates of a change whose command was killed after the commit point, so that a
+/// read-only command describes the network that `synod up` would start. Returns whether there was
+/// such a change.
 pub fn complete_abandoned_files(network: &mut Network) -> Result<bool, LocalnetError> {
     if !network.has_pending_change() {
         return Ok(false);
     }
     let Some(lock) = ChangeLock::if_free(network.dir())? else { return Ok(false) };
-    // Its command may have ended just now.
+    // Check again: the change may have finished just before the lock was taken.
     let is_abandoned = network.has_pending_change();
     network.reload()?;
     if is_abandoned {
-        // By this folder, the next command that changes nodes knows that step 5 is left.
+        // Create the staging folder, so that the next command that changes nodes runs step 5.
         lock.staging()?;
         apply_pending(network)?;
     }
@@ -153,7 +157,7 @@ async fn recover(network: &mut Network) -> Result<(), LocalnetError> {
 
 fn apply_pending(network: &mut Network) -> Result<(), LocalnetError> {
     if network.has_pending_change() {
-        // The new manifest is read with the new genesis.
+        // Loading the new manifest needs the new genesis, so move the files first.
         move_staged(network)?;
     }
     match manifest::load_file(&network.dir().join(PENDING))? {
@@ -195,7 +199,7 @@ fn move_staged(network: &Network) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Step 5.
+/// Step 5: notifies the machines and the running nodes. Returns the nodes that missed the change.
 async fn announce_change(network: &Network) -> Result<Vec<StaleNode>, LocalnetError> {
     journal::note_nodes(network)?;
     let untold = machines::update_machines(network)?;
@@ -207,8 +211,8 @@ async fn announce_change(network: &Network) -> Result<Vec<StaleNode>, LocalnetEr
     Ok(stale)
 }
 
-/// Deletes the folder of a removed node. It was stopped, but another command may have started
-/// it again.
+/// Kills a removed node and deletes its folder. The node was stopped before, but another command
+/// may have restarted it.
 fn delete_node(network: &mut Network, index: NodeId) -> Result<(), LocalnetError> {
     kill_own(network, index)?;
     remove(&network.peer_dir(index))
@@ -235,7 +239,7 @@ fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
         Chain::real(load_genesis(&genesis)?)
             .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     }
-    // It is hidden, so it does not move with the staged files.
+    // The file is hidden, so it is not moved with the staged files.
     let manifest = staging.join(format!(".{MANIFEST}"));
     manifest::save(new, &manifest)?;
     let mut read = manifest::load_file(&manifest)?.expect("the manifest was just written");
@@ -244,9 +248,9 @@ fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Moves the content of the folder `from` into `to`. Folders merge, and files replace others.
-/// Hidden files stay, because they are locks. Files move in the order of their names, so a crash
-/// leaves the same states on every file system.
+/// Moves the content of the folder `from` into `to`, merging folders and overwriting files. Hidden
+/// files stay, because they are locks. Files move in the order of their names, so a crash leaves
+/// the same states on every file system.
 fn move_into(from: &Path, to: &Path) -> io::Result<()> {
     let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
     entries.shared_sort_by_key(fs::DirEntry::file_name);
@@ -269,7 +273,8 @@ fn move_into(from: &Path, to: &Path) -> io::Result<()> {
     synod_files::sync(to)
 }
 
-/// Copies a file or a folder to where a link leads to another file system, each file atomically.
+/// Copies a file or a folder, each file atomically. This replaces a rename when a symbolic link
+/// puts the target on another file system.
 fn copy_into_place(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_dir() {
         fs::create_dir(to)?;
@@ -288,10 +293,10 @@ fn sync_tree(path: &Path) -> io::Result<()> {
     synod_files::sync(path)
 }
 
-/// Deletes the old chain, for a reset that is committed. This can be repeated.
+/// Deletes the old chain after a reset is committed. Idempotent.
 pub(crate) fn discard_chain(network: &mut Network, new_id: &str) -> Result<(), LocalnetError> {
     for index in network.indices() {
-        // Another command may have started it since it was killed.
+        // Another command may have restarted the node since it was killed.
         kill_own(network, index)?;
         let data = network.data_path(index);
         if data.exists() {

@@ -1,5 +1,5 @@
-//! Stops the machines of a network, and brings the stores and logs of its peers back into its
-//! directory. It needs no manifest, and can be interrupted and repeated.
+//! Stops the machines of a network, and fetches the nodes' stores and logs back into the network's
+//! directory. This needs no manifest, and can be interrupted and repeated.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -27,7 +27,7 @@ pub struct Uncollected {
     pub reason: String,
 }
 
-/// Stops and collects the machines of the network in `dir`, if it has any.
+/// Stops the machines of the network in `dir`, if it has any, and fetches their nodes' files.
 pub(crate) fn collect(
     dir: &Path,
     program: &Path,
@@ -38,7 +38,7 @@ pub(crate) fn collect(
     if roster.job.is_some() || !machines::away(dir)?.is_empty() {
         roster.check_original(dir)?;
     }
-    // The `up` that waits for a job has the lock, and ends when that is cancelled.
+    // An `up` that waits for a queued job holds the lock. Cancel the job first, so that `up` exits.
     let is_queued = roster.machines.iter().all(|machine| machine.host.is_some());
     if let Some(job) = roster.job.as_ref().filter(|_| is_queued) {
         machines::cancel(&roster, job)?;
@@ -54,7 +54,7 @@ pub(crate) fn collect(
             stopped.add(session.ask(&Request::Stop)?);
             fetch(dir, &mut session, keep).map(|()| session.end())
         };
-        // The first supervisor may have been about to end.
+        // Retry once: the first supervisor may have been about to exit.
         let result = reach().and_then(|session| {
             finish(session).or_else(|error| reach().and_then(finish).or(Err(error)))
         });
@@ -67,7 +67,7 @@ pub(crate) fn collect(
         reasons.insert(machine.name.clone(), reason);
     }
     if let Some(job) = roster.job.take() {
-        // A job that has started also ends with its supervisors.
+        // Ignore errors: a job that has started also ends when its supervisors exit.
         let _ = machines::cancel(&roster, &job);
     }
     all.uncollected = settle(dir, &reasons)?;
@@ -77,7 +77,8 @@ pub(crate) fn collect(
     roster.save(dir).map(|()| all)
 }
 
-/// Takes back the nodes that were sent to a machine, and lets it delete these. None may run.
+/// Fetches the files of the nodes that were sent to a machine, and lets the machine delete its
+/// copies. None of the nodes may be running.
 pub(super) fn fetch(dir: &Path, session: &mut Session, keep: Keep) -> Result<(), LocalnetError> {
     let machine = session.machine.clone();
     let held: Vec<String> = session.ask(&Request::Held)?;
@@ -86,7 +87,7 @@ pub(super) fn fetch(dir: &Path, session: &mut Session, keep: Keep) -> Result<(),
     let mut collected = Vec::new();
     for peer in sent {
         let folder = dir.join(&peer);
-        // An archive that has returned before may be damaged, or older than the machine's files.
+        // Always download: an archive returned earlier may be damaged or out of date.
         if machines::take_back(&folder, &machine, keep, |file| session.download(&peer, keep, file))?
         {
             machines::settle(&folder, &machine)?;
@@ -96,7 +97,8 @@ pub(super) fn fetch(dir: &Path, session: &mut Session, keep: Keep) -> Result<(),
     session.ask(&Request::Discard(collected))
 }
 
-/// Unpacks what supervisors have returned by themselves, and lists what is still away.
+/// Unpacks the archives that supervisors have returned on their own, and lists the nodes whose
+/// files are still on other machines.
 pub(super) fn settle(
     dir: &Path,
     reasons: &BTreeMap<String, String>,
@@ -111,7 +113,8 @@ pub(super) fn settle(
     Ok(uncollected.collect())
 }
 
-/// Holds a machine's supervisor. If that has ended and left nodes behind, SSH starts another.
+/// Opens a session with a machine's supervisor, which then exits when the session ends. If the
+/// supervisor has already exited and left nodes behind, starts a new one over SSH.
 fn reach(
     machine: &Machine,
     holds_peers: bool,
@@ -128,12 +131,12 @@ fn reach(
         let deadline = Deadline::new(LAUNCH_TIME_MAX, &never);
         let launcher = Launcher::new(dir, roster, program, std::slice::from_ref(host))?;
         let launched = launcher.launch(host, &deadline);
-        // The old one may have been cut off only for a moment.
+        // The old supervisor may have been unreachable only for a moment.
         launched.or_else(|error| hold().or(Err(error)))
     })
 }
 
-/// Gives up what these machines hold. Their peers return to the files with which they were sent.
+/// Gives up the files on these machines. Their nodes revert to the files that were sent there.
 pub(super) fn abandon(dir: &Path, machines: &[String]) -> Result<(), LocalnetError> {
     for Uncollected { machine, peers, .. } in settle(dir, &BTreeMap::new())? {
         if machines.contains(&machine) {
@@ -143,7 +146,7 @@ pub(super) fn abandon(dir: &Path, machines: &[String]) -> Result<(), LocalnetErr
     Ok(())
 }
 
-/// Copies the present files of all nodes from their machines into folders in `dir`.
+/// Copies the current files of all nodes from their machines into folders in `dir`.
 pub(crate) fn download_peers(network: &Network, dir: &Path) -> Result<(), LocalnetError> {
     let results = in_parallel(network.by_machine(&network.indices()), |(machine, indices)| {
         let mut session = network.machines().session(machine)?;
@@ -156,7 +159,7 @@ pub(crate) fn download_peers(network: &Network, dir: &Path) -> Result<(), Localn
     results.into_iter().collect()
 }
 
-/// The reason for a machine that answers, but lacks nodes that were sent to it.
+/// The reason reported for a machine that answers, but lacks nodes that were sent to it.
 pub(super) const LOST: &str = "it no longer has their files";
-/// The time to log in, and to copy the program again.
+/// The time limit for logging in and copying the program again.
 const LAUNCH_TIME_MAX: Duration = Duration::from_secs(60);

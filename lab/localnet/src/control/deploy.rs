@@ -1,4 +1,4 @@
-//! Starts the machines of a network, and gives each its share of the nodes.
+//! Starts the machines of a network, and distributes the nodes among them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,17 +24,17 @@ use crate::process::machines::{
     in_parallel, own_address_towards,
 };
 
-/// A machine whose supervisor this process holds.
+/// A started machine, with this process's session to its supervisor.
 struct Started {
     session: Session,
     host: Option<Host>,
 }
 
-/// Brings the nodes of a prepared network to where they will run. Returns those that cannot
-/// start, because a failed machine holds them that is not `abandoned`. After an error, the
-/// network must be stopped.
+/// Moves the nodes of a prepared network to the machines where they will run. Returns the nodes
+/// that cannot start because their files are on a failed machine not listed in `abandoned`. After
+/// an error, the caller must stop the network.
 ///
-/// The machines end with this value, unless it is [detached](Self::detach).
+/// The supervisors exit when `network` is dropped, unless it is [detached](Network::detach).
 pub fn place(
     network: &mut Network,
     placement: &Placement,
@@ -58,7 +58,7 @@ pub fn place(
     let _lock = Roster::lock(&dir)?;
     let mut roster = match Roster::load(&dir)? {
         Some(roster) if !machines::away(&dir)?.is_empty() => roster,
-        // With a new id, the copy of a directory does not meet its original on a machine.
+        // Use a new id, so that a copied directory does not collide with its original on a machine.
         Some(_) | None => Roster::new(&dir)?,
     };
     roster.save(&dir)?;
@@ -76,8 +76,8 @@ pub fn place(
     placed
 }
 
-/// Notes that the nodes have started there, so that it is the [last](Placement::last) place.
-/// The placement must be one that the user has given.
+/// Records `placement` as the [last](Placement::last) one, after the nodes have started there. The
+/// placement must be one that the user has given.
 pub fn note_placement(network: &Network, placement: &Placement) -> Result<(), LocalnetError> {
     let placement = if placement.is_here() { &Placement::Here } else { placement };
     if Placement::last(network.dir()).is_ok_and(|last| last == *placement) {
@@ -89,8 +89,8 @@ pub fn note_placement(network: &Network, placement: &Placement) -> Result<(), Lo
     roster.save(network.dir())
 }
 
-/// Gives the machines of these nodes their present configurations. Over SSH, a machine whose
-/// supervisor has ended gets a new one first.
+/// Sends the current configurations to the machines of these nodes. Over SSH, first restarts any
+/// supervisor that has exited.
 pub(crate) async fn renew_machines(
     network: &Network,
     indices: &[NodeId],
@@ -99,7 +99,7 @@ pub(crate) async fn renew_machines(
     if !network.spans_machines() {
         return Ok(());
     }
-    // On another thread, so that a signal is heard meanwhile.
+    // Run on another thread, so that signals are still handled.
     let same = Network::open(network.dir(), network.program())?;
     let indices = indices.to_vec();
     let renewed = tokio::task::spawn_blocking(move || renew(&same, &indices, limit)).await;
@@ -109,7 +109,8 @@ pub(crate) async fn renew_machines(
 
 fn renew(network: &Network, indices: &[NodeId], limit: Duration) -> Result<(), LocalnetError> {
     for (name, peers) in network.by_machine(indices) {
-        // After an interrupted `down`, a machine has copies that nobody would collect.
+        // After an interrupted `down`, a machine has leftover copies of nodes. If these ran, their
+        // files would never be collected.
         let mut names = peers.iter().map(|index| &network.nodes()[*index].name);
         if let Some(peer) = names.find(|it| !machines::is_held_by(&network.dir().join(it), name)) {
             let reason = format!("it does not hold {peer}; run `synod down` and `synod up`");
@@ -181,8 +182,8 @@ fn launch(
     }
 }
 
-/// Divides the nodes among the machines, and sends them there. A division that has come
-/// about by adding and removing nodes stays if the placement `is_as_before`.
+/// Divides the nodes among the machines, and sends them there. If `is_as_before` (the placement is
+/// unchanged), keeps a division that resulted from adding and removing nodes.
 fn distribute(
     network: &mut Network,
     machines: &mut [Started],
@@ -192,7 +193,7 @@ fn distribute(
 ) -> Result<Vec<Uncollected>, LocalnetError> {
     check_addresses(machines)?;
     let dir = network.dir().to_owned();
-    // A machine that had failed may be back, with what it held.
+    // A machine that had failed may be back, and still have its nodes' files.
     let fetch = |it: &mut Started| collect::fetch(&dir, &mut it.session, Keep::All);
     in_parallel(&mut *machines, fetch).into_iter().collect::<Result<(), _>>()?;
     collect::abandon(&dir, abandoned)?;
@@ -229,7 +230,7 @@ fn distribute(
     Ok(uncollected)
 }
 
-/// These nodes without those that failed machines hold.
+/// These nodes, except those whose files are on failed machines.
 pub fn without(network: &Network, indices: &[NodeId], uncollected: &[Uncollected]) -> Vec<NodeId> {
     let is_held = |name| uncollected.iter().any(|machine| machine.peers.contains(name));
     indices.iter().copied().filter(|index| !is_held(&network.nodes()[*index].name)).collect()
@@ -264,12 +265,13 @@ fn assign(
 
 /// The place of the nodes on a machine.
 pub(super) fn place_on(network: &Network, machine: &str, ip: IpAddr, host: Option<&Host>) -> Place {
-    // A scenario has links of its own.
+    // A scenario defines its own links, so ignore the host's region.
     let host = host.filter(|_| !network.description().has_scenario);
     Place { machine: machine.to_owned(), ip, region: host.and_then(|it| it.region.clone()) }
 }
 
-/// The files that a machine needs beside its peers' archives. No wallet is among them.
+/// The request with the files that a machine needs besides its nodes' archives. It contains no
+/// wallet.
 pub(super) fn configuration_of(network: &Network, machine: &str) -> Result<Request, LocalnetError> {
     let mut names = [MANIFEST, GENESIS, TOKEN_FILE].map(PathBuf::from).to_vec();
     names.extend(network.description().has_scenario.then(|| SCENARIO.into()));
@@ -288,7 +290,7 @@ pub(super) fn configuration_of(network: &Network, machine: &str) -> Result<Reque
     Ok(Request::Configure(texts))
 }
 
-/// Starts the hosts side by side. If one fails, the others are ended.
+/// Starts the hosts in parallel. If one fails, stops the others.
 fn launch_hosts(
     launcher: &Launcher<'_>,
     hosts: &[Host],
@@ -307,7 +309,7 @@ fn launch_hosts(
         let local = local.into_iter().map(|host| Host { address: host.address.or(own), ..host });
         results.extend(in_parallel(local, launch));
     }
-    // The failure of one host interrupts others.
+    // The failure of one host interrupts the others, so prefer the error that caused it.
     let is_cause = |it: &Result<_, _>| !matches!(it, Ok(_) | Err(LocalnetError::Interrupted));
     if let Some(failed) =
         results.iter().position(is_cause).or(results.iter().position(Result::is_err))
@@ -321,7 +323,7 @@ fn launch_hosts(
     Ok(started)
 }
 
-/// Notes started machines in the roster, where other commands find them.
+/// Records started machines in the roster, where other commands find them.
 fn enter(dir: &Path, roster: &mut Roster, machines: &mut [Started]) -> Result<(), LocalnetError> {
     let clocks = in_parallel(&mut *machines, |machine| machine.session.clock());
     for (Started { session, host }, clock) in machines.iter().zip(clocks) {

@@ -23,12 +23,12 @@ use crate::process::{PeerState, STOP_GRACE};
 pub struct StoppedPeers {
     /// All nodes that were running.
     pub stopped: Vec<String>,
-    /// Those that did not exit in time and were killed.
+    /// The nodes that did not exit in time and were killed.
     pub killed: Vec<String>,
-    /// The machines that have returned the stores and logs of their peers.
+    /// The machines that have returned the stores and logs of their nodes.
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub collected: Vec<String>,
-    /// What failed machines still hold.
+    /// The nodes whose files are still on failed machines.
     #[serde(skip_deserializing, skip_serializing_if = "Vec::is_empty")]
     pub uncollected: Vec<Uncollected>,
 }
@@ -44,8 +44,8 @@ impl StoppedPeers {
     }
 }
 
-/// Stops all nodes that run, and ends their faults. Those that were killed no longer await
-/// their restart. Other machines return their peers' files, and end.
+/// Stops all running nodes and clears their faults. Killed nodes no longer count as awaiting a
+/// restart. Other machines return their nodes' files, and their supervisors exit.
 pub async fn stop_all(network: &mut Network) -> Result<StoppedPeers, LocalnetError> {
     stop_keeping(network, Keep::All).await
 }
@@ -60,7 +60,7 @@ async fn stop_keeping(network: &mut Network, keep: Keep) -> Result<StoppedPeers,
     let killed = network.stop(&running, STOP_GRACE).await?;
     for index in own {
         if network.state(index) == PeerState::Stopped {
-            // The nodes have stopped, even if their folders are damaged.
+            // Ignore errors: the node has stopped even if its folder is damaged.
             let _ = RunFile::remove(&network.data_path(index));
         }
     }
@@ -76,16 +76,16 @@ async fn stop_keeping(network: &mut Network, keep: Keep) -> Result<StoppedPeers,
     Ok(stopped)
 }
 
-/// Stops the nodes that are found only by their command lines. A command may have been killed
-/// before it noted a process id, or the node's folder is damaged.
+/// Stops the nodes that can be found only by their command lines, because a command was killed
+/// before it recorded the process id, or because the node's folder is damaged.
 pub(crate) async fn stop_unrecorded(network: &Network) -> Result<(), LocalnetError> {
     let mut remaining = system::find_peers(network.dir());
     remaining.retain(|process| network.nodes().find(&process.name()).is_some());
     stop_processes(remaining).await.map(drop)
 }
 
-/// Stops all nodes of the network in `dir`, even if its files are damaged or gone: then their
-/// processes are found by their command lines.
+/// Stops all nodes of the network in `dir`. If the network's files are damaged or gone, finds the
+/// processes by their command lines.
 pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
     let _changes = change_lock::hold_off_changes(dir).await;
     let mut opened = Network::open(dir, program);
@@ -94,7 +94,7 @@ pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, Localne
         Err(_) => collect(dir, program, Keep::All).await?,
     };
     let mut remaining = system::find_peers(&resolve(dir)?);
-    // Nodes with other names joined the network on their own.
+    // Nodes with other names are external nodes, which keep running.
     remaining.retain(|process| match &opened {
         Ok(network) => network.find(&process.name()).is_ok(),
         Err(_) => is_peer_name(&process.name()),
@@ -133,7 +133,8 @@ struct TemporaryNetwork(Network);
 impl Drop for TemporaryNetwork {
     fn drop(&mut self) {
         if self.0.spans_machines() && !self.0.within_reach(&self.0.indices()).is_empty() {
-            // Otherwise the machines end when the network is dropped, but keep their files.
+            // Without this, the supervisors exit when the network is dropped, but leave their files
+            // behind.
             let _ = collect::collect(self.0.dir(), self.0.program(), Keep::Logs);
         }
         let mut killed = self.0.own(&self.0.indices());
@@ -144,7 +145,8 @@ impl Drop for TemporaryNetwork {
     }
 }
 
-/// Adds the node of each process once. A child that a node has just forked has its command line.
+/// Adds the name of each process's node, without duplicates. A node can match twice, because a
+/// child that it has just forked has the same command line.
 fn add_names(names: &mut Vec<String>, processes: &[PeerProcess]) {
     for name in processes.iter().map(PeerProcess::name) {
         if !names.contains(&name) {
@@ -153,7 +155,7 @@ fn add_names(names: &mut Vec<String>, processes: &[PeerProcess]) {
     }
 }
 
-/// Collects the machines of a network on another thread, so that a signal is heard meanwhile.
+/// Stops the machines and fetches their files on another thread, so that signals are still handled.
 async fn collect(dir: &Path, program: &Path, keep: Keep) -> Result<StoppedPeers, LocalnetError> {
     let [dir, program] = [dir, program].map(Path::to_owned);
     let collecting = tokio::task::spawn_blocking(move || collect::collect(&dir, &program, keep));

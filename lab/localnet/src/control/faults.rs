@@ -1,7 +1,7 @@
-//! The executor of actions on real nodes: partitions, slow or lossy links, paused and killed nodes.
+//! Executes fault actions on real nodes: partitions, slow or lossy links, paused and killed nodes.
 //!
-//! A node's faults are in a file of its data folder, so they reach nodes that are down, too. A
-//! running node also gets them through its API.
+//! A node's faults are stored in a file in its data folder, so they also apply to a node that is
+//! down. A running node also receives them through its API.
 
 mod effects;
 mod processes;
@@ -41,8 +41,8 @@ pub struct PeerFaults {
     pub clock_lead_ms: Option<u64>,
 }
 
-/// Waits for other faults and for nodes that are being added, and reads the nodes again. Until
-/// the file is dropped no node is added, so `all` and `rest` in a list leave none out.
+/// Waits until no other command is injecting a fault or adding a node, then reloads the nodes. No
+/// node can be added until the file is dropped, so `all` and `rest` in a node list miss no node.
 pub async fn lock_for_action(network: &mut Network) -> Result<File, LocalnetError> {
     let lock = lock_faults(network).await?;
     // A node that was added meanwhile would bridge a partition that leaves it out.
@@ -51,7 +51,8 @@ pub async fn lock_for_action(network: &mut Network) -> Result<File, LocalnetErro
     Ok(lock)
 }
 
-/// [Executes](crate::scenario::actions::execute) a fault, after [`lock_for_action`].
+/// [Executes](crate::scenario::actions::execute) a fault under the lock that [`lock_for_action`]
+/// returned.
 pub async fn execute_locked(
     network: &mut Network,
     _lock: File,
@@ -115,14 +116,14 @@ pub async fn active(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError>
     try_join_all(requests).await
 }
 
-/// Gives nodes that have started from a snapshot its delays, losses and bandwidth limits. They
-/// have cut their links themselves, and should be connected by now.
+/// Applies a snapshot's delays, losses and bandwidth limits to nodes that have started from it. The
+/// nodes have already applied its link cuts themselves, and should be connected by now.
 pub(crate) async fn restore(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let has_snapshots = network.description().is_play();
     send_faults(network, if has_snapshots { indices } else { &[] }).await
 }
 
-/// Ends the faults that the nodes at `indices` have on their links to those in `gone`. Errors
+/// Clears the faults that the nodes at `indices` have on their links to the nodes in `gone`. Errors
 /// are ignored, because such a fault has no effect.
 pub(crate) async fn forget_links(network: &Network, indices: &[NodeId], gone: &[NodeId]) {
     let stays = |id: &String| gone.iter().all(|index| network.nodes()[*index].peer_id != *id);
@@ -145,7 +146,7 @@ pub(crate) async fn forget_links(network: &Network, indices: &[NodeId], gone: &[
     join_all(changes).await;
 }
 
-/// Changes the faults of all nodes as an action says, even if one of them fails.
+/// Applies an action to the faults of each node on this machine, even if that fails for some nodes.
 async fn change_faults(network: &Network, action: &Action) -> Result<(), LocalnetError> {
     let effect = Effect::new(action, network.description());
     let changes = network.own(&network.indices()).into_iter().map(async |index| {
@@ -155,7 +156,7 @@ async fn change_faults(network: &Network, action: &Action) -> Result<(), Localne
         wait_started(network, index).await;
         let before = read(&network.faults_path(index)).unwrap_or_default();
         let after = effect.on(index, before.clone());
-        // A node that was resumed by hand may not have what its file says.
+        // A node that was resumed by hand may differ from its file, so always send a repair.
         if after == before && !effect.is_repair_of(index) {
             return Ok(());
         }
@@ -166,7 +167,7 @@ async fn change_faults(network: &Network, action: &Action) -> Result<(), Localne
     join_all(changes).await.into_iter().collect()
 }
 
-/// Gives those of these nodes that run the faults in their files.
+/// Sends each of these nodes the faults in its file, if the node is running.
 async fn send_faults(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let sends = indices.iter().map(async |&index| {
         wait_started(network, index).await;
@@ -180,7 +181,8 @@ async fn send_faults(network: &Network, indices: &[NodeId]) -> Result<(), Localn
     join_all(sends).await.into_iter().collect()
 }
 
-/// A node that is starting reads its file at some unknown moment, and has no API yet.
+/// Waits until a node has finished starting. A starting node reads its fault file at an unknown
+/// moment, and has no API yet.
 async fn wait_started(network: &Network, index: NodeId) {
     Poll::within(START_TIME_MAX)
         .until(|| !matches!(network.state(index), PeerState::Starting { .. }))

@@ -1,7 +1,7 @@
-//! Hands transactions from one node to another: lists, fetches and submits them through the APIs.
+//! Copies transactions from one node to another: lists, fetches and submits them through the APIs.
 //!
-//! A node stores what is submitted to it, so submitting a node's own mempool to it saves that. The
-//! operations decide when to hand over, and to whom.
+//! A node persists the transactions that are submitted to it, so resubmitting its own mempool saves
+//! the mempool to disk. The calling operations decide when to copy, and to which node.
 
 use std::collections::BTreeSet;
 
@@ -49,8 +49,9 @@ impl Mempool {
     }
 }
 
-/// Submits to `target` the transactions that it lacks: those that are pending at other nodes of its
-/// side, and those in blocks that tie with its own. Of two that conflict, it keeps the one it has.
+/// Submits to `target` the transactions that it lacks: those pending at other nodes on its side of
+/// a partition, and those in blocks that tie with its chain. If two transactions conflict, `target`
+/// keeps the one that it already has.
 pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), LocalnetError> {
     let mut known = Mempool::of(target).await?.ids().collect_set();
     let mut seen_blocks = [target.status_now().await?.tip].collect_set();
@@ -63,8 +64,8 @@ pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), Lo
     submit_unless_contradicted(target, missing).await
 }
 
-/// Makes a node of the side store each pending transaction that none of them has on its disk,
-/// because the node that acknowledged it is no longer on this side.
+/// Ensures that each pending transaction is on the disk of at least one node of `side`. The node
+/// that acknowledged and stored a transaction may no longer be on this side.
 pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
     let mempools = try_join_all(side.peers().iter().map(Mempool::of)).await?;
     let mut stored = mempools.iter().flat_map(Mempool::stored_ids).collect_set();
@@ -77,8 +78,8 @@ pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Appends the transactions with these ids to `fetched`, as far as the node can still confirm them.
-/// After an error, `fetched` has those that were read before.
+/// Appends the transactions with these ids to `fetched`, skipping any that the node can no longer
+/// confirm. After an error, `fetched` keeps the transactions that were already read.
 pub(crate) async fn fetch(
     peer: &ReachablePeer,
     ids: &[TxId],
@@ -89,7 +90,7 @@ pub(crate) async fn fetch(
             match answer {
                 Ok(info) if info.status == TransactionStatus::Conflicted => {}
                 Ok(info) => fetched.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
-                // It has left the mempool meanwhile.
+                // The transaction has left the mempool meanwhile.
                 Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}
                 Err(error) => return Err(peer.error(error)),
             }
@@ -98,10 +99,11 @@ pub(crate) async fn fetch(
     Ok(())
 }
 
-/// The number of transactions that a node is asked for at the same time.
+/// The maximum number of transactions requested from a node concurrently.
 const OPEN_REQUESTS_MAX: usize = 16;
 
-/// The transactions in the blocks of `peer`'s main chain that are neither on `target`'s nor `seen`.
+/// The transactions in those blocks of `peer`'s main chain that are neither on `target`'s chain nor
+/// in `seen`. Adds the blocks to `seen`.
 pub(crate) async fn branch_payments(
     peer: &ReachablePeer,
     target: &ReachablePeer,
@@ -117,7 +119,7 @@ pub(crate) async fn branch_payments(
     Ok(payments)
 }
 
-/// Submits transactions, each after those whose outputs it spends. Returns the refused ones.
+/// Submits transactions, parents before children. Returns the refused transactions.
 pub(crate) async fn submit(
     peer: &ReachablePeer,
     mut payments: Vec<Tx>,
@@ -138,10 +140,11 @@ pub(crate) async fn submit(
     Ok(refused)
 }
 
-/// So many of the largest transactions fit into a request.
+/// The number of maximum-size transactions that fit into one request.
 const BATCH_MAX: usize = (4 << 20) / synod_ledger::TX_BYTES_MAX - 1;
 
-/// Submits transactions, and leaves out those that contradict the node's chain or mempool.
+/// Submits transactions, and ignores refusals of those that conflict with the node's chain or
+/// mempool.
 async fn submit_unless_contradicted(
     peer: &ReachablePeer,
     payments: Vec<Tx>,

@@ -1,8 +1,8 @@
 //! The journal of a network: the faults and changes since it was started.
 //!
-//! Actions, eras and changes of the nodes are in `episode.jsonl`. Faults that were set through a
-//! node's API are in that node's own file, and signals that were sent by hand show in the state of
-//! its process.
+//! Actions, eras and membership changes are in `episode.jsonl`. Faults that were set through a
+//! node's API are in that node's own file. Signals that were sent by hand are inferred from the
+//! state of the node's process.
 
 mod changes;
 mod era;
@@ -36,38 +36,41 @@ use crate::process::machines::{self, Request};
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(untagged)]
 pub(crate) enum Entry {
-    /// An action was executed. Its own time means nothing.
+    /// An action was executed at `time_unix_ms`. The time inside `action` is ignored.
     Action { time_unix_ms: u64, action: Action },
     /// The user has chosen the block on which this era builds.
     Chosen { chosen_era: ChainId },
-    /// All nodes but these were connected. In a scenario, that is so after `START_SPREAD`.
+    /// All nodes except `absent` were connected. In a scenario, this corresponds to the time
+    /// `START_SPREAD`.
     Connected { time_unix_ms: u64, absent: Vec<NodeId> },
     /// The network is in this era from now on.
     Era { time_unix_ms: u64, era: EraNote },
-    /// A node is about to be removed, and its folder with these traces.
+    /// A node is about to be removed. `traces` preserves the faults recorded in its folder.
     Leaving { traces: Traces },
     /// The network has these nodes from now on.
     Roster { time_unix_ms: u64, roster: Roster },
     /// The network has begun to run, or was stopped as a whole.
     Running { is_running: bool },
-    /// The added node at `index` has copied the cuts of the node at `beside`.
+    /// The added node at `index` has copied the link cuts of the node at `beside`, so both are on
+    /// the same side of a partition.
     Side { index: NodeId, beside: NodeId },
 }
 
-/// What a node's files and process tell about faults that were no actions.
+/// Evidence in a node's files and process of faults that were not injected as actions.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Traces {
     pub(crate) index: NodeId,
-    /// What clients of its API have set.
+    /// The fault changes that clients made through the node's API.
     pub(crate) changes: Vec<FaultChange>,
-    /// If it is dead or paused: the time of its last write, and the action that does that.
+    /// For a stopped or paused node: the time of its last write, and the equivalent crash or pause
+    /// action.
     pub(crate) signal: Option<(u64, Action)>,
-    /// Whether it has ended in order, as after SIGTERM.
+    /// Whether the node shut down cleanly, as after SIGTERM.
     #[serde(default)]
     pub(crate) has_shut_down: bool,
 }
 
-/// The actions that were executed since `start`, with their times counted from there.
+/// The actions that were executed since `start`, with times relative to `start`.
 pub fn actions_since(network: &Network, start: SystemTime) -> Result<Vec<Action>, LocalnetError> {
     let since_start = |entry| match entry {
         Entry::Action { time_unix_ms, action } => {
@@ -79,7 +82,7 @@ pub fn actions_since(network: &Network, start: SystemTime) -> Result<Vec<Action>
     Ok(read_lines(&journal_file(network))?.into_iter().filter_map(since_start).collect())
 }
 
-/// Forgets the last episode, and notes the nodes with which the next begins.
+/// Clears the journal and the nodes' fault histories, and records the initial nodes and era.
 pub(crate) fn begin(network: &Network) -> Result<(), LocalnetError> {
     for index in network.indices() {
         // Most nodes have no such file.
@@ -94,8 +97,9 @@ pub(crate) fn begin(network: &Network) -> Result<(), LocalnetError> {
     era::note_era(network)
 }
 
-/// Notes the nodes and the era of a running network, if they differ from the last notes. A
-/// change calls it before and after its commit: an episode of an earlier release has none.
+/// Records the nodes and the era of a running network, if they differ from the last entries. A
+/// change calls this before its commit as well as after, because a journal written by an earlier
+/// release has no such entries.
 pub(crate) fn note_nodes(network: &Network) -> Result<(), LocalnetError> {
     if !is_open(network) {
         return Ok(());
@@ -112,7 +116,7 @@ pub(crate) fn note_nodes(network: &Network) -> Result<(), LocalnetError> {
     era::note_era(network)
 }
 
-/// Notes that the added node at `index` has copied the cuts of the node at `beside`.
+/// Records that the added node at `index` has copied the link cuts of the node at `beside`.
 pub(crate) fn note_side(
     network: &Network,
     index: NodeId,
@@ -121,7 +125,8 @@ pub(crate) fn note_side(
     append(network, &Entry::Side { index, beside })
 }
 
-/// Keeps the faults that were set through the APIs of nodes whose folders are to be deleted.
+/// Copies the faults that were set through these nodes' APIs into the journal, before the nodes'
+/// folders are deleted.
 pub(crate) fn note_leaving(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     // A damaged folder must not keep its node from being removed.
     let traces =
@@ -132,7 +137,7 @@ pub(crate) fn note_leaving(network: &Network, indices: &[NodeId]) -> Result<(), 
     Ok(())
 }
 
-/// Notes that the nodes at `indices` are connected.
+/// Records that the nodes at `indices` are connected.
 pub(crate) fn note_connected(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let mut absent = network.indices();
     absent.retain(|index| !indices.contains(index));
@@ -140,7 +145,7 @@ pub(crate) fn note_connected(network: &Network, indices: &[NodeId]) -> Result<()
     self::append(network, &Entry::Running { is_running: true })
 }
 
-/// Notes that the network is being stopped as a whole.
+/// Records that the whole network is being stopped.
 pub(crate) fn end(network: &Network) {
     if is_open(network) {
         // A folder that cannot be written must not keep the nodes from stopping.
@@ -166,7 +171,7 @@ pub(crate) fn connected_unix_ms(network: &Network) -> Result<Option<u64>, Localn
     }))
 }
 
-/// Notes an action that was executed at this time.
+/// Records an action that was executed at `time_unix_ms`.
 pub(crate) fn note(
     network: &Network,
     time_unix_ms: u64,
@@ -187,7 +192,7 @@ pub(crate) fn journal_file(network: &Network) -> PathBuf {
     network.dir().join(JOURNAL)
 }
 
-/// The traces of these nodes, but for those that a failed machine holds.
+/// The traces of these nodes, except for nodes on a failed machine.
 pub(crate) fn traces(network: &Network, indices: &[NodeId]) -> Result<Vec<Traces>, LocalnetError> {
     indices.iter().try_for_each(|index| machines::unpack_returned(network, *index))?;
     let (away, here): (Vec<NodeId>, Vec<NodeId>) =
@@ -216,7 +221,8 @@ fn last_signal(network: &Network, index: NodeId) -> Option<(u64, Action)> {
     Some((unix_ms(written), action))
 }
 
-/// The values in a file with one in each line. A line that a crash has cut short is left out.
+/// Parses a file with one JSON value per line. Skips invalid lines, such as one truncated by a
+/// crash.
 pub(crate) fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError> {
     let bytes = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),

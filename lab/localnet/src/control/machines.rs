@@ -1,7 +1,7 @@
-//! Finds machines for added nodes, and tells the machines of a change.
+//! Chooses machines for added nodes, and notifies the machines of a change.
 //!
-//! A change is committed in the network's directory alone. Machines learn of it afterwards. One
-//! that misses it is noted in [`UNTOLD`], and a later command tells it.
+//! A change is committed only in the network's directory, and machines are notified afterwards. A
+//! machine that misses the change is recorded in [`UNTOLD`], and a later command notifies it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,7 +16,7 @@ use crate::folder::{files, ports};
 use crate::network::Network;
 use crate::process::machines::{self, Placement, Request, Roster, in_parallel};
 
-/// The file with the names of the machines that have missed a change, one a line.
+/// The file with the names of the machines that have missed a change, one per line.
 const UNTOLD: &str = ".untold";
 
 /// Where a new node runs.
@@ -26,8 +26,8 @@ pub(crate) struct NodeSite {
     pub(crate) api_port: u16,
 }
 
-/// Fails in the copy of a directory whose nodes are on other machines. A change of it would
-/// reach the nodes of the original.
+/// Fails if the directory is a copy of one whose nodes are on other machines. Changing the copy
+/// would affect the original's nodes.
 pub(crate) fn check_original(network: &Network) -> Result<(), LocalnetError> {
     match Roster::load(network.dir())? {
         Some(roster) if !machines::away(network.dir())?.is_empty() => {
@@ -37,8 +37,8 @@ pub(crate) fn check_original(network: &Network) -> Result<(), LocalnetError> {
     }
 }
 
-/// Finds room and free ports for `count` new nodes: on `machine`, or else each on the machine
-/// that then has the fewest nodes.
+/// Chooses a machine and free ports for each of `count` new nodes. Each node goes to `machine` if
+/// given, or else to the machine that has the fewest nodes so far.
 pub(crate) fn find_sites(
     network: &Network,
     count: usize,
@@ -61,7 +61,7 @@ pub(crate) fn find_sites(
         let place = places.iter().min_by_key(node_count).cloned();
         sites.push(NodeSite { place, port: pair[0], api_port: pair[1] });
     }
-    // On a stopped network, the next `up` asks the machines.
+    // On a stopped network, the next `up` asks the machines for ports instead.
     for place in places.iter().filter(|place| network.machines().answers(&place.machine)) {
         let own = sites.iter_mut().filter(|site| site.place.as_ref() == Some(place));
         let own = Vec::from_iter(own.flat_map(|site| [&mut site.port, &mut site.api_port]));
@@ -74,9 +74,8 @@ pub(crate) fn find_sites(
     Ok(sites)
 }
 
-/// Gives the machines that answer their new nodes and the present configurations. They delete
-/// the nodes that were removed. Returns the nodes of those that have missed it. Can be
-/// repeated.
+/// Sends each reachable machine its new nodes and the current configurations. The machines delete
+/// the removed nodes. Returns the nodes on machines that missed the update. Idempotent.
 pub(crate) fn update_machines(network: &Network) -> Result<Vec<StaleNode>, LocalnetError> {
     if !network.spans_machines() {
         return Ok(Vec::new());
@@ -115,7 +114,7 @@ pub(crate) fn has_machine_to_tell(network: &Network) -> bool {
     names.lines().any(|machine| network.machines().answers(machine))
 }
 
-/// Records that just these machines have missed a change, and returns their nodes.
+/// Records that exactly these machines have missed a change, and returns their nodes.
 fn note_untold(
     network: &Network,
     failures: &[(&str, LocalnetError)],
@@ -139,7 +138,7 @@ fn note_untold(
     Ok(stale.collect())
 }
 
-/// Writes a secret file to a node's data folder, wherever that is.
+/// Writes a secret file to a node's data folder, on whichever machine has the folder.
 pub(crate) fn write_data_file(
     network: &Network,
     index: NodeId,
@@ -154,7 +153,7 @@ pub(crate) fn write_data_file(
     network.machines().ask(machine, &Request::Configure(BTreeMap::from([(path, text.to_owned())])))
 }
 
-/// The machines that may get a new node. There are none unless the network spans machines.
+/// The machines that may receive a new node. Empty unless the network spans machines.
 fn open_places(network: &Network, wanted: Option<&str>) -> Result<Vec<Place>, LocalnetError> {
     let roster = if network.spans_machines() { Roster::load(network.dir())? } else { None };
     let mut places = self::places(network, roster.as_ref());
@@ -182,14 +181,14 @@ fn open_places(network: &Network, wanted: Option<&str>) -> Result<Vec<Place>, Lo
     Ok(vec![place.clone()])
 }
 
-/// A place on each machine, also on those without a node, in the order of their names.
+/// One place for each machine, including machines without nodes, sorted by name.
 fn places(network: &Network, roster: Option<&Roster>) -> Vec<Place> {
     let used = network.nodes().values().filter_map(|node| node.place.clone());
     let mut places = used.map(|place| (place.machine.clone(), place)).collect_map();
     if let Some(roster) = roster {
         let started = roster.machines.iter();
         let started = started.map(|it| (&it.name, it.supervisor.ip(), it.host.as_ref()));
-        // The next `up` finds out the address of a host that does not run.
+        // A stopped host gets a placeholder address; the next `up` finds the real one.
         let stopped = roster.placement.hosts().iter().map(|it| (&it.name, LOOPBACK, Some(it)));
         for (name, ip, host) in started.chain(stopped) {
             places.entry(name.clone()).or_insert_with(|| deploy::place_on(network, name, ip, host));

@@ -1,8 +1,10 @@
-//! The wallet for which a node makes blocks. Under proof of stake, the node gets its key.
+//! The wallet that receives a node's block rewards. Under proof of stake, the node gets the
+//! wallet's key.
 //!
-//! Two nodes with one key would sign different blocks for one height, and lose the stake. So a key
-//! goes to one node of a chain only. A network's description tells which keys its own nodes have.
-//! For a guest, a file among the wallets has the path of the key, and counts while that exists.
+//! Two nodes with the same key would sign different blocks at the same height, and lose the stake.
+//! So only one node of a chain gets each key. A network's description records which keys its own
+//! nodes have. For an external node, a file in the wallets' folder stores the path of the key, and
+//! the key counts as in use while that path exists.
 
 use std::ffi::OsString;
 use std::fs;
@@ -33,7 +35,7 @@ pub struct Miner {
 #[derive(Clone, Debug)]
 struct Stake {
     key: SecretKey,
-    /// The network's directory that has the wallet.
+    /// The directory of the network that contains the wallet.
     dir: PathBuf,
     is_private: bool,
 }
@@ -73,7 +75,7 @@ impl Miner {
         self.stake.as_ref().is_some_and(|stake| stake.is_private)
     }
 
-    /// Checks that a node of the network may get the key: `for_node`, or else a new one.
+    /// Checks that the key may be given to the node `for_node`, or to a new node if that is `None`.
     pub fn check(&self, network: &Network, for_node: Option<NodeId>) -> Result<(), LocalnetError> {
         if self.has_private_key() && network.spans_machines() {
             return Err(refusal(format!(
@@ -86,7 +88,8 @@ impl Miner {
         self.check_external_nodes(&network.description().chain.id, None)
     }
 
-    /// Checks that no node of the network in `dir` has the key, if that network has this chain.
+    /// Checks that no node of the network in `dir` has the key. Passes if that network's chain is
+    /// not `chain_id`.
     pub fn check_unused_in(&self, dir: &Path, chain_id: &str) -> Result<(), LocalnetError> {
         match manifest::load(dir)? {
             Some(network) if network.chain.id == chain_id => self.check_nodes(&network, None),
@@ -100,7 +103,8 @@ impl Miner {
         Some((stake_key::file_name(&self.address()), stake_key::encode(&stake.key)))
     }
 
-    /// Writes the key to a node's data folder. It counts once `[mining]` has the address.
+    /// Writes the key to a node's data folder. The node uses the key once `[mining]` names its
+    /// address.
     pub fn install(&self, data: &Path) -> Result<(), LocalnetError> {
         let Some((name, text)) = self.key_file() else { return Ok(()) };
         files::create_dir(data)?;
@@ -167,19 +171,19 @@ impl Miner {
     }
 }
 
-/// The file that says which guest of a chain has got the key of a wallet in `dir`.
+/// The file that records which external node of a chain has the key of a wallet in `dir`.
 fn external_node_file(dir: &Path, chain_id: &str, address: Address) -> PathBuf {
     dir.join(FOLDER).join(format!(".guest-{chain_id}-{address}"))
 }
 
-/// The path of a guest's copy of the key of a wallet in `dir`, if there is one.
+/// The path of an external node's copy of the key of a wallet in `dir`, if the copy exists.
 pub fn external_node_key(dir: &Path, chain_id: &str, address: Address) -> Option<PathBuf> {
     let noted = fs::read(external_node_file(dir, chain_id, address)).ok()?;
     Some(PathBuf::from(OsString::from_vec(noted))).filter(|key| key.exists())
 }
 
-/// The content of [`stake_key::HEIGHT_FILE`] for a node that gets a key now. All nodes count,
-/// because the key may have signed on any side of a partition.
+/// The content of [`stake_key::HEIGHT_FILE`] for a node that gets a key now: the greatest height of
+/// all nodes, because the key may have signed on any side of a partition.
 pub(crate) async fn stake_height_file(network: &Network) -> Result<String, LocalnetError> {
     let mut highest = Height::GENESIS;
     for index in network.indices() {
@@ -202,8 +206,8 @@ pub(crate) async fn stake_height_file(network: &Network) -> Result<String, Local
     Ok(stake_key::encode_height(&network.description().chain.id, highest))
 }
 
-/// Gives these nodes the keys of the test wallets for which they mint, if they lack them. The
-/// files that replace those on an abandoned machine are older than a later `node set`.
+/// Installs any missing keys of the test wallets for which these nodes mint. After a machine is
+/// abandoned, its nodes revert to older files, which lack the keys from a later `node set`.
 pub(crate) fn restore_stake_keys(
     network: &Network,
     indices: &[NodeId],
@@ -228,7 +232,8 @@ pub(crate) fn restore_stake_keys(
     Ok(())
 }
 
-/// Checks that the nodes have only keys of test wallets, before they go to other machines.
+/// Checks that the nodes have only keys of test wallets, before the nodes are sent to other
+/// machines.
 pub(crate) fn check_keys_may_travel(network: &Network) -> Result<(), LocalnetError> {
     let wallets = Wallets::of(network.dir());
     let key_files = wallets.names()?.into_iter().filter_map(|name| wallets.load(&name).ok());
@@ -246,8 +251,8 @@ pub(crate) fn check_keys_may_travel(network: &Network) -> Result<(), LocalnetErr
     Ok(())
 }
 
-/// Deletes the keys of all wallets but `kept` from a node's data folder. One that cannot be deleted
-/// has no effect on the node.
+/// Deletes the keys of all wallets except `kept` from a node's data folder. Errors are ignored,
+/// because a leftover key has no effect on the node.
 pub fn remove_other_keys(data: &Path, kept: &Address) {
     for name in keys_in(data).filter(|name| *name != stake_key::file_name(kept)) {
         let _ = fs::remove_file(data.join(name));

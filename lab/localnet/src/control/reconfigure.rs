@@ -15,8 +15,8 @@ use crate::folder::names::PENDING;
 use crate::folder::ports;
 use crate::network::Network;
 
-/// Replaces the description and updates the nodes' configurations. Running nodes use them after
-/// a restart. What determines the genesis must stay the same.
+/// Replaces the description and updates the nodes' configurations. Running nodes use the new
+/// configurations after a restart. Settings that determine the genesis must stay the same.
 pub fn reconfigure(network: &mut Network, new: Description) -> Result<(), LocalnetError> {
     if new.chain.payments != network.description().chain.payments {
         check_route(&load_genesis(&network.genesis_path())?, new.chain.payments)?;
@@ -24,8 +24,8 @@ pub fn reconfigure(network: &mut Network, new: Description) -> Result<(), Localn
     change::commit_stopped(network, new)
 }
 
-/// Like [`reconfigure`], but the next command that starts nodes restores the
-/// present settings. This process must hold the lock of attacks, and may restart nodes.
+/// Like [`reconfigure`], but temporary: the next command that starts nodes restores the current
+/// settings. This process must hold the attack lock, and may restart nodes itself.
 pub(crate) fn reconfigure_for_now(
     network: &mut Network,
     new: Description,

@@ -1,4 +1,4 @@
-//! Tells the running nodes that their files have changed.
+//! Notifies the running nodes that their files have changed.
 
 use std::fmt;
 use std::time::Duration;
@@ -11,14 +11,14 @@ use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::PeerState;
 
-/// A running node that has not taken over a change of its files.
+/// A running node that has not applied a change to its files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StaleNode {
     /// Its index.
     pub index: NodeId,
     /// Its name.
     pub name: String,
-    /// Why it has not.
+    /// Why the node has not applied the change.
     pub reason: String,
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for StaleNode {
 /// Makes all running nodes reload their files, and returns those that have not confirmed it.
 /// A stopped node reads its files when it starts, and a paused one when it is resumed.
 pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
-    // A new server of the index must know its role before the others register with it.
+    // A new index server must know its role before the other nodes register with it.
     let server = network.description().index_server();
     let first = reload_node(network, server).await;
     let others = network.indices().into_iter().filter(|index| *index != server);
@@ -58,7 +58,7 @@ async fn reload_node(network: &Network, index: NodeId) -> Option<StaleNode> {
             }
             Err(ClientError::Api(error)) if error.status != UNAVAILABLE => error.to_string(),
             Err(error) if poll.is_overdue() => error.to_string(),
-            // It is stopping, or it is starting and may have read the old files.
+            // Retry: the node is stopping, or it is starting and may have read the old files.
             Err(_) => {
                 poll.again().await;
                 continue;
@@ -71,14 +71,14 @@ async fn reload_node(network: &Network, index: NodeId) -> Option<StaleNode> {
 
 async fn until_paused(network: &Network, index: NodeId) {
     let poll = Poll::endless().every(PAUSE_POLL);
-    // Most nodes answer before the first look.
+    // Sleep first: most nodes answer before the first check.
     poll.again().await;
     poll.until(|| matches!(network.state(index), PeerState::Paused { .. })).await;
 }
 
 /// The time limit for one node, which may have to open its store first.
 const RELOAD_TIME_MAX: Duration = Duration::from_secs(60);
-/// How often the process of a node that does not answer is looked at.
+/// The interval for checking whether a node that does not answer has been paused.
 const PAUSE_POLL: Duration = Duration::from_secs(1);
 const NOT_FOUND: u16 = 404;
 const UNAVAILABLE: u16 = 503;

@@ -52,7 +52,7 @@ pub async fn restart(
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     change::complete_abandoned_change(network).await?;
-    // That change may have removed some of them.
+    // The completed change may have removed some of these nodes.
     let indices =
         &Vec::from_iter(indices.iter().copied().filter(|it| network.nodes().contains(*it)));
     check_files(network, indices)?;
@@ -70,7 +70,7 @@ pub async fn restart(
     faults::restore(network, indices).await
 }
 
-/// Notes in the episode that those of these nodes that run are about to be stopped.
+/// Records a crash in the journal for each of these nodes that is running, before it is stopped.
 pub(crate) fn note_restart_begun(
     network: &Network,
     indices: &[NodeId],
@@ -89,8 +89,8 @@ pub(crate) fn start_to_pause(network: &mut Network, index: NodeId) -> Result<(),
     start_by_command(network, index)
 }
 
-/// Has another command start a node. A child of this process could not stay paused: when its
-/// parent ends, the system sends SIGHUP to a stopped process group.
+/// Starts a node through a separate `synod fault restart` process. A child of this process could
+/// not stay paused: the system sends SIGHUP to a stopped process group when its parent exits.
 pub(crate) fn start_by_command(network: &Network, index: NodeId) -> Result<(), LocalnetError> {
     let peer = network.nodes()[index].name.clone();
     let mut command = Command::new(network.program());
@@ -102,8 +102,8 @@ pub(crate) fn start_by_command(network: &Network, index: NodeId) -> Result<(), L
     Err(LocalnetError::PeerStopped { peer, log: processes::log_tail(network, index) })
 }
 
-/// Waits until nodes that have just started are connected. Those that have started from a snapshot
-/// then get its delays, under which they might not have connected.
+/// Waits until newly started nodes are connected, then restores the link faults of nodes that
+/// started from a snapshot. With the snapshot's delays in place, they might not have connected.
 pub(crate) async fn connect(
     network: &Network,
     indices: &[NodeId],

@@ -37,11 +37,11 @@ pub enum StartProgress {
 pub struct PreparedNetwork {
     /// The network.
     pub network: Network,
-    /// Its lock.
+    /// The lock on the network's directory.
     pub lock: NetworkLock,
-    /// Keeps changes out. It is to be dropped when the nodes have started.
+    /// Blocks changes to the network. Drop it once the nodes have started.
     pub changes: ChangeLock,
-    /// Whether it was created.
+    /// Whether the network was just created.
     pub created: bool,
     /// The names of the nodes that have new ports, because other programs use their old ones.
     pub new_ports: Vec<String>,
@@ -49,10 +49,10 @@ pub struct PreparedNetwork {
 
 /// Opens and locks the network in `dir`, or creates one if there is none.
 ///
-/// `choose` receives the settings of the existing network, if there is one, and returns those
-/// to use from now on. An existing network must not be running, and settings that determine its
-/// chain cannot change. They must fit `placement`, to which
-/// [`place`](crate::control::deploy::place) then brings the nodes.
+/// `choose` receives the settings of the existing network, if there is one, and returns the
+/// settings to use from now on. An existing network must not be running, and settings that
+/// determine its chain cannot change. The settings must fit `placement`;
+/// [`place`](crate::control::deploy::place) later moves the nodes there.
 pub async fn prepare(
     dir: &Path,
     program: &Path,
@@ -72,7 +72,7 @@ pub async fn prepare(
             placement.check(&description)?;
             check_open_files(description.nodes.count(), system::raise_open_files())?;
             match create_locked(dir, &description) {
-                // Another command has just created it.
+                // Another command has just created the network.
                 Err(LocalnetError::NetworkExists { .. }) => Network::open(dir, program)?,
                 created => return open_created(dir, program, created?),
             }
@@ -86,7 +86,7 @@ pub async fn prepare(
     check_open_files(existing.nodes().count(), system::raise_open_files())?;
     let mut lock = lock_soon(&existing).await?;
     let changes = ChangeLock::for_start(existing.dir())?;
-    // Another command may have changed it before it was locked.
+    // Reopen the network: another command may have changed it before the lock was taken.
     let mut network = Network::open(dir, program)?;
     if lock.is_abandoned() {
         stop_all(&mut network).await?;
@@ -97,11 +97,11 @@ pub async fn prepare(
     if running > 0 {
         return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
     }
-    // No node runs, but a scenario may still be played, and faults may be left.
+    // No node is running, but a scenario may still be in progress, and faults may remain.
     down::stop_all(&mut network).await?;
     down::stop_unrecorded(&network).await?;
     change::complete_change(&mut network)?;
-    // That change may have added a node with faults.
+    // The completed change may have added a node with faults.
     fault_files::forget(&network);
     snapshots::complete_revert(&network)?;
     configs::check_files(&network, &network.indices())?;
@@ -144,8 +144,8 @@ fn open_created(
     Ok(PreparedNetwork { network, lock, changes, created: true, new_ports: Vec::new() })
 }
 
-/// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
-/// about to end.
+/// Like [`lock`](Network::lock), but waits for a `synod up` that has stopped its nodes and is about
+/// to exit.
 async fn lock_soon(network: &Network) -> Result<NetworkLock, LocalnetError> {
     let poll = Poll::within(LOCK_GRACE);
     loop {
@@ -159,7 +159,7 @@ async fn lock_soon(network: &Network) -> Result<NetworkLock, LocalnetError> {
 /// Starts all nodes and waits until they are connected, agree on a tip and have elected a
 /// leader. `limit` applies to each step. The nodes end with this process if `attached`.
 ///
-/// After [`LocalnetError::StoresDamaged`], the other nodes have started as usual.
+/// If the error is [`LocalnetError::StoresDamaged`], the undamaged nodes have started as usual.
 pub async fn start_all(
     network: &mut Network,
     attached: bool,
@@ -170,8 +170,8 @@ pub async fn start_all(
     election::wait_for_leader(network, limit).await
 }
 
-/// Like [`start_all`], for some nodes in this order. It waits for no leader,
-/// because the first election is a part of a scenario, as it is in the simulator.
+/// Like [`start_all`], but starts only these nodes, in this order. Does not wait for a leader,
+/// because the first election is part of a scenario, as it is in the simulator.
 pub async fn start_peers(
     network: &mut Network,
     indices: &[NodeId],
@@ -192,7 +192,7 @@ pub async fn start_peers(
         match wait_ready_and_connected(network, &others, limit, &mut on_progress).await {
             Ok(()) => break,
             Err(LocalnetError::StoresDamaged { peers, .. }) => damaged.extend(peers),
-            // The others may be waiting for a damaged one.
+            // The other nodes may be waiting for a damaged node.
             Err(error @ LocalnetError::TimedOut { .. }) if !damaged.is_empty() => {
                 timeout = Some(Box::new(error));
             }
@@ -206,7 +206,8 @@ pub async fn start_peers(
     Err(LocalnetError::StoresDamaged { peers: damaged, running: network.running_count(), timeout })
 }
 
-/// The mesh of a scenario's gossip grows node by node, as it does in the simulator.
+/// Starts the nodes one at a time, so that a scenario's gossip mesh grows node by node, as it does
+/// in the simulator.
 async fn start_in_turn(
     network: &mut Network,
     indices: &[NodeId],
@@ -219,7 +220,7 @@ async fn start_in_turn(
         network.start_each(&[index], attached).await?;
         on_progress(StartProgress::Starting { ready: ready.len() });
         match restart::wait_ready(network, &[index], limit, |_| {}).await {
-            // The wait for all nodes finds it again.
+            // The later wait for all nodes reports the damaged store.
             Err(LocalnetError::StoresDamaged { .. }) => continue,
             result => result?,
         }
@@ -258,7 +259,7 @@ pub(crate) async fn wait_any_stopped(network: &Network, indices: &[NodeId]) -> N
     }
 }
 
-/// The time that a command which has stopped all nodes gets to release the lock.
+/// How long to wait for a command that has stopped all nodes to release the lock.
 const LOCK_GRACE: Duration = Duration::from_secs(3);
 /// The interval at which the nodes' processes are checked while the nodes connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);

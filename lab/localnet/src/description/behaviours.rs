@@ -1,5 +1,6 @@
 //! The names of behaviours on the command line. An adversary has the same name in
-//! `synod fault turn` and in `synod up --adversary`. Scenarios and JSON have verbs for some.
+//! `synod fault turn` and in `synod up --adversary`. Scenarios and JSON name some behaviours with a
+//! verb instead, such as `grind`.
 
 use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use synod_scenario::config::PeerBehaviour;

@@ -11,7 +11,8 @@ use synod_scenario::config::staked_coins;
 
 use crate::description::settings::{Consensus, LedgerSettings, WalletSettings};
 
-/// The chain of a network. The genesis fixes all of it but the route of transactions.
+/// The chain of a network. The genesis fixes everything here except how transactions are
+/// disseminated.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChainDescription {
     /// The chain's id. It is empty until the genesis is made.
@@ -20,7 +21,7 @@ pub struct ChainDescription {
     pub resets: u32,
     /// The number of the current era, from 1. The engine and its settings are those of that era.
     pub era: u32,
-    /// The engine's code, if `--protocol` has loaded it.
+    /// The fingerprint of the engine's code, if `--protocol` loaded the engine.
     pub protocol: Option<Fingerprint>,
     /// The network's name.
     pub name: String,
@@ -34,13 +35,14 @@ pub struct ChainDescription {
     pub block_time: Duration,
     /// Whether a staker that signs two blocks at the same height loses its stake.
     pub slasher: bool,
-    /// From which seed stakes draw.
+    /// The source of the seed for the proof-of-stake lottery.
     pub lottery: Lottery,
-    /// Each node's stake in the genesis, or the largest with the parameter `stakes`.
+    /// Each node's stake in the genesis. If the parameter `stakes` is set, this is the largest
+    /// stake.
     pub stake: Amount,
     /// The number of blocks that the difficulty adjustment considers; 0 disables it.
     pub retarget_window: u32,
-    /// How transactions reach those who make blocks. `None` leaves it to the engine.
+    /// How transactions reach the block producers. `None` leaves the choice to the engine.
     pub payments: Option<PaymentRoute>,
     /// The parameters of the ledger.
     pub ledger: LedgerSettings,
@@ -58,7 +60,8 @@ impl ChainDescription {
         }
     }
 
-    /// Under proof of stake, corrects `stake` and `stakes` where the genesis has other coins.
+    /// Under proof of stake, corrects `stake` and drops the parameter `stakes` if they disagree
+    /// with the stakes in the genesis.
     pub(crate) fn follow_stakes(&mut self, genesis: &VersionedGenesis) {
         let stakes = genesis.balances.iter().map(|balance| balance.stake);
         let stakes = Vec::from_iter(stakes.filter(|stake| *stake > Amount::ZERO));
@@ -75,16 +78,17 @@ impl ChainDescription {
         self.consensus.about().complete_params(&self.chosen_params())
     }
 
-    /// The parameters that are set, or for which real nodes have another default than the engine.
+    /// The parameters that are set, plus those whose default on real nodes differs from the
+    /// engine's.
     pub(crate) fn chosen_params(&self) -> EngineFields {
         let defaults: &[(&str, u64)] = match (self.consensus, self.lottery) {
-            // Processes that share a few cores need longer to fill a batch. The other two are the
-            // example in Castro and Liskov 1999, section 4.3.
+            // Processes that share a few cores need longer to fill a batch. The other two values
+            // are from the example in Castro and Liskov 1999, section 4.3.
             (Consensus::Pbft, _) => {
                 &[("batch_delay_ms", 10), ("checkpoint_interval", 100), ("watermark_window", 200)]
             }
-            // Three epochs of 64 blocks. Of the 64 bits of a seed, honest stakers with a majority
-            // give more than 32. The other values are those of a genesis file.
+            // The depth is three epochs of 64 blocks. An honest majority of stakers contributes
+            // more than 32 of a seed's 64 bits. The other values are those of a genesis file.
             (Consensus::Pos, Lottery::Epoch) => &[("stake_depth", 192), ("unbonding", 256)],
             (Consensus::Pos, Lottery::Parent) => &[("stake_depth", 32), ("unbonding", 256)],
             (Consensus::Other(_) | Consensus::Pow, _) => &[],

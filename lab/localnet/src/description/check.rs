@@ -13,7 +13,8 @@ use crate::description::{Description, NodeId, links_between};
 use crate::error::LocalnetError;
 
 impl Description {
-    /// Says so if all full nodes would have been validators by default, but there were too many.
+    /// Returns a warning if the default would make all full nodes validators, but there are too
+    /// many.
     pub fn validators_warning(&self) -> Option<String> {
         let is_default = self.chain.consensus.has_validators() && self.chain.validators_wanted == 0;
         let founders = self.nodes.values().filter(|node| !node.light && !node.is_added);
@@ -69,7 +70,8 @@ impl Description {
     fn check_engine(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         let validators = self.validators.count();
-        // A snapshot can bring back an era with a validator whose node was removed.
+        // An existing chain may have more validators than full nodes: a snapshot can restore an era
+        // with a validator whose node was removed.
         let has_room = validators <= self.chain.consensus.about().validators_max()
             && (validators <= self.nodes.full().len() || !self.chain.id.is_empty())
             && self.validators.nodes().iter().all(|index| !self.nodes[*index].light);
@@ -258,7 +260,7 @@ pub(crate) fn check_counts(nodes: usize, light: usize) -> Result<(), LocalnetErr
 /// The maximum length of a wallet's name, in bytes.
 const NAME_BYTES_MAX: usize = 32;
 
-/// Checks a wallet's name. It is also a file name, and must not look like an address.
+/// Checks a wallet's name. The name is also a file name, and must not look like an address.
 pub(crate) fn check_name(name: &str) -> Result<(), LocalnetError> {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let is_valid = !name.is_empty() && name.len() <= NAME_BYTES_MAX && name.bytes().all(is_plain);

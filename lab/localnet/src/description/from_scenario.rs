@@ -19,8 +19,9 @@ use crate::description::{Deployment, Description, NodeId, Overlays};
 const HASH_RATE: u64 = 20_000;
 
 impl Description {
-    /// The network of a scenario with its plan. Real nodes add a wallet for each of its users, and
-    /// real hashing. The genesis is made from the scenario's own chain, which can say more.
+    /// Describes the network for a scenario and its plan, adding a wallet for each of the
+    /// scenario's users, and real hash rates. The genesis is built from the scenario's own chain
+    /// configuration, which can express more than the description.
     pub(crate) fn from_scenario(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Self {
         let chain = chain(scenario, plan);
         let nodes = nodes(scenario, plan);
@@ -43,7 +44,7 @@ impl Description {
 }
 
 impl Overlays {
-    /// Lets all nodes join an overlay of the simulator. Kademlia is synod's own.
+    /// Makes all nodes join one of the simulator's overlays. Kademlia maps to `kademlia-lab`.
     pub(crate) fn join(&mut self, overlay: Overlay) {
         match overlay {
             Overlay::Chord => self.dht.push(DhtKind::Chord),
@@ -70,7 +71,7 @@ fn chain(scenario: &Scenario, plan: &ScenarioPlan) -> ChainDescription {
         consensus: Consensus::named(plan.chain.about().name).expect("the chain has this engine"),
         params: match chain.engine.added_params() {
             Some(_) => params_of(plan.chain.genesis()),
-            // The genesis has those of a built-in engine, as in earlier releases.
+            // A built-in engine's parameters are only in the genesis, as in earlier releases.
             None => EngineFields::new(),
         },
         block_time: chain.block_time.duration(),
@@ -93,7 +94,7 @@ fn chain(scenario: &Scenario, plan: &ScenarioPlan) -> ChainDescription {
 }
 
 fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
-    // The miners divide it among themselves, so light clients count too.
+    // The total hash rate counts every node, including light clients. The miners share it.
     let hash_rate = (HASH_RATE * u64::from(scenario.peers)) as f64 * plan.hash_rate;
     let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
     let adversary = |peer: PeerId| {
@@ -102,7 +103,7 @@ fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
         of_chain.or(is_sybil.then_some(SABOTEUR)).map(str::to_owned)
     };
     let node = |peer: u32| Node {
-        // Without a chain, all are full nodes that stay at the genesis.
+        // Without a chain, all nodes are full nodes that stay at the genesis.
         light: plan.has_chain() && !plan.is_full(PeerId(peer)),
         own_hash_rate: Some((per_power * plan.power[peer as usize] as f64).ceil() as u64),
         adversary: adversary(PeerId(peer)),

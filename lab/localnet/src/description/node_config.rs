@@ -1,4 +1,4 @@
-//! The configuration of each node, which its `node.toml` has.
+//! Builds the configuration that is stored in each node's `node.toml`.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -17,7 +17,7 @@ impl Description {
         let known = self.known_nodes(index);
         let mine = self.deployment.play.as_ref().map_or(MineWhen::OnDemand, |play| play.mine);
         // One node at a time makes the blocks for transactions, so that there are no forks. With
-        // validators, all let their transactions go.
+        // validators, nodes do not take turns: each releases its transactions.
         let takes_turns = self.validators.is_empty() && mine == MineWhen::Payments;
         let earlier = self.nodes.iter().filter(|(other, _)| takes_turns && *other < index);
         Config {
@@ -68,7 +68,8 @@ impl Description {
         let Overlays { dht, search, round_ms, .. } = &self.overlays;
         let has_overlays =
             !dht.is_empty() || !search.is_empty() || self.deployment.gossip.table().is_some();
-        // It must be the same on all nodes, and a running node cannot change it.
+        // The interval must be the same on all nodes, and a running node cannot change it, so count
+        // only the original nodes.
         let members = if has_overlays { self.nodes.founder_count() } else { 0 };
         let usual = OverlaysConfig::default().round_ms.max(ROUND_MS_PER_PEER * members as u64);
         self.overlays.chosen_round_ms().or(*round_ms).unwrap_or(usual)
@@ -83,7 +84,8 @@ impl Description {
                 let position = ring.partition_point(|other| *other < index);
                 let next = bootstrap_peers(position, ring.len());
                 let mut known = Vec::from_iter(next.into_iter().map(|it| ring[it]));
-                // Light clients relay no blocks, and any number of them may precede an added node.
+                // An added node also dials the nearest earlier full node: any number of light
+                // clients may precede it, and they relay no blocks.
                 if self.nodes[index].is_added {
                     let earlier = self.nodes.full().into_iter().rfind(|other| *other < index);
                     known.extend(earlier.filter(|other| !known.contains(other)));
@@ -97,9 +99,10 @@ impl Description {
         known
     }
 
-    /// The network parameters. Each node may have additional connections, because validators
-    /// connect to all other validators. With overlays it has room for all nodes, up to a limit:
-    /// their lookups go to any node, and to open a connection costs far more than a message.
+    /// The network parameters. The connection limit grows by the number of validators, because
+    /// validators connect to all other validators. With overlays, a node has room for connections
+    /// to all nodes, up to a limit: lookups can go to any node, and opening a connection costs far
+    /// more than sending a message.
     fn network_config(&self) -> NetworkConfig {
         let defaults = NetworkConfig::default();
         let gossip = self.deployment.gossip;
@@ -114,8 +117,8 @@ impl Description {
     }
 }
 
-/// The nodes share one machine, so the maintenance traffic of more than twenty is slowed down to
-/// cost no more than theirs.
+/// The overlays' maintenance interval per node. The nodes share one machine, so a network of more
+/// than twenty nodes uses longer rounds, and its maintenance costs no more than that of twenty.
 const ROUND_MS_PER_PEER: u64 = 50;
 
 /// The maximum number of connections of a node, besides those to validators.
@@ -133,9 +136,9 @@ fn with_fixed_neighbours(usual: NetworkConfig, count: usize) -> NetworkConfig {
     }
 }
 
-/// The bootstrap nodes of a node, if all nodes form a ring: the next two, and those after a third
-/// and after half of the ring. The network stays connected when some nodes are offline, and no node
-/// is a bootstrap node of all others. Each node discovers the remaining nodes itself.
+/// The bootstrap nodes of a node, with all nodes arranged in a ring: the next two, and the nodes a
+/// third and half of the way round. The network stays connected when some nodes are offline, and no
+/// node is a bootstrap node of all others. Each node discovers the remaining nodes itself.
 fn bootstrap_peers(index: usize, count: usize) -> Vec<usize> {
     let mut known = Vec::new();
     for step in [1, 2, count / 3, count / 2] {

@@ -1,7 +1,7 @@
 //! The nodes of a network.
 //!
-//! A node keeps its name and its index for life, and no other node ever gets them. A removed node
-//! therefore leaves a gap, and what has recorded an index stays right.
+//! A node's name and index never change and are never reused. A removed node therefore leaves a
+//! gap, and indices recorded elsewhere stay valid.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -37,8 +37,8 @@ impl From<PeerId> for NodeId {
     }
 }
 
-/// The nodes of a network. Methods leave out those that were removed, unless they say otherwise.
-/// Indexing finds those, too.
+/// The nodes of a network. Methods skip removed nodes unless they say otherwise, but indexing with
+/// `[]` also finds removed nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Nodes {
     ever: Vec<Node>,
@@ -54,7 +54,7 @@ pub struct Node {
     pub peer_id: String,
     /// The address that receives its block rewards.
     pub miner: Address,
-    /// The wallet with that address, unless it is the node's own.
+    /// The name of the wallet with the `miner` address; `None` for the node's own wallet.
     pub miner_wallet: Option<String>,
     /// The port that it listens on for its peers: TCP, UDP for QUIC, or both.
     pub port: u16,
@@ -64,7 +64,7 @@ pub struct Node {
     pub place: Option<Place>,
     /// Whether it is a light client, which stores only headers.
     pub light: bool,
-    /// Its hashes per second, unless it has the network's rate.
+    /// Its hashes per second; `None` for the network's default rate.
     pub own_hash_rate: Option<u64>,
     /// Its behaviour, if it is Byzantine.
     pub adversary: Option<String>,
@@ -83,7 +83,7 @@ pub struct Place {
     pub machine: String,
     /// The address at which the node listens.
     pub ip: IpAddr,
-    /// The region whose latencies the machine's links get.
+    /// The region that determines the latencies of the machine's links.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
 }
@@ -94,7 +94,7 @@ impl Nodes {
         self.ever().filter(|(index, _)| !self.removed.contains(index))
     }
 
-    /// Like [`iter`](Self::iter), to change them.
+    /// Like [`iter`](Self::iter), with mutable references.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (NodeId, &mut Node)> {
         NodeId::all().zip(&mut self.ever).filter(|(index, _)| !self.removed.contains(index))
     }
@@ -104,7 +104,7 @@ impl Nodes {
         self.iter().map(|(_, node)| node)
     }
 
-    /// Like [`values`](Self::values), to change them.
+    /// Like [`values`](Self::values), with mutable references.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut Node> {
         self.iter_mut().map(|(_, node)| node)
     }
@@ -149,7 +149,7 @@ impl Nodes {
         self.ever.iter().take_while(|node| !node.is_added).count()
     }
 
-    /// The index that the next node gets. All others, present or removed, are below it.
+    /// The index that the next node gets. The indices of all present and removed nodes are lower.
     pub const fn index_end(&self) -> usize {
         self.ever.len()
     }
@@ -174,7 +174,7 @@ impl Nodes {
         self.iter().find(|(_, node)| node.peer_id == peer_id).map(|(index, _)| index)
     }
 
-    /// The names of these nodes as commands take them, such as `peer1,peer3`.
+    /// The names of these nodes in the command line's format, such as `peer1,peer3`.
     pub fn list(&self, indices: &[NodeId]) -> String {
         Vec::from_iter(indices.iter().map(|index| self[*index].name.as_str())).join(",")
     }
@@ -266,7 +266,7 @@ pub fn peer_name(index: NodeId) -> String {
     format!("peer{}", index.0 + 1)
 }
 
-/// Whether [`peer_name`] gives some node this name.
+/// Whether [`peer_name`] returns this name for some index.
 pub fn is_peer_name(name: &str) -> bool {
     let index = || name.strip_prefix("peer")?.parse::<usize>().ok()?.checked_sub(1);
     index().is_some_and(|index| peer_name(NodeId(index)) == name)
@@ -277,13 +277,13 @@ pub fn miner_wallet(peer: &str) -> String {
     format!("{MINER_PREFIX}{peer}")
 }
 
-/// How the names of the wallets begin that have the nodes' stakes and block rewards.
+/// The name prefix of the wallets that hold the nodes' stakes and block rewards.
 pub(crate) const MINER_PREFIX: &str = "miner-";
 
 /// Where nodes listen, unless their network spans machines.
 pub const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
-/// The addresses that a node listens on, without the peer's id.
+/// The addresses that a node listens on, without its peer id.
 pub(crate) fn listen_addresses(transport: Transport, ip: IpAddr, port: u16) -> Vec<Multiaddr> {
     let host = Multiaddr::from(ip);
     let tcp = format!("{host}/tcp/{port}");

@@ -21,10 +21,10 @@ use crate::error::LocalnetError;
 /// Some fields of a scenario's `[overlays]`, by name.
 pub type OverlayFields = BTreeMap<String, Value>;
 
-/// Checks that a devnet has this parameter, and that the value, if any, has its type.
+/// Checks that a devnet has this parameter, and that the value, if given, has the right type.
 pub fn check_overlay_param(name: &str, value: Option<&Value>) -> Result<(), String> {
     let mut all = OverlaysConfig::default();
-    // These are written only if they are set.
+    // These two fields are serialised only if they are set.
     all.detection = true;
     all.regions = true;
     let mut known = fields(&all);
@@ -53,18 +53,18 @@ pub fn check_overlay_param(name: &str, value: Option<&Value>) -> Result<(), Stri
     })
 }
 
-/// The parameters that have a setting of their own, and its name.
+/// The parameters that have a setting of their own, each with the setting's name.
 const OWN_SETTINGS: [(&str, &str); 3] =
     [("detection", "defences"), ("regions", "defences"), ("replicas", "replicas")];
 
 impl Overlays {
-    /// The overlays that would read a parameter, if none of them runs.
+    /// Names the overlays that use a parameter, if none of them runs. Otherwise returns `None`.
     pub(crate) fn missing_reader(&self, name: &str, gossip: Gossip) -> Option<&'static str> {
         let running = self.running(gossip);
         running.wiring().missing_reader(name).or((!running.is_on()).then_some("an overlay"))
     }
 
-    /// The parameters in `config` that these overlays read, and that a node has in
+    /// The parameters in `config` that these overlays use and that belong in a node's
     /// `[overlays.params]`. Defaults are left out.
     pub(super) fn params_in(&self, config: &OverlaysConfig, gossip: Gossip) -> OverlayFields {
         let mut usual = OverlaysConfig::default();
@@ -85,7 +85,7 @@ impl Overlays {
         self.params.contains_key("round").then(|| self.parsed().round.duration().as_millis() as u64)
     }
 
-    /// The servers of the index that the parameters name. Some may have been removed.
+    /// The index servers that the parameters name. Some of these nodes may have been removed.
     pub(super) fn listed_servers(&self) -> Vec<NodeId> {
         if !self.params.contains_key("servers") {
             return Vec::new();
@@ -114,7 +114,7 @@ impl Overlays {
 }
 
 impl Description {
-    /// All parameters as a scenario has them, without `kinds`.
+    /// All parameters as a scenario's `[overlays]` section, without `kinds`.
     pub(super) fn overlay_section(&self) -> OverlaysConfig {
         let Overlays { replicas, defences, params, .. } = &self.overlays;
         let mut section = self.overlays.parsed();
@@ -133,7 +133,7 @@ impl Description {
         self.checked_wiring().map(|wiring| OverlayParams::of(&wiring)).unwrap_or_default()
     }
 
-    /// The parameters of the network if all nodes have this configuration.
+    /// The network's overlay parameters, assuming that every node has the configuration `node`.
     pub(crate) fn overlay_params_with(&self, node: &config::OverlaysConfig) -> OverlayFields {
         let recorded = &self.overlays.params;
         let has_round = self.overlays.chosen_round_ms().is_none_or(|it| it == node.round_ms);

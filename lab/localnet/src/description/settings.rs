@@ -1,6 +1,6 @@
 //! The settings of a local network: the format of `--config`, and of the section `settings` in
-//! `net.toml`. Every setting has a default. Commands do not read them, but the
-//! [`Description`](crate::description::Description) that they are converted to.
+//! `net.toml`. Every setting has a default. Commands do not read the settings directly; they read
+//! the [`Description`](crate::description::Description) built from them.
 
 mod change;
 mod consensus;
@@ -51,7 +51,8 @@ pub struct Settings {
     pub name: String,
     /// The number of nodes that the network is created with.
     pub nodes: usize,
-    /// The number of light clients, which store only headers. They are the last of those nodes.
+    /// The number of light clients, which store only headers. They are the last of the initial
+    /// nodes.
     pub light: usize,
     /// Whether the full nodes delete old blocks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -70,22 +71,23 @@ pub struct Settings {
     /// Whether a staker that signs two blocks at the same height loses its stake (proof of stake
     /// only).
     pub slasher: bool,
-    /// From which seed stakes draw (proof of stake only).
+    /// The source of the seed for the stake lottery (proof of stake only).
     pub lottery: Lottery,
-    /// Each node's stake in the genesis, in coins (proof of stake only). With the parameter
-    /// `stakes`, it is the largest.
+    /// Each node's stake in the genesis, in coins (proof of stake only). If the parameter `stakes`
+    /// is set, this is the largest stake.
     #[serde(with = "coins")]
     pub stake: Amount,
     /// The number of blocks that the difficulty adjustment (LWMA) considers; 0 disables it.
     pub retarget_window: u32,
     /// The transport of connections.
     pub transport: Transport,
-    /// Regions of Amazon Web Services, which the nodes take in turn. Links get their latencies.
+    /// Regions of Amazon Web Services, assigned to the nodes round-robin. Links get the latencies
+    /// between these regions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub regions: Vec<String>,
     /// The gossip protocol for blocks and transactions.
     pub gossip: Gossip,
-    /// How transactions reach those who make blocks. `None` leaves it to the engine.
+    /// How transactions reach the block producers. `None` leaves the choice to the engine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
     /// The distributed hash tables that all nodes join.
@@ -107,7 +109,7 @@ pub struct Settings {
     /// The parameters of the engine. Those that are left out have the engine's defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub params: EngineFields,
-    /// What a devnet with blocks on demand needs. Other networks have no such section.
+    /// The settings of a devnet with blocks on demand. Other networks have no such section.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub play: Option<PlaySettings>,
     /// The parameters of the ledger.
@@ -116,19 +118,17 @@ pub struct Settings {
     pub wallets: Vec<WalletSettings>,
 }
 
-/// The settings of a devnet whose blocks are made on demand. Everybody may know
-/// its keys.
+/// The settings of a devnet whose blocks are made on demand. Its keys are not secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PlaySettings {
     /// When blocks are made.
     pub mine: MineWhen,
-    /// The seed of all keys. With the same seed, the same transactions have the same ids, and so
-    /// have blocks.
+    /// The seed of all keys. With the same seed, the same transactions and blocks get the same ids.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// The API's port of the first node. The others have the next ones. Without it, the ports are
-    /// random.
+    /// The API port of the first node. The other nodes use the following ports. If unset, the ports
+    /// are random.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api_port: Option<u16>,
 }
@@ -186,8 +186,8 @@ impl Default for Settings {
             validators: 0,
             nodes: 5,
             consensus: Consensus::Pow,
-            // The target follows from the rate, so a higher one gives the same lottery. One node
-            // with the shortest block time still needs 200 hashes for a block.
+            // The target is derived from the rate, so a higher rate would give the same lottery.
+            // Even a single node with the shortest block time needs 200 hashes for a block.
             hash_rate: 2_000,
             block_time: Duration::from_secs(2),
             slasher: true,
@@ -223,8 +223,8 @@ impl Default for LedgerSettings {
     fn default() -> Self {
         Self {
             subsidy: Amount::from_coins(50), // Bitcoin's first subsidy.
-            // Total subsidies of 20 million UTXOs leave 1 million of Bitcoin's 21 million for the
-            // genesis.
+            // The subsidies total 20 million coins, which leaves 1 million of Bitcoin's 21 million
+            // for the genesis.
             halving_interval: 200_000,
             // Bitcoin has 100. In a local network, reorganisations deeper than ten occur only in
             // attacks.

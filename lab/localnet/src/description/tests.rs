@@ -28,7 +28,8 @@ fn original() -> Settings {
     Settings { nodes: 4, light: 1, adversaries, ..Settings::default() }
 }
 
-/// Has peer2 with its own hash rate, peer3, the light clients peer4 and peer5, and peer7.
+/// A network of peer2 (with its own hash rate), peer3, the light clients peer4 and peer5, and
+/// peer7.
 fn changed() -> (TempDir, Description) {
     let (dir, mut description) = created(&original());
     let nodes = &mut description.nodes;

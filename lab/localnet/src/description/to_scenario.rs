@@ -1,4 +1,5 @@
-//! Converts a network to a scenario, from which its genesis and its exports are made.
+//! Converts a network to a scenario. The network's genesis and exports are built from that
+//! scenario.
 
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
@@ -21,15 +22,15 @@ use crate::error::LocalnetError;
 const DELAY: Span = Span::from_millis(1);
 /// How long the scenario runs.
 const DURATION: Span = Span::from_millis(60_000);
-/// The transactions per second for validators that would make no blocks without a load.
+/// The load in transactions per second, for engines whose validators make no blocks when idle.
 const LOAD_RATE: f64 = 5.0;
-/// Up to this many nodes all find each other.
+/// The largest network in which all nodes connect to each other.
 const COMPLETE_MAX: usize = 12;
 /// The usual number of neighbours in larger networks.
 const DEGREE: u32 = 6;
 
 impl Description {
-    /// The network as a scenario, in which each node has its index.
+    /// The network as a scenario, in which each node keeps its index.
     pub(crate) fn scenario(&self) -> Result<Scenario, LocalnetError> {
         let peers = self.nodes.index_end();
         let topology = self.topology(self.nodes.count());
@@ -62,8 +63,8 @@ impl Description {
         Ok(scenario)
     }
 
-    /// The links between all nodes that the network ever had, such that each has its usual
-    /// neighbours while only `present` of them run.
+    /// The topology of all nodes that the network ever had. The degree is scaled so that each node
+    /// has the usual number of neighbours while only `present` nodes run.
     pub(crate) fn topology(&self, present: usize) -> Topology {
         if present <= COMPLETE_MAX || !self.validators.is_empty() {
             return Topology::Complete {};
@@ -72,7 +73,7 @@ impl Description {
         Topology::RandomRegular { degree: degree.next_multiple_of(2) }
     }
 
-    /// The chain as a scenario has it.
+    /// The chain's configuration in a scenario.
     pub(crate) fn chain_config(&self) -> Result<ChainConfig, LocalnetError> {
         self.chain.all_params().map_err(LocalnetError::Parameter)?;
         let has_retarget = !self.is_play() && !self.chain.consensus.has_validators();
@@ -123,7 +124,7 @@ impl Description {
     }
 }
 
-/// A lottery as scenarios name it.
+/// Converts the ledger's lottery type to the scenario's.
 pub(crate) const fn scenario_lottery(lottery: Draw) -> Lottery {
     match lottery {
         Draw::Epoch => Lottery::Epoch,
@@ -148,7 +149,7 @@ fn add_adversary(scenario: &mut Scenario, index: NodeId, adversary: &str) {
     scenario.actions.push(Action::Turn { at: Span::ZERO, peers, behaviour });
 }
 
-/// The simulator has synod's own Kademlia in place of libp2p's.
+/// The scenario's `[overlays]`. The simulator uses synod's own Kademlia in place of libp2p's.
 fn overlays(description: &Description) -> Option<OverlaysConfig> {
     let real = &description.overlays;
     let table = |kind: &DhtKind| if *kind == DhtKind::Chord { "chord" } else { "kademlia" };
@@ -156,7 +157,7 @@ fn overlays(description: &Description) -> Option<OverlaysConfig> {
     let mut overlays = description.overlay_section();
     overlays.kinds = real.dht.iter().map(table).chain(searches).map(str::to_owned).collect();
     overlays.kinds.dedup();
-    // Without kinds, the parameters are for the DHT of the gossip.
+    // Without `kinds`, the parameters apply to the DHT that the gossip protocol uses.
     let has_params = real.replicas.is_some() || !real.params.is_empty();
     (has_params || !overlays.kinds.is_empty()).then_some(overlays)
 }

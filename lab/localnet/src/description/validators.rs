@@ -18,13 +18,13 @@ impl Validators {
         Self(validators.iter().map(node_of).collect())
     }
 
-    /// The names of those of a genesis's validators that have no node.
+    /// The names of the genesis validators that have no node.
     pub(crate) fn missing(&self, validators: &[Validator]) -> Vec<String> {
         let missing = validators.iter().zip(&self.0).filter(|(_, node)| node.is_none());
         missing.map(|(validator, _)| validator.name.clone()).collect()
     }
 
-    /// The first nodes, which a new genesis makes its validators.
+    /// Makes the first `count` nodes the validators, as a new genesis does.
     pub(crate) fn first(count: usize, nodes: &Nodes) -> Self {
         Self(
             NodeId::all().take(count).map(|index| nodes.contains(index).then_some(index)).collect(),
@@ -36,7 +36,7 @@ impl Validators {
         self.0.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no validators.
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

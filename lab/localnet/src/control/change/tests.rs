@@ -1,4 +1,4 @@
-//! Changes that are interrupted, and changes beside other commands.
+//! Tests of interrupted changes, and of changes that run concurrently with other commands.
 
 use futures::FutureExt as _;
 

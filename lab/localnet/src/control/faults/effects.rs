@@ -53,14 +53,15 @@ pub(crate) async fn apply(network: &mut Network, action: &Action) -> Result<(), 
     Ok(())
 }
 
-/// An action in a network.
+/// An action, with the facts about the network that are needed to compute each node's faults.
 pub(super) struct Effect<'a> {
     action: &'a Action,
     /// The peer id of each node, with its index.
     ids: Vec<(NodeId, &'a str)>,
     /// The nodes that the action names.
     named: BTreeSet<NodeId>,
-    /// Single messages of gossipsub cannot be lost, so its cuts stall the connections instead.
+    /// Whether the network uses gossipsub. Single gossipsub messages cannot be dropped, so a cut
+    /// stalls the connections instead.
     has_gossipsub: bool,
     now_unix_ms: u64,
 }
@@ -183,14 +184,14 @@ fn reconnect(faults: &mut Faults) {
     faults.notice_ms = None;
 }
 
-/// Adds ids to a list, which stays sorted and has each once.
+/// Adds ids to a list, and keeps the list sorted and free of duplicates.
 fn add(list: &mut Vec<String>, ids: &[&str]) {
     list.extend(ids.iter().map(|id| (*id).to_owned()));
     list.shared_sort();
     list.dedup();
 }
 
-/// To the nearest millisecond.
+/// Converts a span to milliseconds, rounding to the nearest.
 fn millis(span: Span) -> u64 {
     span.nanos().saturating_add(500_000) / 1_000_000
 }
@@ -201,7 +202,7 @@ mod tests {
 
     use super::*;
 
-    /// The faults of the peers a, b and c after these actions, without the fields that are unset.
+    /// The faults of the nodes a, b and c after these actions, without the fields that are unset.
     fn after(actions: &[Value]) -> Value {
         let mut faults = vec![Faults::default(); 3];
         for action in actions {

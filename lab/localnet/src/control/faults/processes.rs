@@ -17,7 +17,7 @@ use crate::poll::POLL;
 use crate::poll::Poll;
 use crate::process::PeerState;
 
-/// Suspends the processes of those of these nodes that run.
+/// Suspends these nodes' processes, skipping nodes that are not running.
 pub(crate) async fn pause(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     network.signal(indices, Signal::SIGSTOP)?;
     wait_paused(network, indices).await
@@ -35,7 +35,7 @@ pub(crate) async fn wait_paused(
     Ok(())
 }
 
-/// Lets paused nodes go on, with the faults that they have got meanwhile.
+/// Resumes paused nodes, and sends them the faults that were set while they were paused.
 pub(crate) async fn resume(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let mut paused = indices.to_vec();
     paused.retain(|index| matches!(network.state(*index), PeerState::Paused { .. }));
@@ -53,7 +53,8 @@ pub(super) async fn start_stopped(
     stopped.iter().try_for_each(|index| network.start(*index, network.is_attached()))
 }
 
-/// The nodes keep their keys, by which they know that they have lost their stores.
+/// Kills the nodes and deletes their stores. The keys stay, so each node can detect that it has
+/// lost its store.
 pub(super) async fn wipe(network: &mut Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
     network.kill_all(indices).await?;
     let files_of = |index: &NodeId| {

@@ -1,4 +1,4 @@
-//! The actions that do what a client of a node's API has done to its faults.
+//! Converts fault changes made through a node's API into the equivalent scenario actions.
 
 use std::collections::BTreeSet;
 
@@ -11,12 +11,12 @@ use synod_sim::model::{Rate, Span};
 use crate::description::selection::selection;
 use crate::description::{Node, NodeId, Nodes};
 
-/// The actions for a change at the node with this index, without their time. An action treats both
-/// directions of a link alike, whichever of them the client has changed.
+/// The actions equivalent to a fault change at the node `index`, all with time zero. An action
+/// affects both directions of a link, even if the client changed only one.
 pub(crate) fn actions(peers: &Nodes, index: NodeId, change: &FaultChange) -> Vec<Action> {
     let (at, own) = (Span::ZERO, || selection(&[index]));
     let after = &change.after;
-    // Only a repair ends a rest.
+    // `Repair` is the only action that makes a resting node produce blocks again.
     let is_repaired = *after == Faults::default() || change.before.resting && !after.resting;
     let before = if is_repaired { &Faults::default() } else { &change.before };
     let mut actions = Vec::from_iter(is_repaired.then(|| Action::Repair { at, peers: own() }));

@@ -1,5 +1,5 @@
-//! The eras of an episode. The genesis has their engines and validators, so the journal notes only
-//! which era the network is in, and what else a switch can change.
+//! The eras in the journal. The genesis stores each era's engine and validators, so the journal
+//! records only which era the network is in, and the other settings that a switch can change.
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
@@ -13,7 +13,7 @@ use crate::folder::actual_settings;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
 
-/// An era, as the journal has it.
+/// The journal's record of an era.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct EraNote {
     pub(crate) id: ChainId,
@@ -28,9 +28,9 @@ pub(crate) struct EraState {
     pub(crate) description: Description,
 }
 
-/// Notes the current era, if it differs from the last note.
+/// Records the current era, if it differs from the last one recorded.
 pub(super) fn note_era(network: &Network) -> Result<(), LocalnetError> {
-    // A reset can replace a damaged genesis.
+    // A damaged genesis is not an error here, so that a reset can replace it.
     let Ok(genesis) = load_genesis(&network.genesis_path()) else { return Ok(()) };
     let era = EraNote::of(network.description(), &genesis);
     let last =
@@ -44,7 +44,7 @@ pub(super) fn note_era(network: &Network) -> Result<(), LocalnetError> {
     super::append(network, &Entry::Era { time_unix_ms: now_unix_ms(), era })
 }
 
-/// Notes that the user has chosen the block on which an era builds.
+/// Records that the user has chosen the block on which an era builds.
 pub(crate) fn note_chosen_terminal(
     network: &Network,
     chosen_era: ChainId,
@@ -64,13 +64,14 @@ impl EraNote {
         }
     }
 
-    /// Its number, unless the return to a snapshot has taken it out of the genesis.
+    /// The era's number, or `None` if reverting to a snapshot has removed the era from the genesis.
     pub(crate) fn number_in(&self, genesis: &VersionedGenesis) -> Option<u32> {
         let is_known = self.id == genesis.era_id() || genesis.is_past(self.id);
         is_known.then(|| genesis.era_number_of(self.id))
     }
 
-    /// The `present` network as it was in this era, which `genesis` has.
+    /// Reconstructs the network of this era from its `present` description. `genesis` must contain
+    /// the era.
     pub(crate) fn state(&self, present: &Description, genesis: &VersionedGenesis) -> EraState {
         let genesis = genesis.until_era(genesis.era_number_of(self.id));
         let mut description = present.clone();

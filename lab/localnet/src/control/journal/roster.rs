@@ -1,14 +1,14 @@
-//! The nodes that a network has at a moment of its episode.
+//! The nodes of a network at one point in its journal.
 //!
-//! The episode notes whole rosters, not what a command has changed. So a change that is killed and
-//! completed by another command is noted once.
+//! The journal records whole rosters, not differences. A change that is interrupted and then
+//! completed by another command is therefore recorded only once.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::Address;
 
 use crate::description::{Description, Node, NodeId};
 
-/// The nodes of a network, with what can change while they run.
+/// The nodes of a network, with the settings that can change while they run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Roster {
     pub(crate) members: Vec<Member>,
@@ -48,7 +48,7 @@ impl Roster {
         self.members.iter().map(|member| member.index).collect()
     }
 
-    /// The indices of those of its nodes that `other` lacks.
+    /// The indices of the nodes that are in this roster but not in `other`.
     pub(crate) fn without(&self, other: &Self) -> Vec<NodeId> {
         self.indices().into_iter().filter(|index| !other.has(*index)).collect()
     }

@@ -28,17 +28,20 @@ impl Settings {
                 got,
             })
         };
-        // The stored settings need not fit another engine, and that would hide the real obstacle.
+        // Check the engine first: the stored settings may be invalid for another engine, and that
+        // error would hide the real cause.
         if new.consensus != self.consensus {
             let [expected, got] = [self, new].map(|it| it.consensus.about().name.to_owned());
             return contradiction("consensus", expected, got);
         }
-        // Adversaries and servers may be nodes that were added, of which settings know nothing.
+        // Leave out adversaries and index servers: they may be added nodes, which the settings do
+        // not cover.
         let as_new = |it: &Self| {
             Self { adversaries: BTreeMap::new(), overlay: BTreeMap::new(), ..it.clone() }.describe()
         };
         check_counts(new.nodes, new.light)?;
-        // So may validators, and then only the description can be checked.
+        // Validators may be added nodes too. Then even the old settings are invalid on their own,
+        // and only the description can be checked.
         if as_new(self).is_ok() {
             as_new(new)?;
         }
@@ -71,7 +74,7 @@ impl Settings {
             let show = |duration| DurationForm::Argument.format(duration);
             return contradiction("block_time", show(self.block_time), show(new.block_time));
         }
-        // The new settings, except that those that may change have their current values.
+        // The new settings, with every changeable setting reset to its current value.
         let new_fixed = Self {
             adversaries: self.adversaries.clone(),
             defences: self.defences.clone(),
@@ -101,8 +104,8 @@ impl Settings {
         }
     }
 
-    /// The settings in a form that can be compared field by field. A stored parameter can be above
-    /// the largest integer of a table, and is then text.
+    /// The settings as a table that can be compared field by field. A parameter that exceeds TOML's
+    /// largest integer becomes a string.
     pub(crate) fn to_table(&self) -> toml::Table {
         let mut settings = self.clone();
         for value in settings.params.values_mut() {

@@ -5,7 +5,7 @@ use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
 use synod_ledger::VALIDATORS_MIN;
 use synod_node::api::types::ChainInfo;
 
-/// The consensus engine. Files have its name.
+/// The consensus engine. Files store it by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Consensus {
     /// An engine that the program has added.
@@ -55,7 +55,7 @@ impl Consensus {
         self.makers() == Makers::Validators
     }
 
-    /// The least number of validators.
+    /// The minimum number of validators.
     pub(crate) const fn validators_min(self) -> usize {
         match self {
             Self::Other(_) => 1,

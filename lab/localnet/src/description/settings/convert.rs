@@ -1,7 +1,7 @@
 //! Converts between settings and the description of a network.
 //!
-//! Settings count only the nodes that a network was created with, whether these were removed or
-//! not. The command that created a network therefore still fits after it has grown or shrunk.
+//! Settings count only the nodes that a network was created with, even if some were removed since.
+//! The command that created a network therefore still works after the network has grown or shrunk.
 
 use synod_collections::Collect;
 use synod_ledger::OTHER_VALIDATORS_MAX;
@@ -50,7 +50,7 @@ impl Settings {
             let full = self.nodes.saturating_sub(self.light);
             let count =
                 if self.consensus.has_validators() { chain.validators_among(full) } else { full };
-            // A wrong formula stays a text, which the check of the network refuses.
+            // An invalid formula stays a string, which the network's check then refuses.
             let _ = expand_stakes(&mut chain.params, count);
         }
         chain
@@ -68,9 +68,9 @@ impl Settings {
         }
     }
 
-    /// The network of these nodes, unchecked.
+    /// Describes a network with these settings and nodes, without checking it.
     pub(crate) fn describe_with(&self, nodes: Nodes) -> Description {
-        // One too many is enough for the check to refuse them.
+        // Cap the count at one above the maximum, which is enough for the check to refuse it.
         let validator_count = self.validator_count().min(OTHER_VALIDATORS_MAX + 1);
         Description {
             chain: self.chain(),
@@ -110,7 +110,7 @@ impl Default for ChainDescription {
 }
 
 impl Description {
-    /// As much of the network as settings can say.
+    /// Converts the description to settings, leaving out what settings cannot express.
     pub fn settings(&self) -> Settings {
         let Self { chain, overlays, deployment, nodes, .. } = self.clone();
         let founders = nodes.founder_count();
@@ -145,8 +145,8 @@ impl Description {
         }
     }
 
-    /// Like [`with_settings`](Self::with_settings), for those that a user has chosen. The present
-    /// number of light clients describes the network, and changes no node.
+    /// Like [`with_settings`](Self::with_settings), for settings that a user has chosen. If `light`
+    /// equals the current number of light clients, no node changes its kind.
     pub(crate) fn with_chosen(&self, mut new: Settings) -> Result<Self, LocalnetError> {
         if new.light == self.nodes.values().filter(|node| node.light).count() {
             new.light = self.settings().light;
@@ -154,9 +154,9 @@ impl Description {
         self.with_settings(&new)
     }
 
-    /// The same network with other settings, of which those that determine the genesis are fixed.
-    /// It keeps its nodes, and these keep their own hash rates. `nodes` may be their number now, or
-    /// at its creation.
+    /// The same network with the settings `new`. Settings that determine the genesis cannot change.
+    /// The network keeps its nodes, and each node keeps its own hash rate. `new.nodes` may be the
+    /// current or the original number of nodes.
     pub fn with_settings(&self, new: &Settings) -> Result<Self, LocalnetError> {
         let old = self.settings();
         let mut new = new.clone();

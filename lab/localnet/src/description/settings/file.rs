@@ -1,4 +1,4 @@
-//! Reads the file of `--config`.
+//! Reads the settings file that `--config` names.
 
 use std::path::Path;
 
@@ -9,7 +9,7 @@ use synod_scenario::input;
 use super::Settings;
 use crate::error::LocalnetError;
 
-/// The file of `--config`.
+/// The settings file that `--config` names.
 #[derive(Clone, Debug)]
 pub struct SettingsFile {
     /// Its settings, with defaults for those that it leaves out.
@@ -18,8 +18,8 @@ pub struct SettingsFile {
 }
 
 impl SettingsFile {
-    /// Reads a settings file. Options may override it, so it is checked only when a network gets
-    /// the settings.
+    /// Reads a settings file. Options may override its settings, so they are checked only when they
+    /// are applied to a network.
     pub fn load(path: &Path) -> Result<Self, LocalnetError> {
         let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
             .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
@@ -35,8 +35,8 @@ impl SettingsFile {
         Ok(Self { settings, has_hash_rate })
     }
 
-    /// The settings for a new network, or for a `stored` one. That keeps its hash rate unless the
-    /// file has one, because the target of its blocks was made for that rate.
+    /// The settings for a new network, or for a `stored` one. A stored network keeps its hash rate
+    /// unless the file sets one, because its proof-of-work target was chosen for that rate.
     pub fn settings_for(&self, stored: Option<&Settings>) -> Settings {
         match stored {
             Some(stored) if !self.has_hash_rate => {

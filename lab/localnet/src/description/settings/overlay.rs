@@ -1,4 +1,4 @@
-//! Changes the parameters of the overlays by their names in a scenario.
+//! Sets the overlays' parameters, using the names that they have in a scenario.
 
 use serde_json::Value;
 use synod_collections::SharedSort;
@@ -7,7 +7,7 @@ use synod_node::config::Defence;
 use super::Settings;
 
 impl Settings {
-    /// Sets a parameter, or gives it its default. The value must have passed
+    /// Sets a parameter, or resets it if `value` is `None`. The value must have passed
     /// [`check_overlay_param`](crate::description::overlay_params::check_overlay_param).
     pub fn set_overlay_param(&mut self, name: &str, value: Option<&Value>) {
         if name == "replicas" {
@@ -25,7 +25,7 @@ impl Settings {
         }
     }
 
-    /// Forgets the parameters of overlays that do not run.
+    /// Removes the parameters of overlays that do not run.
     pub fn drop_idle_overlay_params(&mut self) {
         let overlays = self.overlays();
         let gossip = self.gossip;
