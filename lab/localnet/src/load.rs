@@ -37,8 +37,8 @@ use crate::folder::wallets::UnlockedWallet;
 use crate::query::reach::ReachablePeer;
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
-/// immediately, as a line of JSON. Other transactions do not choose the UTXOs of the load
-/// meanwhile. It fails if the network is reset.
+/// immediately, as a line of JSON. The load's UTXOs are reserved meanwhile, so that other
+/// transactions do not spend them. Fails if the network is reset.
 pub async fn run(
     mut plan: LoadPlan,
     targets: Targets,
@@ -73,7 +73,7 @@ pub async fn run(
             result = funded.send(out, stop, &mut on_progress) => result,
             never = reservations.renew(&claim) => match never {},
         };
-        // Otherwise the claim ends by itself.
+        // If this fails, the claim expires by itself.
         let _ = reservations.end_load(&claim).await;
         return result
             .map(|(counts, machines)| LoadReport { machines, ..LoadReport::of(counts, &plan) });
@@ -144,7 +144,8 @@ async fn send_from_here(
     on_progress: &mut (dyn FnMut(LoadProgress) + Send),
 ) -> Result<Counts, LocalnetError> {
     let (updates, endpoints) = watch::channel(targets.endpoints());
-    // A task of its own, because this one is woken for each transaction. It ends with the set.
+    // Follow the targets in a separate task, because the current task is woken for each
+    // transaction. Dropping the `JoinSet` ends the separate task.
     let mut following = JoinSet::new();
     following.spawn(targets.follow(updates));
     ready.run(endpoints, is_changing, out, stop, on_progress).await.map_err(out_error)
@@ -177,7 +178,8 @@ impl From<ReachablePeer> for Witness {
     }
 }
 
-/// How long the witness may lag. Its lag counts as latency, so this is short.
+/// How long the witness, the node whose chain the load follows, may lag before it is replaced. Its
+/// lag counts as latency, so this is short.
 const LAG_MAX: Duration = Duration::from_millis(100);
 
 fn out_error(error: io::Error) -> LocalnetError {

@@ -30,7 +30,7 @@ pub struct Network {
 }
 
 impl Network {
-    /// Creates a network in `dir`. `program` is the `synod` program that runs its peers.
+    /// Creates a network in `dir`. `program` is the `synod` program that runs its nodes.
     pub fn create(dir: &Path, settings: &Settings, program: &Path) -> Result<Self, LocalnetError> {
         let description = settings.describe()?;
         Placement::Here.check(&description)?;
@@ -43,7 +43,7 @@ impl Network {
         Self::open_for(dir, program, None)
     }
 
-    /// Opens a machine's share of a network, for its supervisor.
+    /// Opens the part of a network that one machine runs, for that machine's supervisor.
     pub(crate) fn open_share(
         dir: &Path,
         program: &Path,
@@ -116,13 +116,13 @@ impl Network {
         })
     }
 
-    /// Starts a node's process. It ends with this process if `attached`, and otherwise with the
-    /// `synod up` in the foreground that supervises the network, if there is one.
+    /// Starts a node's process. If `attached`, the node ends with this process. Otherwise it ends
+    /// with the foreground `synod up` that supervises the network, if there is one.
     pub fn start(&mut self, index: NodeId, attached: bool) -> Result<(), LocalnetError> {
         self.processes.start(&self.folder, index, attached)
     }
 
-    /// Like [`start`](Self::start) for several nodes. Machines start theirs at the same time.
+    /// Like [`start`](Self::start) for several nodes. Other machines start their nodes in parallel.
     pub(crate) async fn start_each(
         &mut self,
         indices: &[NodeId],
@@ -132,7 +132,7 @@ impl Network {
         for index in self.own(indices) {
             self.start(index, attached)?;
             synod_crash::point("start/node-started");
-            // Starting many processes takes a while, in which the caller wants to hear signals.
+            // Starting many processes takes a while, so yield to let the caller handle signals.
             tokio::task::yield_now().await;
         }
         Ok(())
@@ -148,13 +148,14 @@ impl Network {
         self.processes.has_ended(&self.folder, index)
     }
 
-    /// Sends a signal to those of these nodes that have a process, even if it fails for one.
+    /// Sends a signal to each node in `indices` that has a process. A failure for one node does not
+    /// keep the signal from the others.
     pub fn signal(&self, indices: &[NodeId], signal: Signal) -> Result<(), LocalnetError> {
         self.processes.signal(&self.folder, indices, signal)
     }
 
-    /// Stops nodes with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
-    /// returns their indices.
+    /// Stops nodes with SIGTERM, and kills any that still run after `grace` with SIGKILL. Returns
+    /// the indices of the killed nodes.
     pub async fn stop(
         &mut self,
         indices: &[NodeId],
@@ -175,7 +176,7 @@ impl Network {
         self.kill_all(&[index]).await
     }
 
-    /// Kills those of these nodes that run, all at once, and waits until they are gone.
+    /// Kills the running nodes in `indices`, all at once, and waits until they are gone.
     pub(crate) async fn kill_all(&mut self, indices: &[NodeId]) -> Result<(), LocalnetError> {
         self.signal(indices, Signal::SIGKILL)?;
         match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
@@ -187,7 +188,8 @@ impl Network {
         }
     }
 
-    /// Sends a request about its share of these nodes to each machine, to all at once.
+    /// Sends each machine a request about the nodes in `indices` that it runs. The machines are
+    /// asked in parallel.
     pub(crate) fn ask_each<T: DeserializeOwned + Send>(
         &self,
         indices: &[NodeId],
@@ -196,7 +198,7 @@ impl Network {
         self.processes.ask_each(&self.folder, indices, request)
     }
 
-    /// Those of these nodes whose machine has not failed or stopped.
+    /// The nodes in `indices` whose machine has not failed or stopped.
     pub(crate) fn within_reach(&self, indices: &[NodeId]) -> Vec<NodeId> {
         self.processes.within_reach(&self.folder, indices)
     }
@@ -219,23 +221,25 @@ impl Network {
             .collect()
     }
 
-    /// Lets machines that other commands have restarted end with this process, too. Returns whether
-    /// one that it holds is cut off, so that its peers may still run.
+    /// Makes the supervisors that other commands have restarted end with this process, too. Returns
+    /// whether a supervisor that should end with this process is unreachable; its nodes may then
+    /// still run.
     pub fn hold_machines(&mut self) -> bool {
         self.processes.machines.hold()
     }
 
-    /// Lets the supervisors that this process has started go on without it.
+    /// Lets the supervisors that this process has started keep running after this process ends.
     pub fn detach(&mut self) -> Result<(), LocalnetError> {
         self.processes.machines.detach()
     }
 
-    /// Watches for changes since this value has read its description.
+    /// Watches for changes made since this `Network` read its description.
     pub fn watch(&self) -> ChangeWatch {
         ChangeWatch::of(self)
     }
 
-    /// Like [`refresh`](Folder::refresh), for a network that is shared.
+    /// Like [`refresh`](Folder::refresh), but through a shared reference: returns a newly opened
+    /// network if the description was replaced.
     pub fn refreshed(&self) -> Option<Self> {
         self.is_outdated().then(|| self.watch().open()).flatten()
     }

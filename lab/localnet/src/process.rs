@@ -2,7 +2,7 @@
 //!
 //! Separate `synod` commands share only the network's directory. They find a node's process by the
 //! run file, which the node writes when it is ready, or by the file with its process id. For a node
-//! on [another machine](machines), its supervisor does the same there.
+//! on [another machine](machines), that machine's supervisor looks up the process in the same way.
 
 pub mod logs;
 pub mod machines;
@@ -36,8 +36,8 @@ pub(crate) struct Processes {
     children: BTreeMap<NodeId, Child>,
     /// The size of each node's log when this process started the node.
     log_starts: BTreeMap<NodeId, u64>,
-    /// Whether this process has started nodes that end with it. Nodes that actions start then end
-    /// with it, too.
+    /// Whether this process has started nodes that end with it. If so, nodes that an action starts
+    /// later also end with this process.
     pub(crate) is_attached: bool,
     /// The supervisors of the nodes, if the network spans machines.
     pub(crate) machines: Machines,
@@ -87,8 +87,8 @@ impl Processes {
         PeerState::Stopped
     }
 
-    /// Starts a node's process. It ends with this process if `attached`, and otherwise with the
-    /// `synod up` in the foreground that supervises the network, if there is one.
+    /// Starts a node's process. If `attached`, the node ends with this process. Otherwise it ends
+    /// with the foreground `synod up` that supervises the network, if there is one.
     pub(crate) fn start(
         &mut self,
         folder: &Folder,
@@ -134,7 +134,8 @@ impl Processes {
         !self.children.contains_key(&index) && self.state(folder, index) == PeerState::Stopped
     }
 
-    /// Sends a signal to those of these nodes that have a process, even if it fails for one.
+    /// Sends a signal to each node in `indices` that has a process. A failure for one node does not
+    /// keep the signal from the others.
     pub(crate) fn signal(
         &self,
         folder: &Folder,
@@ -153,7 +154,8 @@ impl Processes {
         result
     }
 
-    /// Sends a request about its share of these nodes to each machine, to all at once.
+    /// Sends each machine a request about the nodes in `indices` that it runs. The machines are
+    /// asked in parallel.
     pub(crate) fn ask_each<T: DeserializeOwned + Send>(
         &self,
         folder: &Folder,
@@ -164,7 +166,7 @@ impl Processes {
         in_parallel(folder.by_machine(indices), ask).into_iter().collect()
     }
 
-    /// Those of these nodes whose machine has not failed or stopped.
+    /// The nodes in `indices` whose machine has not failed or stopped.
     pub(crate) fn within_reach(&self, folder: &Folder, indices: &[NodeId]) -> Vec<NodeId> {
         let is_reached =
             |index: &NodeId| folder.machine_of(*index).is_none_or(|it| self.machines.answers(it));
@@ -206,7 +208,7 @@ impl PeerState {
         matches!(self, Self::Ready(_) | Self::Starting { .. })
     }
 
-    /// Its name in tables and JSON.
+    /// The state's name in tables and JSON.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Paused { .. } => "paused",
@@ -220,5 +222,5 @@ impl PeerState {
 /// The time that nodes get to close their stores and exit. On an idle machine they need
 /// milliseconds.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
-/// The number of log lines in an error.
+/// The number of log lines that an error quotes.
 pub(crate) const LOG_TAIL_LINES: usize = 10;

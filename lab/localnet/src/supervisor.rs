@@ -1,7 +1,8 @@
-//! The process that runs a machine's share of a network: `synod machine`.
+//! The supervisor, `synod machine`: the process that runs a network's nodes on one machine.
 //!
-//! It ends at a signal, when a connection that holds it closes, or if no command comes to hold it.
-//! Its peers end with it, even if it is killed.
+//! A command holds the supervisor by sending `Request::Hold` on a connection. The supervisor ends
+//! at a signal, when such a connection closes, or if no command holds it in time. Its nodes end
+//! with it, even if it is killed.
 
 mod share;
 
@@ -22,8 +23,9 @@ use crate::poll::Poll;
 use crate::process::machines::{self, Assignment, Channel, Greeting, Key, MARK, Request};
 use crate::process::system;
 
-/// Runs a supervisor until its end, or until `stop` completes. `job` is the network's directory in
-/// a job of Slurm. Otherwise the assignment comes on the standard input, and `print` answers it.
+/// Runs a supervisor until it ends or `stop` completes. In a Slurm job, `job` is the network's
+/// directory. Otherwise the assignment is read from the standard input, and the greeting is passed
+/// to `print`.
 pub async fn run(
     program: &Path,
     job: Option<&Path>,
@@ -71,7 +73,7 @@ struct Supervisor {
     address: SocketAddr,
     key: Key,
     was_held: AtomicBool,
-    /// Tells that a connection which held the supervisor has closed.
+    /// Notified when a connection that held the supervisor closes.
     dropped: Notify,
 }
 
@@ -104,7 +106,8 @@ impl Supervisor {
                 continue;
             };
             let supervisor = Arc::clone(&self);
-            // Without a thread, the connection closes, and the command reports that.
+            // If no thread can be spawned, the connection closes, and the command reports the
+            // error.
             let _ = thread::Builder::new().spawn(move || {
                 supervisor.serve(stream);
                 drop(place);
@@ -126,7 +129,8 @@ impl Supervisor {
             }
         }
         if holds {
-            // The connection closes with the process, for whose end the command waits.
+            // Keep the connection open until the process exits, because the command waits for that
+            // exit by watching the connection.
             std::mem::forget(channel);
             self.dropped.notify_one();
         }
@@ -148,9 +152,10 @@ fn address_of_ssh() -> Option<IpAddr> {
     Some(address.to_canonical())
 }
 
-/// Twice as long as NFS may hide a greeting from the command that waits for it.
+/// How long a supervisor waits to be held: twice as long as NFS may hide its greeting from the
+/// command.
 const UNHELD_TIME_MAX: Duration = Duration::from_secs(120);
-/// A command has one or two at a time.
+/// The limit on concurrent connections. A command has one or two at a time.
 const CONNECTIONS_MAX: usize = 256;
-/// Ten times the longest assignment.
+/// The size limit of an assignment: ten times the longest one.
 const ASSIGNMENT_BYTES_MAX: u64 = 4_096;

@@ -11,7 +11,7 @@ use crate::network::Network;
 use crate::query::processes;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
-/// A switch restarts the processes, so it begins anew then.
+/// A consensus switch restarts the processes, so the measurement then starts again.
 #[derive(Debug)]
 pub struct CoreWatch {
     network: Network,
@@ -25,17 +25,17 @@ pub struct CoreWatch {
 #[derive(Debug)]
 struct Reading {
     at: Instant,
-    /// By the node's index.
+    /// How long each node has waited for a core so far.
     wait_seconds: BTreeMap<NodeId, f64>,
 }
 
 impl CoreWatch {
-    /// For a load that sends for `duration`.
+    /// Creates a watch for a load that sends for `duration`.
     pub const fn new(network: Network, duration: Duration) -> Self {
         Self { network, duration, start: None, paused: Duration::ZERO, first: None, last: None }
     }
 
-    /// To be called whenever the load reports its progress.
+    /// Takes a reading if one is due. Call this whenever the load reports its progress.
     pub fn on_progress(&mut self, progress: LoadProgress) {
         if self.last.is_some() {
             return;
@@ -45,12 +45,12 @@ impl CoreWatch {
             self.paused = progress.paused;
             self.first = Some(self.read());
         } else if start.elapsed() >= self.duration + self.paused {
-            // In the pause of a switch, no node can be read.
+            // No node can be read during the pause of a switch, so discard an empty reading.
             self.last = Some(self.read()).filter(|it| !it.wait_seconds.is_empty());
         }
     }
 
-    /// The metric `core_wait_share`, where the system reports it.
+    /// The metric `core_wait_share`; `None` if the system does not report waiting times.
     pub fn wait_share(mut self) -> Option<f64> {
         let last = self.last.take().unwrap_or_else(|| self.read());
         last.share_since(&self.first?)
@@ -64,7 +64,8 @@ impl CoreWatch {
 }
 
 impl Reading {
-    /// Leaves out nodes that have stopped, and those whose counter shows a restart.
+    /// The mean fraction of the time since `first` that a node waited for a core. Leaves out nodes
+    /// that have stopped or whose counter shows a restart.
     fn share_since(&self, first: &Self) -> Option<f64> {
         let waited =
             |(index, seconds): (&NodeId, &f64)| Some(seconds - first.wait_seconds.get(index)?);

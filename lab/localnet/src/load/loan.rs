@@ -1,5 +1,6 @@
-//! Lends the wallets' money to temporary keys, so that a load has many payers, and takes back what
-//! they have left. A batch of signatures is cheaper to check if few keys have made them.
+//! Lends the wallets' money to temporary keys, so that a load has many payers, and takes back the
+//! remainder. The number of payers matters because a batch of signatures is cheaper to check if few
+//! keys have made them.
 //!
 //! The keys get only what the load can spend, because a load that is killed pays nothing back.
 
@@ -48,7 +49,7 @@ impl<'a> Loan<'a> {
         &self.keys
     }
 
-    /// Gives the keys confirmed UTXOs, and lists these so that the keys take turns.
+    /// Gives the keys confirmed UTXOs. Returns the UTXOs in round-robin order of their keys.
     pub(super) async fn pay_out(
         &self,
         reservations: &Reservations,
@@ -65,9 +66,11 @@ impl<'a> Loan<'a> {
         result.map(|()| coins)
     }
 
-    /// Pays these UTXOs to their lenders. Returns the sum that no node has accepted.
+    /// Pays these UTXOs back to their lenders. Returns the sum of the repayments that no node has
+    /// accepted.
     pub(super) async fn pay_back(&self, coins: &[OwnCoin]) -> Amount {
-        // Each has a transaction of its own: an unconfirmed one may be known to one node only.
+        // Each UTXO gets its own transaction, because an unconfirmed UTXO may be known to one node
+        // only.
         let mut owed: Vec<Tx> = coins.iter().filter_map(|coin| self.repayment(coin)).collect();
         let mut last = None;
         // After a reset, the wallets have their money again.
@@ -93,14 +96,15 @@ impl<'a> Loan<'a> {
         if let Some(tx) = last {
             let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
             let stopped = pin!(stopped(self.stop.clone()));
-            // The nodes keep what they have accepted. The wait only spares the next load this work.
+            // The nodes keep the repayments that they have accepted, so the wait may fail. It only
+            // spares the next load the work of confirming them.
             let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_, _| {}).await;
         }
         Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
     }
 
-    /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. It asks a
-    /// node about each key, which is slow. `None` if no node answers.
+    /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. Asks a node
+    /// about each key, which is slow. Returns `None` if no node answers.
     pub(super) async fn recover(&self) -> Option<Amount> {
         let witness = self.targets.witness().await.ok()?;
         let mut coins = Vec::new();
@@ -114,7 +118,8 @@ impl<'a> Loan<'a> {
         Some(self.pay_back(&coins).await)
     }
 
-    /// UTXO number `n` belongs to key `n`, modulo the number of keys.
+    /// Creates all UTXOs of the loan and adds them to `lent`. UTXO number `n` belongs to key `n`,
+    /// modulo the number of keys.
     async fn lend_all(
         &self,
         reservations: &Reservations,
@@ -146,8 +151,8 @@ impl<'a> Loan<'a> {
         Ok(())
     }
 
-    /// The transaction that makes the UTXOs with these numbers. The wallet makes `total` UTXOs, of
-    /// at most half its money unless the schedule needs more.
+    /// Builds the transaction that creates the UTXOs with these `numbers`. The wallet funds `total`
+    /// UTXOs in all, with at most half its money unless the schedule needs more.
     fn lending(
         &self,
         wallet: &UnlockedWallet,
@@ -159,7 +164,7 @@ impl<'a> Loan<'a> {
         let sum: u64 = spendable().map(|coin| coin.amount.0).sum();
         let cost = self.plan.cost_max().0;
         let wanted = cost.saturating_mul(self.transactions_per_coin());
-        // A schedule is paid for in full, or refused.
+        // Fund the whole schedule, or fail.
         let scheduled = self.plan.schedule().map_or(1, |schedule| schedule.count());
         let per_client = scheduled.div_ceil(self.plan.clients as u64);
         let least = per_client.div_ceil((self.coin_count() / self.plan.clients) as u64);
@@ -183,7 +188,7 @@ impl<'a> Loan<'a> {
         Ok(builder.build(owner)?)
     }
 
-    /// `None` if the fee would take all of the UTXO.
+    /// The transaction that pays a UTXO back to its lender; `None` if the fee would take all of it.
     fn repayment(&self, coin: &OwnCoin) -> Option<Tx> {
         if coin.amount <= self.plan.fee {
             return None;
@@ -202,7 +207,8 @@ impl<'a> Loan<'a> {
         self.plan.coins.max(self.keys.len()).max(self.plan.clients * COINS_PER_CLIENT)
     }
 
-    /// Twice the mean and one more chain, because UTXOs are not spent equally often.
+    /// The number of transactions that each UTXO is funded for. UTXOs are not spent equally often,
+    /// so this is twice the mean, plus one full chain of unconfirmed transactions.
     fn transactions_per_coin(&self) -> u64 {
         let count = self.plan.rate.unwrap_or(RATE_MAX) * self.plan.duration.as_secs_f64();
         (2.0 * count / self.coin_count() as f64 + f64::from(DEPTH_MAX)).ceil() as u64
@@ -211,5 +217,5 @@ impl<'a> Loan<'a> {
 
 /// A transaction with this many outputs has about 7 kB, so it also fits into small blocks.
 const OUTPUTS_PER_TX: usize = 250;
-/// The throughput, in tx/s, for which a load without a rate borrows.
+/// The throughput, in tx/s, that is assumed to size the loan of a load without a rate.
 const RATE_MAX: f64 = 100_000.0;

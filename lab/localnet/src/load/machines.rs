@@ -1,8 +1,8 @@
-//! Spreads a load over the machines of a network. Each runs some of the clients, which prefer its
-//! own nodes.
+//! Spreads a load over the machines of a network. Each machine runs some of the clients, which
+//! prefer that machine's nodes.
 //!
 //! A machine times its transactions from start to end, so every latency comes from one clock. The
-//! command asks all machines for their news at short intervals, and adds up their counts.
+//! command polls all machines at short intervals, and adds up their counts.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -44,11 +44,11 @@ enum Order {
 /// The answer to an order.
 #[derive(Default, Serialize, Deserialize)]
 struct News {
-    /// `None` while it signs transactions.
+    /// The machine's progress; `None` while the machine is still signing transactions.
     progress: Option<LoadProgress>,
-    /// The lines for `--out` since the last news.
+    /// The lines for `--out` since the previous answer.
     acknowledged: String,
-    /// Its results, once it has ended.
+    /// The machine's results, once its part of the load has ended.
     counts: Option<Counts>,
 }
 
@@ -61,7 +61,7 @@ pub(super) struct Worker {
     news: News,
 }
 
-/// The machines of these targets that answer.
+/// Connects to the machines that run `targets`, and leaves out any machine that does not answer.
 pub(super) fn workers(targets: &[Target]) -> Vec<Worker> {
     let mut shares: BTreeMap<&str, Vec<&Site>> = BTreeMap::new();
     for site in targets.iter().filter_map(|target| target.site.as_ref()) {
@@ -77,7 +77,8 @@ pub(super) fn workers(targets: &[Target]) -> Vec<Worker> {
     workers.into_iter().flatten().collect()
 }
 
-/// Gives each machine clients in proportion to its peers. Those that get none are left out.
+/// Gives each machine clients in proportion to its nodes. Machines that get no client are removed
+/// from `workers`.
 pub(super) fn hand_out(
     workers: &mut Vec<Worker>,
     plan: &LoadPlan,
@@ -107,7 +108,7 @@ pub(super) fn hand_out(
     sent.into_iter().collect()
 }
 
-/// Starts all machines when the last is ready, and follows them to their end.
+/// Starts the load on all machines once all are ready, and polls them until they have finished.
 pub(super) async fn follow(
     mut workers: Vec<Worker>,
     plan: &LoadPlan,
@@ -169,7 +170,8 @@ impl Worker {
     }
 }
 
-/// Runs a part on a supervisor's runtime, and answers the orders that come on `channel`.
+/// Runs one machine's part of a load on the supervisor's runtime, and answers the orders that
+/// arrive on `channel`.
 pub(crate) fn serve(
     part: LoadPart,
     network: &Network,
@@ -213,11 +215,11 @@ pub(crate) fn serve(
             }
         }
     };
-    // The load ends with its command.
+    // Stop the load if the connection to the command fails.
     answer_orders().inspect_err(|_| _ = stopping.send_replace(true))
 }
 
-/// Passes on the lines that are written to it.
+/// A writer that sends each line to a channel.
 struct Lines(mpsc::Sender<String>);
 
 impl Write for Lines {

@@ -23,9 +23,9 @@ use crate::pay::spending::{Need, Spender, is_spendable, take_until, to_coin};
 use crate::query::reach::ReachablePeer;
 use crate::query::utxos::COINS_MAX;
 
-/// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If they are fewer
-/// than the plan wants, the payers first make more, and the load waits for the block that confirms
-/// them. It is an error if `stop` becomes true meanwhile.
+/// Reserves the payers' UTXOs, in groups that each suffice for a transaction. If there are fewer
+/// groups than the plan needs, the payers first create more UTXOs, and the load waits for the block
+/// that confirms them. Fails if `stop` becomes true meanwhile.
 pub(super) async fn reserve_coins(
     plan: &LoadPlan,
     peer: &ReachablePeer,
@@ -70,7 +70,7 @@ pub(super) async fn reserve_coins(
     let is_for_rate = wanted > plan.clients;
     let count_min = plan.clients * COINS_PER_CLIENT;
     let division = if is_for_rate {
-        // A tenth of the UTXOs is left to others.
+        // A tenth of the UTXOs is left for transactions outside the load.
         let count = (wanted * 10 / 9).div_ceil(payers.len()).max(count_min);
         Division { count, amount_min: needed, amount: Amount::MAX }
     } else {
@@ -82,7 +82,8 @@ pub(super) async fn reserve_coins(
         });
     for result in join_all(dividing).await {
         match result {
-            // The wallet cannot pay for this, but perhaps for some transactions of the load.
+            // A wallet that cannot afford the split may still pay for some transactions of the
+            // load.
             Ok(()) | Err(LocalnetError::Funds { .. }) => {}
             Err(error @ (LocalnetError::Interrupted | LocalnetError::WasReset)) => {
                 return Err(error);
@@ -98,8 +99,8 @@ pub(super) async fn reserve_coins(
     reserve(peer, 1).await
 }
 
-/// Groups the UTXOs that nobody has reserved, taken from the wallets in turn. Also returns these
-/// UTXOs.
+/// Groups the unreserved UTXOs, taken from the wallets in turn. Returns the groups and all
+/// unreserved UTXOs.
 fn choose_groups(
     lists: &[Vec<CoinInfo>],
     payers: &[UnlockedWallet],
@@ -117,15 +118,15 @@ fn choose_groups(
         );
     }
     coins.shared_sort_by_key(|(rank, coin)| (*rank, coin.wallet));
-    // One in ten UTXOs of a wallet is left for transactions that are made during the load, if the
-    // others suffice.
+    // Leave one in ten of a wallet's UTXOs for other transactions during the load, if the remaining
+    // UTXOs suffice.
     let groups =
         group(coins.iter().filter(|(rank, _)| rank % 10 != 9).map(|(_, coin)| *coin), needed);
     let coins: Vec<OwnCoin> = coins.into_iter().map(|(_, coin)| coin).collect();
     (if groups.len() < groups_min { group(coins.iter().copied(), needed) } else { groups }, coins)
 }
 
-/// The error if the payers have too few UTXOs. It names the richest.
+/// The error if the payers have too few UTXOs. It names the richest payer.
 fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> LocalnetError {
     let sum = |wallet: usize| {
         let own = coins.iter().filter(|coin| coin.wallet == wallet).map(|coin| coin.amount);
@@ -136,17 +137,18 @@ fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> L
     LocalnetError::Funds { wallet, expected, got }
 }
 
-/// The equal UTXOs that a wallet makes.
+/// How a wallet splits its money into equal UTXOs.
 #[derive(Clone, Copy)]
 struct Division {
     count: usize,
-    /// A poor wallet makes fewer UTXOs rather than smaller ones.
+    /// The minimum amount of a UTXO. A poor wallet creates fewer UTXOs rather than smaller ones.
     amount_min: Amount,
-    /// What each is worth if the wallet has enough.
+    /// The amount of each UTXO if the wallet has enough money.
     amount: Amount,
 }
 
-/// Pays a wallet's UTXOs to itself, and waits until the new ones are confirmed.
+/// Splits a wallet's UTXOs with a transaction to itself, and waits until the transaction is
+/// confirmed.
 async fn divide(
     spender: Spender<'_>,
     Division { count, amount_min: needed, amount }: Division,
@@ -160,7 +162,7 @@ async fn divide(
         let shares = (sum.0.saturating_sub(fee.0) / needed.0.max(1))
             .clamp(1, count.min(OUTPUTS_MAX - 1) as u64);
         let cost = |each: Amount| Amount(each.0.saturating_mul(shares).saturating_add(fee.0));
-        // The rest of a rich wallet stays for its other transactions.
+        // A rich wallet keeps its remaining money for other transactions.
         let expected = cost(amount).min(Amount(sum.0 / 2)).max(cost(needed));
         let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
             wallet: wallet.name.clone(),
@@ -208,10 +210,10 @@ async fn coins_of(
     try_join_all(payers.iter().map(list)).await
 }
 
-/// The UTXOs of each payer, without those that another node knows to be spent. Transactions may
-/// have been made at that node while it was cut off, or just before the network stopped. To spend
-/// their UTXOs again would undo them. All nodes list the largest UTXOs, so few unspent ones are
-/// left out because they are beyond the end of a list.
+/// The UTXOs of each payer, except any that another node knows to be spent. That node may have
+/// received transactions while it was cut off, or just before the network stopped, and spending
+/// their inputs again would undo them. A UTXO beyond the end of another node's list also counts as
+/// spent, but that is rare, because all nodes list the largest UTXOs.
 fn unspent_everywhere(
     lists: &[AddressInfo],
     others: impl Iterator<Item = Vec<AddressInfo>>,
@@ -231,12 +233,13 @@ fn unspent_everywhere(
 
 /// The maximum time to wait until the new UTXOs are confirmed.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// The number of UTXOs for each client after a division. As many transactions can be on their way
-/// at once, and each UTXO can pay several times before a block.
+/// The number of UTXOs for each client after a split. A client can have that many transactions in
+/// flight, and each UTXO can fund several transactions before the next block.
 pub(super) const COINS_PER_CLIENT: usize = 8;
 /// The number of other nodes that are asked which UTXOs are spent.
 const OTHERS_MAX: usize = 16;
-/// How deep a reorganisation may be that moves the load's transactions to blocks below its start.
+/// The deepest reorganisation to allow for. A reorganisation can move the load's transactions into
+/// blocks below the height at which the load started.
 const REORG_MAX: u64 = 6;
 
 #[cfg(test)]

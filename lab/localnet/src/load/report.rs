@@ -11,7 +11,7 @@ use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 use crate::process::machines::ClockOffset;
 
 /// The results of a load. Every scheduled transaction is counted in exactly one of `accepted`,
-/// `refused`, `unknown` and `not_sent`. The pause of a switch counts in no time and no rate.
+/// `refused`, `unknown` and `not_sent`. Times and rates exclude the pause of a consensus switch.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
     /// The scheduled transactions per second; `None` for as many as the network takes.
@@ -24,7 +24,7 @@ pub struct LoadReport {
     pub payers: usize,
     /// Accepted transactions that needed more than one input, and so cost the nodes more.
     pub combined: u64,
-    /// With [`LoadPlan::payers`]: the rest of the borrowed money whose return no node has accepted.
+    /// With [`LoadPlan::payers`]: the leftover borrowed money whose repayment no node has accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unreturned: Option<Amount>,
     /// The number of scheduled transactions.
@@ -40,25 +40,25 @@ pub struct LoadReport {
     pub not_sent: u64,
     /// Accepted transactions in the active chain at the end.
     pub confirmed: u64,
-    /// Those of the `unknown` transactions that were in the active chain at the end.
+    /// Transactions counted in `unknown` that were in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The time that the transactions took: the schedule up to an interruption, or until the last
-    /// acknowledgement if that came later.
+    /// The time that sending took: the schedule's duration, cut short by an interruption, or the
+    /// time until the last acknowledgement if that is longer.
     pub elapsed_ms: u64,
-    /// The accepted transactions per second of that time.
+    /// The accepted transactions per second of `elapsed_ms`.
     pub accepted_rate: f64,
     /// The transactions per second that were confirmed within the schedule's duration.
     pub confirmed_rate: f64,
-    /// What the load itself lacked, if the network could have taken more.
+    /// What limited the load generator itself, if the network could have taken more.
     pub limit: Option<LoadLimit>,
-    /// Since when nothing was confirmed, if the load ended that way.
+    /// The stall, if the load ended with a period in which nothing was confirmed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stall: Option<Stall>,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,
     /// Latencies from the scheduled time until the transaction was observed in a block.
     pub confirmation: Latencies,
-    /// Why `acceptance` or `confirmation` has no latencies, by these names.
+    /// Why `acceptance` or `confirmation` has no latencies, keyed by the field's name.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unmeasured: BTreeMap<&'static str, &'static str>,
     /// Whether the load was stopped early.
@@ -83,11 +83,11 @@ pub struct EraLoad {
     pub span: EraSpan,
     /// Whether a confirmed transaction was final.
     pub is_final: bool,
-    /// The era's own transactions.
+    /// Acknowledged transactions that were due in the era, or in the pause after it.
     pub accepted: u64,
-    /// Those that were pending at its end.
+    /// Accepted transactions that were still pending when the era ended.
     pub carried_over: u64,
-    /// Its throughput.
+    /// The throughput in tx/s: transactions confirmed in the era, including any from earlier eras.
     pub confirmed_rate: f64,
     /// Latencies to the acknowledgement.
     pub acceptance: Latencies,
@@ -115,19 +115,19 @@ impl From<EraCounts> for EraLoad {
 pub struct MachineLoad {
     /// The machine's name.
     pub name: String,
-    /// Its transactions that a node acknowledged.
+    /// The machine's transactions that a node acknowledged.
     pub accepted: u64,
-    /// Its clock. No latency depends on it.
+    /// The offset of the machine's clock. No latency depends on it.
     pub clock: ClockOffset,
-    /// Why it did not finish. Then its latencies are missing, and its other transactions are
-    /// unknown.
+    /// Why the machine did not finish. Its latencies are then missing, and its transactions that
+    /// are not in `accepted` count as unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
 impl LoadReport {
     pub(super) fn of(counts: Counts, plan: &LoadPlan) -> Self {
-        // If all machines have failed, none has told its time.
+        // If all machines have failed, none has reported its elapsed time.
         let elapsed = if counts.elapsed.is_zero() { plan.duration } else { counts.elapsed };
         let unmeasured = Self::unmeasured(&counts);
         Self {

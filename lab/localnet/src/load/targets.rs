@@ -1,5 +1,5 @@
-//! The nodes that a load sends to. An added node joins them when it has caught up, so that its
-//! download is not measured as latency.
+//! The nodes that a load sends to. An added node becomes a target only when it has caught up, so
+//! that its download is not measured as latency.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,7 +25,8 @@ pub struct Targets {
     pub(super) present: Vec<Target>,
     /// Added nodes that are catching up.
     joining: Vec<Target>,
-    /// The index from which on nodes join. `None` if the user has named the node.
+    /// Added nodes with this index or a higher one become targets. `None` if the user has named the
+    /// target.
     pub(super) added_from: Option<NodeId>,
     /// `None` for a node that is known only by its address.
     changes: Option<ChangeWatch>,
@@ -39,7 +40,7 @@ pub(super) struct Target {
     pub(super) site: Option<Site>,
     /// See [`Candidate::weight`].
     weight: u64,
-    /// Whether it runs on the machine that sends.
+    /// Whether the node runs on the machine that sends the transactions.
     is_near: bool,
 }
 
@@ -56,8 +57,8 @@ impl Targets {
         Self::of(network, &[index], None)
     }
 
-    /// All full nodes of a network, but for those on failed machines. Light clients have no UTXO
-    /// set and only relay transactions.
+    /// All full nodes of a network, except on failed machines. Light clients are left out, because
+    /// they have no UTXO set and only relay transactions.
     pub fn all(network: &Network) -> Self {
         let nodes = network.nodes();
         Self::of(network, &network.within_reach(&nodes.full()), Some(NodeId(nodes.index_end())))
@@ -88,7 +89,8 @@ impl Targets {
         self.present.iter().cloned().map(endpoint).collect()
     }
 
-    /// It knows of no change if the node is known only by its address.
+    /// A probe for whether a command is changing the network. It always returns false if the target
+    /// is known only by its address.
     pub(super) fn change_probe(&self) -> ChangeProbe {
         let changes = self.changes.clone();
         Arc::new(move || changes.as_ref().is_some_and(ChangeWatch::is_changing))
@@ -104,7 +106,7 @@ impl Targets {
         }
     }
 
-    /// Takes in the network's changes, and returns whether there were any.
+    /// Applies the network's changes to the targets, and returns whether there were any.
     fn update(&mut self) -> Result<bool, LocalnetError> {
         let Some(changes) = &mut self.changes else { return Ok(false) };
         let Some(network) = changes.poll()? else { return Ok(false) };
@@ -123,8 +125,8 @@ impl Targets {
         Ok(true)
     }
 
-    /// Takes in the joining nodes that are no further behind than a present one. Returns whether
-    /// there were any.
+    /// Moves to `present` each joining node that has caught up with a present node. Returns whether
+    /// any node was moved.
     async fn admit(&mut self) -> bool {
         if self.joining.is_empty() {
             return false;
@@ -163,7 +165,7 @@ impl Target {
         }
     }
 
-    /// The height of its chain, if it answers and has a peer.
+    /// The height of the node's chain, if the node answers and is connected to another node.
     async fn height(&self) -> Option<Height> {
         let status = timeout(HEIGHT_TIMEOUT, self.client.status()).await.ok()?.ok()?;
         (status.settled && status.peers > 0).then_some(status.height)
@@ -172,7 +174,8 @@ impl Target {
 
 /// The time limit of a request. A node that exceeds it counts as unreachable.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The number of nodes with whose heights that of a joining one is compared.
+/// The maximum number of present nodes that a joining node's height is compared with.
 const COMPARED_MAX: usize = 4;
-/// A paused node delays the next look at the network by this time.
+/// The time limit to read a node's height. A paused node delays the next check for changes by this
+/// time.
 const HEIGHT_TIMEOUT: Duration = Duration::from_secs(1);

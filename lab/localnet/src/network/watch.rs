@@ -1,6 +1,6 @@
-//! Tells commands that keep running when nodes are added or removed, or the chain is reset.
+//! Notifies long-running commands when nodes are added or removed, or the chain is reset.
 //!
-//! Each change ends by replacing `net.toml`, so they only look at that file's metadata.
+//! Each change ends by replacing `net.toml`, so a watch polls only that file's metadata.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,12 +23,12 @@ pub struct ChangeWatch {
     version: Option<Version>,
 }
 
-/// Whether a node is down, and no change can be the reason. An added node is listed before it
-/// runs, and a removed one stops while it is still listed.
+/// Whether a node is down for a reason other than a change to the network. During a change, an
+/// added node is listed before it runs, and a removed node stops while it is still listed.
 pub fn is_down(network: &Network, index: NodeId) -> bool {
     let is_stopped =
         || matches!(network.state(index), PeerState::Starting { .. } | PeerState::Stopped);
-    // A change may begin or end between any two of these looks.
+    // Check the state again, because a change may begin or end between any two of these checks.
     is_stopped() && !network.is_changing() && network.refreshed().is_none() && is_stopped()
 }
 
@@ -43,7 +43,7 @@ impl ChangeWatch {
         }
     }
 
-    /// The network, if it has changed since the last call. Fails if it has another chain.
+    /// The network, if it has changed since the last call. Fails if the chain was reset.
     pub(crate) fn poll(&mut self) -> Result<Option<Network>, LocalnetError> {
         if Version::of(&self.dir) == self.version {
             return Ok(None);
@@ -56,7 +56,7 @@ impl ChangeWatch {
         Ok(Some(network))
     }
 
-    /// Waits for the next change. Fails if the network then has another chain.
+    /// Waits for the next change. Fails if the chain was reset.
     pub(crate) async fn next(&mut self) -> Result<Network, LocalnetError> {
         let poll = Poll::endless().every(Self::INTERVAL);
         loop {
@@ -67,12 +67,12 @@ impl ChangeWatch {
         }
     }
 
-    /// Waits until the network has another chain.
+    /// Waits until the chain is reset.
     pub async fn until_reset(mut self) {
         while self.next().await.is_ok() {}
     }
 
-    /// See [`Network::is_changing`].
+    /// Whether a command is changing the network, that is, holds the `ChangeLock`.
     pub(crate) fn is_changing(&self) -> bool {
         ChangeLock::is_held(&self.dir)
     }
@@ -81,6 +81,6 @@ impl ChangeWatch {
         Network::open_for(&self.dir, &self.program, self.share_of.clone()).ok()
     }
 
-    /// The time between two looks.
+    /// The polling interval.
     pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 }

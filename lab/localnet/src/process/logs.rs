@@ -15,7 +15,7 @@ pub fn tail(log: &Path, start: u64, lines_max: usize) -> Vec<String> {
     last().unwrap_or_default()
 }
 
-/// The end of what a program has reported, as one line.
+/// The end of a program's log, joined into one line.
 pub(crate) fn last_words(log: &Path) -> Option<String> {
     let length = log.metadata().ok()?.len();
     let lines = tail(log, length.saturating_sub(LAST_WORDS_BYTES_MAX), usize::MAX);
@@ -23,12 +23,12 @@ pub(crate) fn last_words(log: &Path) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("; "))
 }
 
-/// The [`last_words`] in brackets after a space, for a text that says what has taken too long.
+/// Formats the [`last_words`] as a suffix in brackets for a timeout message.
 pub(crate) fn printed(log: &Path) -> String {
     last_words(log).map(|words| format!(" (it printed: {words})")).unwrap_or_default()
 }
 
-/// A screen of text.
+/// The most that `last_words` reads: about one screen of text.
 const LAST_WORDS_BYTES_MAX: u64 = 2_000;
 
 /// Reads the last lines in a range of a file. It reads backwards, so that a few lines of a long log
@@ -43,8 +43,8 @@ fn last_lines(
     // A line feed before the first line shows that the line is complete. The last line may end with
     // one, too.
     while from > range.start && text.iter().filter(|byte| **byte == b'\n').count() <= lines_max {
-        // Each piece is as long as all later ones, so that the time to join them stays in
-        // proportion to the text.
+        // Each piece is as long as all the text read so far, so that joining the pieces takes
+        // linear time.
         let length = (text.len() as u64).max(PIECE_BYTES_MIN).min(from - range.start);
         from -= length;
         file.seek(SeekFrom::Start(from))?;
@@ -84,7 +84,7 @@ impl LogFollower {
         let mut file = File::open(log)?;
         let end = file.metadata()?.len();
         let mut lines = last_lines(&mut file, 0..end, lines_max.saturating_add(1))?;
-        // What is written of the last line is returned with its end.
+        // Hold back an unfinished last line. `new_lines` returns it once it is complete.
         let partial = if ends_with_newline(&mut file, end)? { None } else { lines.pop() };
         let partial = partial.unwrap_or_default().into_bytes();
         lines.drain(..lines.len().saturating_sub(lines_max));

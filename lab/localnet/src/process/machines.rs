@@ -1,10 +1,10 @@
 //! One network on several machines.
 //!
-//! SSH or Slurm starts a [supervisor](crate::supervisor) on each machine. It has a folder like the
-//! network's own, with its share of the nodes, and runs them with the same
-//! [`Network`](crate::network::Network) as on one machine. A `Network` whose nodes are elsewhere
-//! forwards operations on processes and files to the supervisors. It reaches the nodes' APIs
-//! directly.
+//! SSH or Slurm starts a [supervisor](crate::supervisor) on each machine. The supervisor has a
+//! folder like the network's own, with only that machine's nodes. It runs them with the same
+//! [`Network`](crate::network::Network) type that a single machine uses. A `Network` whose nodes
+//! are elsewhere forwards operations on processes and files to the supervisors, but calls the
+//! nodes' APIs directly.
 //!
 //! `docs/decisions/0033-machines.md` has the reasons.
 
@@ -54,12 +54,12 @@ pub(crate) use self::ssh::Launcher;
 use self::survey::Survey;
 use crate::error::LocalnetError;
 
-/// The machines of a network, as a command reaches them.
+/// A command's access to the machines of a network.
 #[derive(Debug)]
 pub(crate) struct Machines {
     dir: PathBuf,
     survey: Mutex<Survey>,
-    /// The supervisors that this process has started. They end when these sessions do.
+    /// The sessions that hold supervisors. A held supervisor ends when its session closes.
     holds: Vec<Session>,
 }
 
@@ -68,7 +68,7 @@ impl Machines {
         Self { dir: dir.to_owned(), survey: Mutex::default(), holds: Vec::new() }
     }
 
-    /// Connects to a machine's supervisor. A machine that is known to have failed costs no wait.
+    /// Connects to a machine's supervisor. Fails at once if the machine is known to have failed.
     pub(crate) fn session(&self, machine: &str) -> Result<Session, LocalnetError> {
         let roster = Roster::load(&self.dir)?;
         let found = roster.as_ref().and_then(|roster| Some((roster.find(machine)?, &roster.key)));
@@ -92,7 +92,7 @@ impl Machines {
         answer
     }
 
-    /// Makes the next question about states go to the machines.
+    /// Expires the cached node states, so that the next query asks the machines.
     pub(crate) fn expire(&self) {
         lock(&self.survey).expire();
     }
@@ -102,8 +102,8 @@ impl Machines {
         self.holds = holds;
     }
 
-    /// Lets machines that other commands have restarted end with this process, too. Returns whether
-    /// one that it holds is cut off, so that its peers may still run.
+    /// Also holds the supervisors that other commands have restarted, so that they end with this
+    /// process. Returns whether a held supervisor is unreachable; its nodes may then still run.
     pub(crate) fn hold(&mut self) -> bool {
         let Ok(Some(roster)) = Roster::load(&self.dir) else { return false };
         let is_current =
@@ -119,7 +119,7 @@ impl Machines {
         self.holds.iter().any(|hold| !self.answers(&hold.machine))
     }
 
-    /// Lets the supervisors that this process has started go on without it.
+    /// Releases the held supervisors, so that they keep running after this process ends.
     pub(crate) fn detach(&mut self) -> Result<(), LocalnetError> {
         self.holds.drain(..).try_for_each(|mut hold| hold.ask(&Request::Release))
     }
@@ -134,10 +134,11 @@ pub fn own_address_towards(other: IpAddr) -> io::Result<IpAddr> {
     Ok(socket.local_addr()?.ip())
 }
 
-/// Any port would do.
+/// The port that `own_address_towards` connects to. Nothing is sent, so any port would do.
 const DISCARD_PORT: u16 = 9;
 
-/// Does `work` for each machine on a thread of its own, so that the slowest alone decides the time.
+/// Runs `work` for each machine on its own thread, so that the call takes only as long as the
+/// slowest machine.
 pub(crate) fn in_parallel<M: Send, T: Send>(
     machines: impl IntoIterator<Item = M>,
     work: impl Fn(M) -> T + Sync,

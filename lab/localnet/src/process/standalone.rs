@@ -35,7 +35,7 @@ pub(crate) struct NodeOptions {
     pub(crate) bootstrap_only: bool,
     /// Whether its API accepts faults.
     pub(crate) faults: bool,
-    /// The genesis file that it shares with other nodes; `None` gives it a copy of its own.
+    /// The genesis file that the node shares with other nodes; `None` gives the node its own copy.
     pub(crate) genesis_file: Option<PathBuf>,
     /// The gossip protocol.
     pub(crate) gossip: GossipKind,
@@ -43,7 +43,7 @@ pub(crate) struct NodeOptions {
     pub(crate) mining: Option<MiningConfig>,
     /// The minimum number of neighbours. Numbers below the default have no effect.
     pub(crate) neighbours: usize,
-    /// The dissemination of transactions, if it is not the engine's own.
+    /// How transactions are disseminated; `None` for the engine's default.
     pub(crate) payments: Option<PaymentRoute>,
     /// The transport of its connections.
     pub(crate) transport: Transport,
@@ -101,7 +101,7 @@ pub(crate) struct StandaloneNode {
 }
 
 impl StandaloneNode {
-    /// Starts the process. It ends when this process does.
+    /// Starts the node's process, which ends when this process does.
     pub(crate) fn start(program: &Path, config: &Path) -> Result<Self, LocalnetError> {
         let folder = config.parent().unwrap_or(Path::new("."));
         let log = folder.join("node.log");
@@ -110,13 +110,14 @@ impl StandaloneNode {
         Ok(Self { child, data: folder.join("data"), log })
     }
 
-    /// For a node whose data folder is not beside its configuration.
+    /// Sets the data folder, for a node whose data is not beside its configuration.
     pub(crate) fn with_data(mut self, data: PathBuf) -> Self {
         self.data = data;
         self
     }
 
-    /// Lets the node write what it knows, and kills it if that takes longer than `grace`.
+    /// Stops the node with SIGTERM, so that it can save its state. Kills the node if that takes
+    /// longer than `grace`.
     pub(crate) async fn stop(mut self, grace: Duration) {
         let pid = Pid::from_raw(self.child.id().cast_signed());
         let mut is_running = || matches!(self.child.try_wait(), Ok(None));

@@ -61,12 +61,12 @@ pub fn spawn(
         // Ctrl-C in a terminal must reach only this process, which stops the nodes in order.
         .process_group(0)
         .spawn()?;
-    // Wait until the new process has its command line, by which it is recognised. That takes
-    // microseconds.
+    // Wait until the system lists the new process with its command line, by which it is recognised.
+    // That takes microseconds.
     let deadline = Instant::now() + VISIBLE_TIMEOUT;
     while activity(child.id(), config).is_none() && child.try_wait()?.is_none() {
         if Instant::now() >= deadline {
-            // Without a supervisor that can find it, the process would run for ever.
+            // No supervisor could find the process, so it would run for ever.
             child.kill()?;
             child.wait()?;
             return Err(io::Error::other(
@@ -101,8 +101,8 @@ pub fn end_with(pid: u32) -> io::Result<()> {
 /// The interval at which a node checks that its supervisor is alive.
 const SUPERVISOR_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Raises the number of files that this process and its children may open as far as is allowed, and
-/// returns it.
+/// Raises the limit on open files for this process and its children as far as is allowed. Returns
+/// the resulting limit.
 pub fn raise_open_files() -> u64 {
     let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return u64::MAX };
     let raised = hard.min(OPEN_FILES);
@@ -110,7 +110,7 @@ pub fn raise_open_files() -> u64 {
     if is_raised { raised } else { soft }
 }
 
-/// The number of open files that any command needs at most, and the highest that macOS allows
+/// The limit on open files to ask for. No command needs more, and macOS allows no more
 /// (`OPEN_MAX`).
 const OPEN_FILES: u64 = 10_240;
 
@@ -151,7 +151,7 @@ pub struct PeerProcess {
 }
 
 impl PeerProcess {
-    /// The node's name: that of its folder.
+    /// The node's name, which is the name of its folder.
     pub fn name(&self) -> String {
         let folder = self.config.parent().and_then(Path::file_name);
         folder.unwrap_or_default().to_string_lossy().into_owned()
@@ -215,8 +215,8 @@ fn inspect<T>(
     read: impl FnOnce(&sysinfo::Process) -> T,
 ) -> Option<T> {
     let sysinfo_pid = sysinfo::Pid::from_u32(pid);
-    // On a busy machine, reading a process that exists fails now and then. It must not be taken for
-    // dead.
+    // On a busy machine, reading an existing process sometimes fails. Retry, so that the process is
+    // not taken for dead.
     for _ in 0..INSPECTIONS_MAX {
         let mut system = System::new();
         system.refresh_processes_specifics(
@@ -241,14 +241,14 @@ fn has_ended(pid: u32) -> bool {
     !exists(pid) || inspect(pid, ProcessRefreshKind::nothing(), is_zombie) == Some(true)
 }
 
-/// Whether the system can describe this process. Linux describes zombies, and macOS does not.
-/// `getpgid` agrees with each, whereas `kill` finds zombies on both.
+/// Whether the process exists and can be inspected. Zombies can be inspected on Linux but not on
+/// macOS. `getpgid` matches that on each system, whereas `kill` finds zombies on both.
 fn exists(pid: u32) -> bool {
     let Ok(pid) = i32::try_from(pid) else { return false };
     getpgid(Some(Pid::from_raw(pid))) != Err(Errno::ESRCH)
 }
 
-/// How often a process that exists is read again, and the time in between.
+/// The maximum number of attempts to read an existing process, and the time between them.
 const INSPECTIONS_MAX: u32 = 100;
 const INSPECTION_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -283,8 +283,8 @@ pub fn send(pid: u32, config: &Path, signal: Signal) -> io::Result<bool> {
     }
 }
 
-/// Stops processes with SIGTERM, and those that still run after [`STOP_GRACE`] with SIGKILL.
-/// Returns the latter.
+/// Stops processes with SIGTERM, and kills any that still run after [`STOP_GRACE`] with SIGKILL.
+/// Returns the killed processes.
 pub(crate) async fn stop_processes(
     processes: Vec<PeerProcess>,
 ) -> Result<Vec<PeerProcess>, LocalnetError> {
@@ -319,7 +319,7 @@ async fn signal_until_ended(
     Ok(processes)
 }
 
-/// That process, if it runs.
+/// The process that runs the network's scenario, if there is one.
 pub(crate) fn scenario_player(folder: &Folder) -> Option<PeerProcess> {
     let pid = fs::read_to_string(folder.dir().join(PLAYER_PID)).ok()?.trim().parse().ok()?;
     let config = folder.dir().join(SCENARIO);

@@ -1,5 +1,5 @@
-//! A machine's share of a network: its folder on the machine's own disk, and the answers to
-//! requests about it.
+//! The nodes that one machine runs: their folder on the machine's own disk, and the handlers of
+//! requests about them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -33,9 +33,10 @@ pub(super) struct Share {
     ip: IpAddr,
     program: PathBuf,
     runtime: Handle,
-    /// The network that starts nodes, from its first configuration until it is stopped.
+    /// The `Network` that starts nodes. It is set from the first configuration until a stop.
     running: tokio::sync::Mutex<Option<Network>>,
-    /// The same network for questions, which must not wait while hundreds of nodes start.
+    /// A second handle on the network for queries, which must not wait while hundreds of nodes
+    /// start.
     observed: Mutex<Option<Arc<Network>>>,
     /// Keeps a second supervisor away.
     _lock: NetworkLock,
@@ -152,8 +153,8 @@ impl Share {
         }
     }
 
-    /// Stops the nodes. If the machine sees the network's directory, it returns their files,
-    /// because the next job may run on other machines.
+    /// Stops the nodes. If the machine sees the network's directory, also moves the nodes' files
+    /// back there, because the next job may run on other machines.
     pub(super) async fn close(&self, assignment: &Assignment) -> Result<(), LocalnetError> {
         self.stop().await?;
         // Another network may have taken the directory, with machines and nodes of the same names.
@@ -161,13 +162,15 @@ impl Share {
             Roster::load(home).ok().flatten().is_some_and(|it| it.id == assignment.network)
         };
         let home = assignment.home.as_deref().filter(is_ours);
-        // A command that comes now waits, and finds the files in the network's directory.
+        // Keep the lock for good: a command that arrives now waits, and then finds the files in the
+        // network's directory.
         std::mem::forget(self.running.lock().await);
         let returned = Vec::from_iter(self.held()?.iter().map(|peer| self.give_back(peer, home)));
         if returned.into_iter().collect::<Result<Vec<bool>, _>>()?.contains(&false) {
             return Ok(());
         }
-        // A command may still be downloading. It must not take an empty folder for a node's files.
+        // Rename the folder before deleting it, so that a command that is still downloading cannot
+        // take an emptied folder for a node's files.
         let removed = self.dir.with_file_name(format!(".removed-{}", std::process::id()));
         let renamed = fs::rename(&self.dir, &removed);
         renamed
@@ -175,7 +178,7 @@ impl Share {
             .map_err(|it| LocalnetError::io(&removed, it))
     }
 
-    /// Writes a node's archive to the network's directory. Returns whether that has taken it.
+    /// Writes a node's archive to the network's directory. Returns whether the archive was stored.
     fn give_back(&self, peer: &str, home: Option<&Path>) -> Result<bool, LocalnetError> {
         let folder = home.map(|home| home.join(peer));
         let Some(folder) = folder.filter(|it| machines::is_held_by(it, &self.machine)) else {
@@ -212,7 +215,7 @@ impl Share {
         network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect_map()
     }
 
-    /// The network, if these nodes are here.
+    /// The network for queries. Fails unless all of `peers` are on this machine.
     fn with(&self, peers: &[NodeId]) -> Result<Arc<Network>, LocalnetError> {
         let network = lock(&self.observed).clone().ok_or_else(not_running)?;
         match peers.iter().find(|peer| network.own(&[**peer]).is_empty()) {
@@ -253,7 +256,8 @@ impl Share {
         }
     }
 
-    /// A removed node still runs if this machine was cut off at the time.
+    /// Stops removed nodes and deletes their folders. A removed node still runs if this machine was
+    /// unreachable during the removal.
     fn delete_removed(&self, network: &Network) -> Result<(), LocalnetError> {
         for (_, node) in network.nodes().removed() {
             let folder = self.dir.join(&node.name);
@@ -290,13 +294,13 @@ impl Share {
         let failed = |error| LocalnetError::io(&path, error);
         let mut file = fs::File::create(&path).map_err(failed)?;
         channel.receive_into(&mut file, u64::MAX).map_err(failed)?;
-        // The share's own folder is removed in the end.
+        // Set older data aside in the parent folder, because `self.dir` is deleted in the end.
         let attic = self.dir.parent().expect("a share lies in the user's folder");
         machines::unpack(&path, &self.dir.join(peer), attic)?;
         fs::remove_file(&path).and_then(|()| synod_files::sync(&self.dir)).map_err(failed)
     }
 
-    /// Sends an archive, and then whether it is whole.
+    /// Sends a node's archive, followed by a result that says whether the archive is complete.
     fn send(&self, peer: &str, keep: Keep, channel: &mut Channel) -> io::Result<()> {
         let folder = self.dir.join(peer);
         let mut packed = Ok(());

@@ -1,9 +1,9 @@
-//! Tells the hosts and the options of Slurm that this user has given from those of somebody else.
+//! Distinguishes the hosts and Slurm options that this user has given from somebody else's.
 //!
-//! Networks and results remember them, and people pass these folders around. But they can name
-//! a program, as a host's `program=` and `sbatch --wrap` do. So a file holds them with an
-//! [`Approval`], which only the user's own secret can make. Those that name none need no approval,
-//! and earlier releases have stored none.
+//! The folders of networks and results store these settings, and people pass such folders around. A
+//! setting can name a program to run, as a host's `program=` and `sbatch --wrap` do. It is
+//! therefore stored with an [`Approval`], which only the user's own secret can produce. Settings
+//! that name no program need no approval; files of earlier releases have no approvals.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -22,18 +22,18 @@ use super::roster::random;
 pub(super) struct Approval(Bytes<32>);
 
 impl Approval {
-    /// Approves a value. `None` if the user has no folder for a secret: that must not stop the
-    /// command which names the value, but later ones have to name it again.
+    /// Approves a value. Returns `None` if the user has no folder for a secret. The current command
+    /// must still work then, but later commands have to name the value again.
     pub(super) fn of(value: &impl Serialize) -> Option<Self> {
         let path = secret_path()?;
         if !path.exists() {
-            // Another command may have been faster, and then its secret holds.
+            // If another command creates the secret first, that secret is used.
             let _ = create_secret(&path);
         }
         Self::with_secret(&path, value)
     }
 
-    /// Whether this user has made it for this value.
+    /// Whether this user made this approval for `value`.
     pub(super) fn covers(self, value: &impl Serialize) -> bool {
         secret_path().and_then(|path| Self::with_secret(&path, value)) == Some(self)
     }
@@ -46,7 +46,8 @@ impl Approval {
     }
 }
 
-/// Whether a host starts nothing but this program. A roster's hosts have passed no parser.
+/// Whether a host starts nothing but this program. Also checks the name, because the hosts in a
+/// roster have not passed through the parser of host files.
 pub(super) fn is_harmless_host(host: &Host) -> bool {
     host.program.is_none() && is_name(&host.name)
 }
@@ -60,7 +61,8 @@ pub(super) fn is_harmless(placement: &Placement) -> bool {
     }
 }
 
-/// An option's value must be a part of it, or the next word could be taken for the job's script.
+/// Whether an option of `sbatch` only requests resources. The value must be in the same word as the
+/// option, or the next word could be taken for the job's script.
 fn asks_for_resources(option: &str) -> bool {
     const BEGINNINGS: &str = "--account= --constraint= --cpus-per-task= --exclude= --mem= \
         --mem-per-cpu= --nodelist= --nodes= --partition= --qos= --reservation= --signal= --time= \
@@ -69,7 +71,8 @@ fn asks_for_resources(option: &str) -> bool {
     option == "--exclusive" || BEGINNINGS.split(' ').any(has_value)
 }
 
-/// A relative path is not used, because it could lead into the folder of somebody else.
+/// The path of the user's secret. Relative paths in the environment are ignored, because they could
+/// lead into somebody else's folder.
 fn secret_path() -> Option<PathBuf> {
     let is_absolute = |path: &PathBuf| path.is_absolute();
     let named = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(is_absolute);
@@ -77,7 +80,7 @@ fn secret_path() -> Option<PathBuf> {
     Some(named.or_else(usual)?.join("synod/secret"))
 }
 
-/// Writes the secret whole or not at all, and never replaces one.
+/// Writes a new secret atomically. Never replaces an existing secret.
 fn create_secret(path: &Path) -> io::Result<()> {
     fs::create_dir_all(path.parent().expect("the secret lies in a folder"))?;
     let secret = random::<SECRET_BYTES>().map_err(io::Error::other)?;

@@ -1,9 +1,9 @@
 //! Moves a node's key, store and log between the network's directory and a machine, as a tar file.
 //!
-//! Exactly one copy counts at any time, whichever side crashes. The node's folder in the network's
-//! directory says which:
+//! Exactly one copy is authoritative at any time, whichever side crashes. The archives in the
+//! node's folder in the network's directory show which copy that is:
 //!
-//! | It has | What counts |
+//! | The folder has | The authoritative copy |
 //! |---|---|
 //! | no archive | its own files |
 //! | `sent-to-MACHINE.tar` | the machine's files; the archive is a backup |
@@ -33,7 +33,8 @@ use crate::error::LocalnetError;
 use crate::folder::names::{IDENTITY_FILE, LOG, STORE};
 use crate::folder::{Folder, files};
 
-/// Hands the files in a node's folder to a machine. They are on its disk when `upload` returns.
+/// Sends the files in a node's folder to a machine. They must be on the machine's disk when
+/// `upload` returns.
 pub(crate) fn send(
     folder: &Path,
     machine: &str,
@@ -52,9 +53,11 @@ pub(crate) fn send(
     clear(folder).map_err(failed)
 }
 
-/// Takes back the archive that `write` writes. Afterwards the machine may delete its files.
+/// Stores the archive that a machine returns through `write`. Afterwards the machine may delete its
+/// files.
 ///
-/// Returns `false`, and takes nothing, if the machine has neither the key nor the store.
+/// Returns `false`, and stores nothing, if `keep` asks for all files but the archive has neither
+/// the key nor the store.
 pub(crate) fn take_back(
     folder: &Path,
     machine: &str,
@@ -76,7 +79,7 @@ pub(crate) fn settle(folder: &Path, machine: &str) -> Result<(), LocalnetError> 
     if has_returned(folder, machine) { restore(folder, machine, &archive) } else { Ok(()) }
 }
 
-/// Gives up the machine's files, and returns to those that were sent to it.
+/// Gives up the machine's files, and restores the backup of the files that were sent to it.
 pub(crate) fn abandon(folder: &Path, machine: &str) -> Result<(), LocalnetError> {
     restore(folder, machine, &sent(folder, machine))
 }
@@ -86,13 +89,13 @@ pub(crate) fn has_returned(folder: &Path, machine: &str) -> bool {
     sent(folder, machine).exists() && returned(folder, machine).exists()
 }
 
-/// Whether the files that count are on this machine.
+/// Whether `machine` has the authoritative copy of the node's files.
 pub(crate) fn is_held_by(folder: &Path, machine: &str) -> bool {
     sent(folder, machine).exists() && !returned(folder, machine).exists()
 }
 
-/// Whether a node's folder has data that its configuration does not bring back. One that cannot be
-/// read may have some.
+/// Whether a node's folder has data that configuring the node would not recreate. An unreadable
+/// folder counts as having data.
 pub(crate) fn has_data(folder: &Path) -> bool {
     match fs::read_dir(folder.join(DATA)) {
         Ok(mut entries) => entries.any(|it| !it.is_ok_and(|it| it.file_name() == TOKEN_FILE)),
@@ -100,8 +103,8 @@ pub(crate) fn has_data(folder: &Path) -> bool {
     }
 }
 
-/// The names of the nodes in the network's directory that were sent to each machine, and are not
-/// settled. It needs no manifest.
+/// For each machine, the names of the nodes whose files were sent to it from `dir` and are not yet
+/// unpacked again. Works without the manifest.
 pub(crate) fn away(dir: &Path) -> Result<BTreeMap<String, Vec<String>>, LocalnetError> {
     let mut peers: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for peer in peers_in(dir)? {
@@ -132,7 +135,7 @@ pub(crate) fn peers_in(dir: &Path) -> Result<Vec<String>, LocalnetError> {
     Ok(names)
 }
 
-/// The older data that was set aside when the nodes of the network in `dir` came home.
+/// The paths of the older data that was set aside when the nodes' files were returned to `dir`.
 pub fn set_aside(dir: &Path) -> Vec<PathBuf> {
     let folders = peers_in(dir).into_iter().flatten().flat_map(|it| fs::read_dir(dir.join(it)));
     let is_replaced = |it: &fs::DirEntry| it.file_name().to_string_lossy().starts_with(REPLACED);
@@ -162,8 +165,8 @@ pub(crate) fn pack(folder: &Path, keep: Keep, out: &mut dyn Write) -> io::Result
     archive.finish()
 }
 
-/// Replaces a node's files by those of an archive, and syncs them. Data that the folder has is not
-/// deleted, but moves to a new folder in `attic`.
+/// Replaces a node's files with the files of an archive, and syncs them. Existing data is not
+/// deleted, but moved to a new folder in `attic`.
 pub(crate) fn unpack(archive: &Path, folder: &Path, attic: &Path) -> Result<(), LocalnetError> {
     let draft = Draft::beside(&folder.join(DATA))?;
     extract(archive, &draft.0).map_err(|error| LocalnetError::io(archive, error))?;
@@ -182,7 +185,7 @@ pub(crate) fn unpack(archive: &Path, folder: &Path, attic: &Path) -> Result<(), 
     install().map_err(|error| LocalnetError::io(folder, error))
 }
 
-/// Creates a file for its owner alone, which appears whole or not at all.
+/// Creates a file atomically, with access for its owner only.
 pub(crate) fn create(
     path: &Path,
     write: impl FnOnce(&mut File) -> Result<(), LocalnetError>,
@@ -195,7 +198,8 @@ struct Draft(PathBuf);
 
 impl Draft {
     fn beside(path: &Path) -> Result<Self, LocalnetError> {
-        // A supervisor whose job ends may write the same archive as a command.
+        // The name is random, because a supervisor whose job ends may write the same archive as a
+        // command.
         Ok(Self(path.with_file_name(format!("{DRAFT}{}", roster::random::<8>()?))))
     }
 
@@ -220,14 +224,15 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // What is left goes when the node next comes home.
+        // A leftover draft is removed when the node's files are next restored.
         let _ = remove_all(&self.0);
     }
 }
 
 fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetError> {
     unpack(archive, folder, folder)?;
-    // A key never changes, so the backup makes up for one that the machine has lost or damaged.
+    // A key never changes, so take it from the backup, in case the machine has lost or damaged its
+    // copy.
     let backup = sent(folder, machine);
     match key_in(&backup) {
         Ok(Some(bytes)) => files::write_secret(&folder.join(key()), &bytes)?,
@@ -237,7 +242,8 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
         }
         Ok(None) | Err(_) => {}
     }
-    // A node that was wiped stays so, because with an older store it may vote twice.
+    // If only the backup has a store, set the backup aside instead of restoring it: a wiped node
+    // could vote twice with an older store.
     let is_last_store = !folder.join(store()).exists()
         && !names_in(&backup).is_ok_and(|names| !names.contains(&store()));
     let aside = folder.join(replaced_name(folder)? + ".tar");
@@ -289,8 +295,8 @@ fn key_in(archive: &Path) -> io::Result<Option<Vec<u8>>> {
     Ok(found)
 }
 
-/// Visits the entries of an archive. Fails if it was cut short, which the library does not notice
-/// between two entries.
+/// Visits the entries of an archive. Fails if the archive is truncated, which the `tar` crate does
+/// not notice between two entries.
 fn for_each_entry(
     path: &Path,
     mut visit: impl FnMut(PathBuf, &mut tar::Entry<'_, File>) -> io::Result<()>,
@@ -345,7 +351,7 @@ const BLOCK_BYTES: usize = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Keep {
     All,
-    /// The network will not be started again.
+    /// Only the logs, because the network will not be started again.
     Logs,
 }
 

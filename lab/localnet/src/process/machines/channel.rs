@@ -1,7 +1,8 @@
 //! An encrypted connection between a command and a supervisor. Both prove that they have the
 //! network's key, by the pattern NNpsk0 of the Noise Protocol Framework (section 9).
 //!
-//! A message is a sequence of frames, of which the last is empty. It holds JSON, or an archive.
+//! A message is a sequence of frames that ends with an empty frame. A message contains JSON or an
+//! archive.
 
 use std::io::{self, BufWriter, Read as _, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -33,7 +34,7 @@ impl Channel {
         Self::shake_hands(stream, builder(key).and_then(Builder::build_responder))
     }
 
-    /// Sets how long the other end may be silent, or not read. At first it is [`SILENCE_MAX`].
+    /// Sets the read and write timeouts. The default is [`SILENCE_MAX`].
     pub(crate) fn set_timeout(&self, limit: Option<Duration>) -> io::Result<()> {
         self.stream.set_read_timeout(limit)?;
         self.stream.set_write_timeout(limit)
@@ -100,7 +101,7 @@ impl Channel {
         self.stream.try_clone()
     }
 
-    /// Says that nothing follows, and waits until the other end has closed the connection.
+    /// Shuts down the sending side, and waits until the other end has closed the connection.
     pub(super) fn close(mut self) {
         // An error also means that the connection has ended.
         let _ = self.stream.shutdown(Shutdown::Write).and_then(|()| self.stream.read(&mut [0]));
@@ -178,19 +179,21 @@ fn in_plain_words(error: io::Error) -> io::Error {
     }
 }
 
-/// As for the APIs of the nodes.
+/// The time limit to connect, the same as for the nodes' APIs.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(3);
-/// The time for an answer that takes no work, on a machine under full load.
+/// The time limit for an answer that takes no work, even on a machine under full load.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(10);
-/// With Linux's nine probes, an idle connection notices after five minutes that its node is gone.
+/// The interval of TCP keepalive probes. With Linux's nine probes, an idle connection notices after
+/// five minutes that the other machine is gone.
 const PROBE_INTERVAL: Duration = Duration::from_secs(30);
-/// Far above the configurations of 500 nodes, and the UTXOs of a load.
+/// The size limit of a JSON message: far above the configurations of 500 nodes, or the UTXOs of a
+/// load.
 const JSON_BYTES_MAX: u64 = 1 << 30;
 /// The sizes that Noise specifies.
 const FRAME_BYTES_MAX: usize = 65_535;
 const TAG_BYTES: usize = 16;
 const PAYLOAD_BYTES_MAX: usize = FRAME_BYTES_MAX - TAG_BYTES;
-/// A message of the handshake has a public key and a tag.
+/// Enough for a handshake message, which has a public key and a tag.
 const HANDSHAKE_BYTES_MAX: usize = 128;
 
 #[cfg(test)]

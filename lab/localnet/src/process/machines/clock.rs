@@ -1,5 +1,5 @@
-//! Estimates how far another machine's clock is from this one's, as Cristian does ("Probabilistic
-//! Clock Synchronization", 1989).
+//! Estimates the offset of another machine's clock with Cristian's algorithm ("Probabilistic Clock
+//! Synchronization", 1989).
 
 use std::time::SystemTime;
 
@@ -14,7 +14,7 @@ use crate::error::LocalnetError;
 pub struct ClockOffset {
     /// How far the machine's clock is ahead, in milliseconds.
     pub ahead_ms: f64,
-    /// By how much that can be wrong: half of the shortest round trip.
+    /// The maximum error of `ahead_ms`: half of the shortest round trip.
     pub error_ms: f64,
 }
 
@@ -47,7 +47,7 @@ pub(crate) fn now_ms() -> f64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64() * 1_000.0
 }
 
-/// Of a few readings, one usually meets no queue.
+/// The number of clock readings. Out of a few, one is usually not delayed by a queue.
 const READINGS: usize = 4;
 
 #[cfg(test)]

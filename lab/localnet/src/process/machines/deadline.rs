@@ -23,7 +23,7 @@ impl<'a> Deadline<'a> {
         Self { since: Instant::now(), limit, stop }
     }
 
-    /// Fails if the wait is over. `what` says what has taken too long.
+    /// Fails after the time limit or a stop. `what` describes the step that took too long.
     pub(super) fn check(&self, what: impl FnOnce() -> String) -> Result<(), LocalnetError> {
         self.check_stop()?;
         if self.since.elapsed() > self.limit {
@@ -32,7 +32,8 @@ impl<'a> Deadline<'a> {
         Ok(())
     }
 
-    /// Runs `work`. If that still waits soon after a stop, these sockets are shut down.
+    /// Runs `work`. If it is still running `GRACE` after a stop was requested, shuts down `sockets`
+    /// to unblock it.
     pub(crate) fn cutting_short<T: Send>(
         &self,
         sockets: Vec<TcpStream>,
@@ -58,5 +59,5 @@ impl<'a> Deadline<'a> {
     }
 }
 
-/// The time in which a transfer may end by itself.
+/// The time that a transfer gets to end by itself after a stop.
 const GRACE: Duration = Duration::from_secs(1);

@@ -1,6 +1,6 @@
-//! Reads a file of hosts. Each line has a destination as `ssh` takes it, and in any order a number
-//! of nodes, a region, `name=NAME`, `address=IP`, `folder=PATH` and `program=PATH`, all of which
-//! are optional.
+//! Reads a file of hosts. Each line begins with a destination for `ssh`. These optional words
+//! follow in any order: a number of nodes, a region, `name=NAME`, `address=IP`, `folder=PATH` and
+//! `program=PATH`.
 
 mod destination;
 pub(super) mod folder;
@@ -18,7 +18,7 @@ pub(super) use self::destination::Destination;
 use crate::description::settings::{self, NODES_MAX};
 use crate::error::LocalnetError;
 
-/// A line of the file.
+/// A machine, as one line of the file describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Host {
@@ -26,16 +26,17 @@ pub struct Host {
     pub name: String,
     /// What `ssh` connects to.
     pub destination: String,
-    /// The number of its nodes. Hosts without one share the rest.
+    /// The number of nodes on this host. Hosts without a number share the remaining nodes.
     pub nodes: Option<usize>,
-    /// The region whose latencies its links get.
+    /// The region that determines the latencies of the host's links.
     pub region: Option<String>,
-    /// The address at which its nodes listen. By default, the one at which `ssh` has reached it.
+    /// The address at which the host's nodes listen. By default, the address at which `ssh` reached
+    /// the host.
     pub address: Option<IpAddr>,
-    /// The folder on its own disk in which the program and the nodes' files lie. It may have
+    /// The folder on the host's own disk for the program and the nodes' files. The path may contain
     /// variables, such as `$USER`.
     pub folder: Option<String>,
-    /// The file on this machine that is copied there. By default, the program that runs.
+    /// The local program file to copy to the host. By default, the running program.
     pub program: Option<PathBuf>,
 }
 
@@ -48,7 +49,7 @@ impl Host {
             .map_err(|reason| LocalnetError::Toml { path: path.to_owned(), reason })
     }
 
-    /// Whether it is the machine that runs the command, which needs no SSH.
+    /// Whether the host is the machine that runs the command, and so needs no SSH.
     pub(crate) fn is_local(&self) -> bool {
         self.destination.eq_ignore_ascii_case("localhost")
     }
@@ -95,7 +96,7 @@ impl Host {
     }
 }
 
-/// Whether a text can be a machine's name, which is also a part of the names of files.
+/// Whether a text is valid as a machine's name, which is also used in file names.
 pub(crate) fn is_name(text: &str) -> bool {
     is_word(text, ":") && text.len() <= NAME_BYTES_MAX
 }
@@ -128,7 +129,8 @@ fn check_beside(host: Host, earlier: &[Host]) -> Result<Host, String> {
     Ok(host)
 }
 
-/// Whether a text has only letters, digits, `._-` and the `extra` signs, and is no option.
+/// Whether a text has only letters, digits, `._-` and the `extra` characters, and cannot be taken
+/// for an option.
 fn is_word(text: &str, extra: &str) -> bool {
     let is_allowed =
         |it: char| it.is_ascii_alphanumeric() || "._-".contains(it) || extra.contains(it);
@@ -136,7 +138,7 @@ fn is_word(text: &str, extra: &str) -> bool {
     !text.is_empty() && text.chars().all(is_allowed) && text.split(['@', '/']).all(begins_well)
 }
 
-/// The path is absolute, because later commands use it from other folders.
+/// Requires an absolute path, because later commands may run in other folders.
 fn parse_program(text: &str) -> Result<PathBuf, String> {
     if !text.starts_with('/') {
         return Err(format!("{text:?}: expected the program's whole path, without quotes"));
@@ -168,9 +170,9 @@ fn parse_region(word: &str) -> Result<String, String> {
     })
 }
 
-/// Two kilobytes for each of 500 hosts.
+/// The size limit of the file: two kilobytes for each of 500 hosts.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// It leaves room in the name of a file, which has 255 bytes.
+/// The length limit of a machine's name, which must fit into file names of at most 255 bytes.
 const NAME_BYTES_MAX: usize = 200;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! What a command and a supervisor tell each other when the supervisor is launched.
+//! The messages that a command and a supervisor exchange when the supervisor is launched.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -8,21 +8,22 @@ use synod_machine::Bytes;
 
 use super::channel::Key;
 
-/// What a supervisor is told when it starts.
+/// The parameters that a supervisor receives when it starts.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Assignment {
     pub(crate) machine: String,
-    /// The id in the network's roster.
+    /// The network's id, from its roster.
     pub(crate) network: Bytes<8>,
     pub(crate) key: Key,
-    /// Where it listens. By default, where SSH has reached the machine.
+    /// The address at which the supervisor listens. By default, the address at which SSH reached
+    /// the machine.
     pub(crate) address: Option<IpAddr>,
     /// The network's directory, if the machine sees it.
     pub(crate) home: Option<PathBuf>,
 }
 
-/// The address of a supervisor that has started, or why it could not.
+/// A supervisor's first message: its address, or why it could not start.
 pub(crate) type Greeting = Result<SocketAddr, String>;
 
-/// What precedes a greeting on the standard output.
+/// The prefix that marks a greeting on the standard output.
 pub(crate) const MARK: &str = "synod says: ";

@@ -31,8 +31,8 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Where the network in `dir` last ran. Fails if its hosts or options of Slurm could start
-    /// another program, and this user has not given them.
+    /// Where the network in `dir` last ran. Fails if the stored hosts or Slurm options could start
+    /// another program and this user has not approved them.
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
         if roster.is_placement_approved() {
@@ -46,15 +46,16 @@ impl Placement {
         Err(LocalnetError::InvalidRequest { message })
     }
 
-    /// Copies the file from which the user has had these hosts read into a folder of results.
+    /// Copies `file`, from which these hosts were read, into a folder of results, and stores the
+    /// user's approval beside it.
     pub fn save_hosts(&self, file: &Path, results: &Path) -> Result<(), LocalnetError> {
         files::write(&results.join(HOSTS), files::read(file)?.as_bytes())?;
         let approval = serde_json::to_vec(&Approval::of(self)).expect("it can be written as JSON");
         files::write(&results.join(APPROVAL), &approval)
     }
 
-    /// The file of hosts in a folder of results, if it has one. Fails if they name a program,
-    /// unless this user has [saved](Self::save_hosts) them.
+    /// The file of hosts in a folder of results, if there is one. Fails if a host names a program,
+    /// unless this user has [saved](Self::save_hosts) the hosts.
     pub fn saved_hosts(results: &Path) -> Result<Option<PathBuf>, LocalnetError> {
         let file = results.join(HOSTS);
         if !file.exists() {
@@ -75,7 +76,7 @@ impl Placement {
         Err(LocalnetError::InvalidRequest { message })
     }
 
-    /// The same without some machines, whose nodes the others share.
+    /// This placement without `machines`. Their nodes are divided among the remaining hosts.
     #[must_use]
     pub fn without(self, machines: &[String]) -> Self {
         let Self::Hosts(mut hosts) = self else { return self };
@@ -87,14 +88,15 @@ impl Placement {
         if hosts.is_empty() { Self::Here } else { Self::Hosts(hosts) }
     }
 
-    /// The size of a new network: the sum of the hosts' numbers if each has one. Otherwise it is
-    /// `usual`, or more if a host would get less than its number, or no node.
+    /// The number of nodes of a new network. If every host has a node count, this is their sum.
+    /// Otherwise it is `usual`, raised if necessary so that each host gets its count, or at least
+    /// one node.
     pub fn default_nodes(&self, usual: usize) -> usize {
         let least = self.hosts().iter().map(|host| host.nodes.unwrap_or(1)).sum();
         self.room().unwrap_or(usual.max(least))
     }
 
-    /// Says what the hosts ask for, but a network does not give them.
+    /// Warns about node counts and regions that the hosts ask for but do not get in this network.
     pub fn warnings(&self, description: &Description) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.shortfall(description.nodes.count()));
         if self.has_regions() && description.has_scenario {
@@ -113,7 +115,7 @@ impl Placement {
         }
     }
 
-    /// Checks that a network can run there.
+    /// Checks that a network can run with this placement.
     pub(crate) fn check(&self, description: &Description) -> Result<(), LocalnetError> {
         let refuse = |message: &str| Err(LocalnetError::InvalidRequest { message: message.into() });
         if let Some(room) = self.room().filter(|room| *room < description.nodes.count()) {
@@ -147,10 +149,11 @@ impl Placement {
         if let Self::Hosts(hosts) = self { hosts } else { &[] }
     }
 
-    /// The same with the numbers of nodes that the hosts have after some were added or removed.
+    /// This placement with the hosts' node counts updated for added and removed nodes.
     fn fitted_to(mut self, dir: &Path) -> Self {
         let Self::Hosts(hosts) = &mut self else { return self };
-        // Whoever starts the network completes a pending change, and reports a damaged file.
+        // Prefer the description of a pending change, and ignore errors: the command that starts
+        // the network completes the change, and reports a damaged file.
         let pending = manifest::load_file(&dir.join(PENDING)).ok().flatten();
         let description = pending.or_else(|| manifest::load(dir).ok()?);
         let Some(nodes) = description.map(|it| it.nodes).filter(has_changed) else { return self };
@@ -167,13 +170,13 @@ impl Placement {
         self.hosts().iter().any(|host| host.region.is_some())
     }
 
-    /// The number of nodes that the hosts take, if each has a number.
+    /// The sum of the hosts' node counts, if every host has one.
     fn room(&self) -> Option<usize> {
         let Self::Hosts(hosts) = self else { return None };
         hosts.iter().map(|host| host.nodes).sum()
     }
 
-    /// Names the hosts that get less than their number, or no node.
+    /// A warning that names the hosts that get fewer nodes than they ask for, or none.
     fn shortfall(&self, nodes: usize) -> Option<String> {
         let wanted: Vec<_> = self.hosts().iter().map(|host| host.nodes).collect();
         let division = divide(nodes, &wanted);
@@ -210,8 +213,9 @@ pub(crate) fn check_memory(peers: usize) -> Result<(), LocalnetError> {
         .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
-/// The index of each node's machine. The machines take nodes in turn, so that the validators, which
-/// are the first, lie apart. A machine takes its `wanted` number, and those without one the rest.
+/// Assigns nodes to machines, and returns the index of each node's machine. The machines take nodes
+/// in turn, which spreads out the validators, as they come first. A machine takes its `wanted`
+/// count; machines without a count share the remaining nodes.
 pub(crate) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     let mut rest = peers.checked_sub(wanted.iter().flatten().sum()).unwrap_or(peers);
     let mut machines = Vec::new();
@@ -227,7 +231,8 @@ pub(crate) fn divide(peers: usize, wanted: &[Option<usize>]) -> Vec<usize> {
     machines
 }
 
-/// The index of each of these nodes' machines in `machines`, if all are among them.
+/// For each node in `indices`, the position of its current machine in `machines`. `None` if any of
+/// the nodes is not on one of `machines`.
 pub(crate) fn present_division(
     nodes: &Nodes,
     indices: &[NodeId],
@@ -247,7 +252,7 @@ pub(crate) fn has_changed(nodes: &Nodes) -> bool {
 
 /// In a folder of results, the copy of the file that `--hosts` has named.
 const HOSTS: &str = "hosts.txt";
-/// Beside it, the approval of its hosts.
+/// In a folder of results, the approval of the hosts in `HOSTS`.
 const APPROVAL: &str = "hosts.approval";
 
 #[cfg(test)]

@@ -17,31 +17,33 @@ use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::store_task::StoreTask;
 
-/// A request. Numbers are the indices of nodes, and texts their names.
+/// A request to a supervisor. A `NodeId` is a node's index, and a `String` on its own is a node's
+/// name.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
-    /// Replace these files of the share, which are given by their relative paths.
+    /// Replace these files, given by their paths relative to the supervisor's folder.
     Configure(BTreeMap<PathBuf, String>),
-    /// What a node has said about its damaged store.
+    /// A node's report on its damaged store.
     Damage(NodeId),
-    /// Delete the folders of these nodes, which have been collected.
+    /// Delete the folders of these nodes, whose files have been collected.
     Discard(Vec<String>),
-    /// Execute an action as far as it concerns the share.
+    /// Execute an action as far as it concerns this machine's nodes.
     Execute(Action),
-    /// The last lines of a log. Each further message asks for the lines that have come since.
+    /// The last lines of a log. Each further message asks for the lines added since the last
+    /// answer.
     FollowLog { peer: NodeId, lines_max: usize },
     /// The nodes whose folders the machine has.
     Held,
-    /// Stop the nodes and end when this connection closes.
+    /// Hold the supervisor: when this connection closes, the supervisor stops its nodes and exits.
     Hold,
     /// Prepare a part of a load. Further messages run it.
     Load(Box<LoadPart>),
     /// The last lines of a log.
     Log { peer: NodeId, lines_max: usize },
-    /// The lines of a log that an error shows.
+    /// The lines of a log that an error quotes.
     LogTail(NodeId),
-    /// Check that there is room for a node for each two of the `wanted` ports, and return them.
-    /// Those in use are replaced by others that are not `reserved`.
+    /// Check that the machine has memory for one node per two `wanted` ports, and return the ports.
+    /// A port in use is replaced by a free port that is not `reserved`.
     Ports { wanted: Vec<u16>, reserved: Vec<u16> },
     /// Replace a node's folder by the archive in the next message.
     Receive(String),
@@ -55,15 +57,15 @@ pub(crate) enum Request {
     Start(Vec<NodeId>),
     /// The states of the nodes' processes.
     States,
-    /// Stop all nodes, and start none again.
+    /// Stop all nodes, and refuse to start nodes until the next `Configure`.
     Stop,
-    /// Do a task of a switch in a node's data folder.
+    /// Run a task of a consensus switch in a node's data folder.
     Store(NodeId, StoreTask),
     /// The size of a node's store.
     StoreBytes(NodeId),
     /// The machine's time, in milliseconds since the Unix epoch.
     Time,
-    /// What the files of nodes tell about their faults.
+    /// The traces of faults in these nodes' files.
     Traces(Vec<NodeId>),
     /// The processor time and memory of nodes.
     Usage(Vec<NodeId>),
@@ -89,7 +91,7 @@ impl Session {
         Ok(Self { machine: machine.to_owned(), address, channel })
     }
 
-    /// Like [`open`](Self::open), and the supervisor ends with the session.
+    /// Like [`open`](Self::open), but also holds the supervisor, which then ends with the session.
     pub(crate) fn hold(
         machine: &str,
         address: SocketAddr,
@@ -107,7 +109,7 @@ impl Session {
         self.exchange(WORK_TIME_MAX, |channel| channel.send(request))
     }
 
-    /// Asks for what the supervisor knows at once.
+    /// Sends a message that the supervisor can answer at once, and so uses the short timeout.
     pub(crate) fn poll<T: DeserializeOwned>(
         &mut self,
         message: &impl Serialize,
@@ -115,7 +117,7 @@ impl Session {
         self.exchange(SILENCE_MAX, |channel| channel.send(message))
     }
 
-    /// Gives the machine the archive of a node. Afterwards its files are on that machine's disk.
+    /// Uploads a node's archive. On success, the node's files are on the machine's disk.
     pub(crate) fn upload(
         &mut self,
         peer: &str,
@@ -140,7 +142,7 @@ impl Session {
         })
     }
 
-    /// Waits for the end of a supervisor that this session holds.
+    /// Closes a session that holds a supervisor, and waits for the supervisor to exit.
     pub(crate) fn end(self) {
         self.channel.close();
     }
@@ -158,7 +160,7 @@ impl Session {
     }
 }
 
-/// The time to start hundreds of nodes, or to sync a large store.
+/// The time limit of a request: enough to start hundreds of nodes, or to sync a large store.
 const WORK_TIME_MAX: Duration = Duration::from_secs(180);
 
 /// A machine's part of a load.
@@ -168,7 +170,7 @@ pub(crate) struct LoadPart {
     pub(crate) clients: ClientCoins,
     /// The targets on this machine.
     pub(crate) peers: Vec<NodeId>,
-    /// The targets that get its transactions while none of those answers.
+    /// The targets on other machines. They get the transactions while none of `peers` answers.
     pub(crate) others: Vec<NodeId>,
     /// See [`Targets::added_from`](crate::load::Targets::added_from).
     pub(crate) added_from: Option<NodeId>,

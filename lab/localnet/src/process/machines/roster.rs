@@ -21,20 +21,20 @@ use crate::folder::files;
 /// The machines of a network.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Roster {
-    /// Tells the network's folders on a machine from those of other networks.
+    /// Distinguishes the network's folders on a machine from the folders of other networks.
     pub(crate) id: Bytes<8>,
     pub(crate) key: Key,
-    /// The network's directory, by which a copy of it is recognised.
+    /// The path of the network's original directory, which serves to recognise a copy.
     dir: String,
     /// Where the network last ran. A start that fails does not change it.
     pub(crate) placement: Placement,
-    /// That of the placement.
+    /// The user's approval of `placement`.
     approval: Option<Approval>,
     /// The job that runs the supervisors, until it is cancelled.
     pub(crate) job: Option<SlurmJob>,
-    /// The machines that run, and those that have failed and still hold nodes.
+    /// The running machines, and the failed machines that still have nodes' files.
     pub(crate) machines: Vec<Machine>,
-    /// The clock of each machine when it was last started.
+    /// Each machine's clock offset when its supervisor was last started.
     pub(crate) clocks: BTreeMap<String, ClockOffset>,
 }
 
@@ -43,9 +43,9 @@ pub(crate) struct Roster {
 pub(crate) struct Machine {
     pub(crate) name: String,
     pub(crate) supervisor: SocketAddr,
-    /// How another supervisor is started there. `None` in a job of Slurm.
+    /// The host entry with which to restart the supervisor. `None` in a Slurm job.
     pub(crate) host: Option<Host>,
-    /// That of the host.
+    /// The user's approval of `host`.
     approval: Option<Approval>,
 }
 
@@ -56,8 +56,8 @@ impl Machine {
         Self { name, supervisor, host, approval }
     }
 
-    /// The host on which to start another supervisor. Fails if it has a program that this user has
-    /// not named.
+    /// The host on which to restart the supervisor. Fails if the host names a program that this
+    /// user has not approved.
     pub(crate) fn approved_host(&self) -> Result<Option<&Host>, LocalnetError> {
         let Some(host) = &self.host else { return Ok(None) };
         if is_harmless_host(host) || self.approval.is_some_and(|approval| approval.covers(host)) {
@@ -70,7 +70,7 @@ impl Machine {
 }
 
 impl Roster {
-    /// A roster without machines, with a new id and key. It keeps the placement of the stored one.
+    /// A roster without machines, with a new id and key. It keeps the stored roster's placement.
     pub(crate) fn new(dir: &Path) -> Result<Self, LocalnetError> {
         let stored = Self::load(dir)?.map(|stored| (stored.placement, stored.approval));
         let (placement, approval) = stored.unwrap_or_default();
@@ -101,8 +101,8 @@ impl Roster {
         files::write_secret(&path(dir), text.as_bytes())
     }
 
-    /// Waits for other commands that start or collect the machines, and keeps them away until the
-    /// file is closed.
+    /// Locks the roster against other commands that start or collect the machines. Blocks until the
+    /// lock is free, and holds it until the returned file is closed.
     pub(crate) fn lock(dir: &Path) -> Result<File, LocalnetError> {
         files::create_dir(&folder(dir))?;
         let path = folder(dir).join(".lock");
@@ -110,7 +110,8 @@ impl Roster {
         locked.map_err(|error| LocalnetError::io(&path, error))
     }
 
-    /// Fails if `dir` is a copy of the directory to which the machines must return their peers.
+    /// Fails if `dir` is a copy of the directory to which the machines must return their nodes'
+    /// files.
     pub(crate) fn check_original(&self, dir: &Path) -> Result<(), LocalnetError> {
         let original = Path::new(&self.dir);
         let inode = |dir: &Path| dir.metadata().ok().map(|it| (it.dev(), it.ino()));
@@ -126,13 +127,13 @@ impl Roster {
         Err(LocalnetError::InvalidRequest { message })
     }
 
-    /// Notes a placement that this user has given.
+    /// Records a placement that this user has given, with its approval.
     pub(crate) fn set_placement(&mut self, placement: Placement) {
         self.approval = if placement.is_here() { None } else { Approval::of(&placement) };
         self.placement = placement;
     }
 
-    /// Whether the placement starts only this program, or this user has given it.
+    /// Whether this user has approved the placement, or it starts only this program.
     pub(super) fn is_placement_approved(&self) -> bool {
         is_harmless(&self.placement) || self.approval.is_some_and(|it| it.covers(&self.placement))
     }
@@ -141,7 +142,7 @@ impl Roster {
         self.machines.iter().find(|machine| machine.name == name)
     }
 
-    /// Adds a machine, or replaces the one of its name.
+    /// Adds a machine, or replaces the machine of the same name.
     pub(crate) fn enter(&mut self, machine: Machine, clock: ClockOffset) {
         self.machines.retain(|other| other.name != machine.name);
         self.clocks.insert(machine.name.clone(), clock);
@@ -149,7 +150,7 @@ impl Roster {
     }
 }
 
-/// The folder with the roster and with what `ssh` and Slurm have reported.
+/// The folder with the roster and the logs of `ssh` and Slurm.
 pub(super) fn folder(dir: &Path) -> PathBuf {
     dir.join("machines")
 }

@@ -1,5 +1,5 @@
-//! Starts a supervisor on each machine of a Slurm job. They see the network's directory, where they
-//! read the roster and leave their addresses.
+//! Starts a supervisor on each machine of a Slurm job. The supervisors see the network's directory,
+//! where they read the roster and write their addresses.
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, ToSocketAddrs as _};
@@ -22,8 +22,8 @@ use crate::poll::POLL;
 use crate::poll::Poll;
 use crate::process::logs;
 
-/// Submits a job, notes it in the roster, and waits for its supervisors. They end with the
-/// returned sessions.
+/// Submits a job, records it in the roster, and waits for its supervisors. The supervisors end with
+/// the returned sessions.
 pub(crate) fn launch(
     dir: &Path,
     roster: &mut Roster,
@@ -39,7 +39,7 @@ pub(crate) fn launch(
     let mut state = String::new();
     let mut query_at = Instant::now();
     loop {
-        // Listing a folder renews what NFS has cached of it.
+        // Listing the folder refreshes NFS's cache of it.
         let _ = fs::read_dir(&folder).map(Iterator::count);
         let names = fs::read_to_string(folder.join("machines")).unwrap_or_default();
         let mut missing = Vec::new();
@@ -61,7 +61,7 @@ pub(crate) fn launch(
             state = match cluster.task_states(&job).map(|states| states.into_iter().next()) {
                 Ok(Some(state)) => state,
                 Ok(None) => return Err(ended_early(&job, &folder)),
-                // A controller that restarts keeps its jobs.
+                // The error may be transient: a Slurm controller keeps its jobs when it restarts.
                 Err(error) => error.to_string(),
             };
         }
@@ -81,7 +81,7 @@ pub(crate) fn cancel(roster: &Roster, job: &SlurmJob) -> Result<(), LocalnetErro
     if cluster.task_states(job).is_ok_and(|states| states.is_empty()) {
         return Ok(());
     }
-    // With its name, an id that Slurm has used again cannot hit another job.
+    // Match the job's name too, so that an id that Slurm has reused cannot cancel another job.
     let mut arguments = vec!["--quiet".into(), format!("--name={}", job_name(roster))];
     arguments.extend(job.cluster.iter().map(|cluster| format!("--clusters={cluster}")));
     arguments.push(job.id.clone());
@@ -100,12 +100,12 @@ pub(crate) fn assignment(dir: &Path) -> Result<Assignment, LocalnetError> {
     Ok(Assignment { machine, network: roster.id, key: roster.key, address, home: Some(dir.into()) })
 }
 
-/// Leaves a supervisor's greeting for the command that waits.
+/// Writes a supervisor's greeting to the file that the launching command waits for.
 pub(crate) fn greet(dir: &Path, machine: &str, greeting: &str) -> Result<(), LocalnetError> {
     files::write(&job_folder(dir).join(format!("{machine}.json")), greeting.as_bytes())
 }
 
-/// Whether the job has had a supervisor on this machine.
+/// Whether a supervisor of the job has already written a greeting for `machine`.
 pub(crate) fn has_greeted(dir: &Path, machine: &str) -> bool {
     job_folder(dir).join(format!("{machine}.json")).exists()
 }
@@ -129,7 +129,7 @@ fn submit(dir: &Path, roster: &Roster, cluster: &SlurmCluster) -> Result<SlurmJo
     arguments.push(format!("--job-name={}", job_name(roster)));
     arguments.push(folder.join("job.sh").display().to_string());
     cluster.sbatch(&arguments, 1).map_err(|error| {
-        // The job may be in the queue although `sbatch` has not told its id.
+        // The job may be in the queue although `sbatch` has not printed its id.
         let name = format!("--name={}", job_name(roster));
         let _ = cluster.output_of("scancel", &["--quiet".to_owned(), name]);
         failure(error)
@@ -155,7 +155,7 @@ fn ended_early(job: &SlurmJob, folder: &Path) -> LocalnetError {
 }
 
 /// The address by which Slurm knows this machine. Many systems resolve their own name to loopback;
-/// then it is the address that leads to the other machines.
+/// the result is then the address from which this machine reaches the others.
 fn own_address(machine: &str) -> Result<IpAddr, LocalnetError> {
     let variable = |name| std::env::var(name).unwrap_or_default();
     let mut arguments =
@@ -183,5 +183,6 @@ fn failure(reason: impl ToString) -> LocalnetError {
     LocalnetError::Slurm { reason: reason.to_string() }
 }
 
-/// A job with a failed machine stays in the queue until Slurm has given that machine up.
+/// How long `cancel` waits. It is short, because a job with a failed machine stays in the queue
+/// until Slurm has given that machine up.
 const END_TIME_MAX: Duration = Duration::from_secs(5);

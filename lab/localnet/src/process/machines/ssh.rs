@@ -1,7 +1,8 @@
 //! Starts a supervisor on a host, through one call of the user's `ssh`.
 //!
-//! The remote command is always the same script. All that varies, and the key above all, goes over
-//! its standard input. Once the supervisor is held, the connection is no longer needed.
+//! The remote command is always the same script. Everything that varies, above all the key, is sent
+//! over the script's standard input. Once a session holds the supervisor, the SSH connection is no
+//! longer needed.
 
 mod login;
 mod payload;
@@ -38,19 +39,19 @@ pub(crate) struct Launcher<'a> {
     roster: &'a Roster,
     /// The programs to copy, by [`Host::program`].
     payloads: BTreeMap<Option<PathBuf>, Payload>,
-    /// Whether a host has failed, so that those which wait for their turn need not try.
+    /// Whether a host has failed. Hosts that still wait for their turn then give up.
     has_failed: AtomicBool,
 }
 
 /// How a call of `ssh` has ended.
 enum Attempt {
-    /// `ssh` itself has failed, and has printed this.
+    /// `ssh` itself failed, with this output.
     NoLogin(String),
     Started(Session),
 }
 
 impl<'a> Launcher<'a> {
-    /// Reads the programs of these hosts. Those that name none get `own`.
+    /// Reads the programs to copy to `hosts`. A host that names no program gets `own`.
     pub(crate) fn new(
         dir: &'a Path,
         roster: &'a Roster,
@@ -68,8 +69,9 @@ impl<'a> Launcher<'a> {
         Ok(Self { dir, roster, payloads, has_failed: AtomicBool::new(false) })
     }
 
-    /// Starts a supervisor, which ends with the returned session. A host that still waits for its
-    /// turn when another fails is [interrupted](LocalnetError::Interrupted).
+    /// Starts a supervisor, which ends with the returned session. The launch is
+    /// [interrupted](LocalnetError::Interrupted) if another host fails while `host` waits for its
+    /// turn.
     pub(crate) fn launch(
         &self,
         host: &Host,
@@ -125,7 +127,7 @@ impl<'a> Launcher<'a> {
         let greeting = thread::scope(|scope| {
             let talking = scope.spawn(|| {
                 let greeting = self.talk(host, &folder, turn, &mut input, &mut output);
-                // The other side has stopped reading. What it has printed says why.
+                // The remote side has stopped reading. Copy its output, which says why, to the log.
                 if greeting.as_ref().is_err_and(|it| it.kind() == io::ErrorKind::BrokenPipe) {
                     return output.next_word().and(greeting);
                 }
@@ -133,7 +135,7 @@ impl<'a> Launcher<'a> {
             });
             while !talking.is_finished() {
                 if let Err(error) = self.check(host, deadline) {
-                    // That closes the pipes, and so ends the thread.
+                    // Killing `ssh` closes the pipes, and so ends the thread.
                     let _ = killpg(Pid::from_raw(child.id().cast_signed()), Signal::SIGKILL);
                     return Err(error);
                 }
@@ -157,7 +159,7 @@ impl<'a> Launcher<'a> {
                 if is_ssh { Ok(Attempt::NoLogin(printed)) } else { Err(failed(printed)) }
             }
         });
-        // It may have ended by itself.
+        // The process may already have ended.
         let _ = child.kill();
         let _ = child.wait();
         attempt
@@ -196,7 +198,7 @@ impl<'a> Launcher<'a> {
         })
     }
 
-    /// An empty log, to which `ssh` and this process both append.
+    /// Creates an empty log, to which `ssh` and this process both append.
     fn new_log(&self, host: &Host) -> Result<File, LocalnetError> {
         let path = self.log_path(host);
         synod_files::remove_all(&path)
@@ -216,7 +218,8 @@ struct Output<R> {
 }
 
 impl<R: BufRead> Output<R> {
-    /// What the script or the supervisor says next. What the login prints goes to the log.
+    /// Returns the next message of the script or the supervisor. Other output, such as the login's,
+    /// goes to the log.
     fn next_word(&mut self) -> io::Result<String> {
         for line in (&mut self.lines).split(b'\n') {
             let line = String::from_utf8_lossy(&line?).into_owned();
@@ -260,7 +263,7 @@ fn exit_code(child: &mut Child) -> Option<i32> {
     None
 }
 
-/// Far more than any login prints.
+/// The limit on the output of `ssh`: far more than any login prints.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
 const EXIT_POLLS_MAX: usize = 40;
 /// The exit code of `ssh` for its own errors.
@@ -279,7 +282,7 @@ mod tests {
         assert_eq!(script().find(['\'', '\\', '!', '\n']), None);
     }
 
-    /// A network's directory, and in it a shell script in the place of the program.
+    /// A network's directory with a shell script that stands in for the program.
     struct Site {
         base: tempfile::TempDir,
         roster: Roster,
@@ -302,7 +305,8 @@ mod tests {
         }
     }
 
-    /// Why this machine does not start, with a folder in the network's directory.
+    /// Launches a supervisor on this machine, with `folder` inside the network's directory, and
+    /// returns the error.
     fn failure(launcher: &Launcher<'_>, folder: &str) -> String {
         let host = Host {
             name: "rack1".to_owned(),

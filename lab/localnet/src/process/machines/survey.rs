@@ -1,8 +1,8 @@
-//! Which machines answer, and the states of their peers.
+//! Which machines answer, and the states of their nodes.
 //!
-//! Callers ask for one node after the other, so all machines are asked at once, and their answers
-//! are kept for a moment. A machine that has failed is tried again in the background, and delays a
-//! command only once.
+//! Callers query one node after another, so this module asks all machines in parallel and caches
+//! their answers briefly. A failed machine is retried in the background, and so delays a command
+//! only once.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,7 +18,7 @@ use crate::description::NodeId;
 use crate::poll::POLL;
 use crate::process::PeerState;
 
-/// The last answers of the machines, by their names.
+/// The last answer of each machine, by the machine's name.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     taken_at: Option<Instant>,
@@ -34,7 +34,8 @@ struct Failure {
 }
 
 impl Machines {
-    /// The state of a node on another machine. If that does not answer, the node counts as stopped.
+    /// The state of a node on another machine. If the machine does not answer, the node counts as
+    /// stopped.
     pub(crate) fn state_of(&self, machine: &str, index: NodeId) -> PeerState {
         let mut survey = lock(&self.survey);
         let states = survey.fresh(&self.dir).answers.get(machine).and_then(|it| it.as_ref().ok());
@@ -48,7 +49,7 @@ impl Machines {
 }
 
 impl Survey {
-    /// Lets the next question go to the machines.
+    /// Expires the cached answers, so that the next query asks the machines.
     pub(super) const fn expire(&mut self) {
         self.taken_at = None;
     }
@@ -64,7 +65,8 @@ impl Survey {
             return self;
         }
         let mut before = std::mem::take(&mut self.answers);
-        // Another command may have started or stopped machines. A session reports a damaged file.
+        // Reload the roster, because another command may have started or stopped machines. A
+        // damaged roster is ignored here; `Machines::session` reports it.
         if let Ok(Some(Roster { machines, key, .. })) = Roster::load(dir) {
             let failures = machines.iter().map(|it| before.remove(&it.name).and_then(Result::err));
             let ask = |(it, failure): (&Machine, _)| (it.name.clone(), ask(it, key, failure));

@@ -1,7 +1,7 @@
 //! A host's `folder=`, in which `$NAME` and `${NAME}` stand for variables of that machine.
 
-/// Splits a folder into what `launch.sh` joins: texts and the names of variables in turn. The last
-/// part is a text.
+/// Splits a folder's path into the parts that `launch.sh` joins: literal text alternating with
+/// variable names. The last part is literal text.
 pub(crate) fn split(folder: &str) -> Result<Vec<&str>, String> {
     let refuse = |reason: &str| format!("folder={folder:?}: {reason}");
     if folder.contains(char::is_control) {

@@ -29,8 +29,8 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, String> {
     }
 }
 
-/// If `rest` begins with a folder, its path and what follows it. A path may have a `#`, and within
-/// double quotes also gaps.
+/// If `rest` begins with `folder=`, returns the path and the text after it. A path may contain `#`,
+/// and within double quotes also spaces and separators.
 fn folder<'a>(before: &str, rest: &'a str) -> Result<Option<(&'a str, &'a str)>, String> {
     let unquoted = rest.strip_prefix('"');
     let Some(value) = unquoted.unwrap_or(rest).strip_prefix(FOLDER) else { return Ok(None) };
@@ -61,7 +61,8 @@ fn is_gap(letter: char) -> bool {
 const FOLDER: &str = "folder=";
 /// What spreadsheets write between cells.
 const SEPARATORS: &str = ",;";
-/// What they write into a cell whose formula has failed. It would begin a comment.
+/// What spreadsheets write into a cell whose formula has failed. Unchecked, the `#` would begin a
+/// comment.
 const CELL_ERRORS: [&str; 6] = ["#DIV/0!", "#N/A", "#NAME?", "#NUM!", "#REF!", "#VALUE!"];
-/// What editors leave in a text: the end of a DOS file, and spaces without width.
+/// Invisible characters that editors leave in a text: DOS's end-of-file mark and zero-width spaces.
 const INVISIBLE: &str = "\u{1a}\u{200b}\u{feff}";

@@ -4,13 +4,13 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// The right to begin a login. It is dropped when the other side has answered.
+/// A permit to begin a login. It is dropped when the remote side has answered.
 pub(super) type Turn = SemaphorePermit<'static>;
 
 /// The attempts to log in to one host.
 pub(super) struct Login {
     options: Vec<&'static str>,
-    /// The options for the time to connect, of this attempt and of later ones.
+    /// The `ConnectTimeout` options for this attempt and for later ones.
     timeouts: &'static [&'static str],
     first_dropped_at: Option<Instant>,
     next_at: Instant,
@@ -39,11 +39,12 @@ impl Login {
         if now < self.next_at { None } else { TURNS.try_acquire().ok() }
     }
 
-    /// Prepares another attempt, and returns whether one can succeed. `ssh` has one exit code for
-    /// all its errors, so only what it has `printed` tells them apart.
+    /// Prepares another attempt, and returns whether a retry can succeed. `ssh` has one exit code
+    /// for all its errors, so only its output, `printed`, tells them apart.
     pub(super) fn retry(&mut self, printed: &str, now: Instant) -> bool {
         let printed = printed.to_lowercase();
-        // An `ssh` that is too old for an option cannot have it in its configuration either.
+        // Drop an option that `ssh` is too old to know. The user's configuration cannot have it
+        // either, so there is nothing to override.
         let is_unknown = |option: &&str| {
             let name = option.split('=').next().unwrap_or_default().to_lowercase();
             printed.contains(&format!("bad configuration option: {name}"))
@@ -63,7 +64,7 @@ impl Login {
         if !has_any(&DROPPED) || now > *self.first_dropped_at.get_or_insert(now) + RETRY_TIME_MAX {
             return false;
         }
-        // Logins that were dropped together must not come back together.
+        // Add jitter, so that logins that were dropped together do not retry together.
         let share = f64::from(getrandom::u32().unwrap_or_default()) / f64::from(u32::MAX);
         self.next_at = now + self.pause.mul_f64(0.5 + share);
         self.pause = (2 * self.pause).min(PAUSE_MAX);
@@ -71,12 +72,13 @@ impl Login {
     }
 }
 
-/// These override what a user's configuration has for interactive sessions, much as `scp` does.
+/// Options that override a user's settings for interactive sessions, much as `scp` does.
 const OPTIONS: [&str; 9] = [
     // Many hosts at once cannot share a terminal to ask for passwords.
     "BatchMode=yes",
     "ClearAllForwardings=yes",
-    // An open master is used. A new one would be ended while other logins still need it.
+    // Use an existing control master, but start none: a new master would be ended while other
+    // logins still need it.
     "ControlMaster=no",
     "ForkAfterAuthentication=no",
     "LogLevel=INFO",
@@ -86,19 +88,21 @@ const OPTIONS: [&str; 9] = [
     "StdinNull=no",
 ];
 
-/// The time to connect includes the whole login to a jump host, which may be slow.
+/// The timeouts of successive attempts. They grow because connecting includes the whole login to a
+/// jump host, which may be slow.
 const TIMEOUTS: [&str; 3] = ["ConnectTimeout=10", "ConnectTimeout=30", "ConnectTimeout=60"];
 
-/// All hosts may lie behind one jump host, whose sshd drops connections from ten unfinished logins
-/// on (`MaxStartups`). Two are left for other users.
+/// Limits concurrent logins. All hosts may be behind one jump host, whose sshd starts to drop
+/// connections at ten unfinished logins (`MaxStartups`). Two are left for other users.
 static TURNS: Semaphore = Semaphore::const_new(8);
 
 /// What OpenSSH prints if it has a connection, but no greeting in time.
 const TIMED_OUT: &str = "timed out during banner exchange";
-/// What it prints if a server drops the connection.
+/// What OpenSSH prints if a server drops the connection.
 const DROPPED: [&str; 3] =
     ["exchange_identification", "connection closed by", "connection reset by"];
-/// Causes that a jump host's `ssh` prints before those. Servers ban who repeats a refused key.
+/// Permanent errors, which a jump host's `ssh` prints before a `DROPPED` message. They are not
+/// retried, because servers ban clients that repeat a refused key.
 const LASTING: [&str; 6] = [
     "authentication failures",
     "connect to host",
@@ -110,7 +114,7 @@ const LASTING: [&str; 6] = [
 
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(4);
-/// A quarter of the time for which `up` waits by default.
+/// How long dropped logins are retried: a quarter of the time that `up` waits by default.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use crate::error::LocalnetError;
 /// A program to copy.
 pub(super) struct Payload {
     pub(super) bytes: Vec<u8>,
-    /// Names its folder on the host.
+    /// The program's hash, which names its folder on the host.
     pub(super) digest: String,
     /// What `uname -sm` must print on the host. Empty if that is not known.
     pub(super) system: String,
@@ -31,8 +31,8 @@ impl Payload {
         Ok(Self { system, ..Self::new(fs::read(path).map_err(failed)?) })
     }
 
-    /// A program that the user has named. It must be of the same release as `own`, which only the
-    /// host can find out.
+    /// A program that the user has named. It must be of the same release as `own`, which can be
+    /// checked only on the host.
     pub(super) fn named(path: &Path, own: &Path) -> Result<Self, LocalnetError> {
         let bytes = input::read(path, PROGRAM_BYTES_MAX)
             .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
@@ -54,7 +54,7 @@ impl Payload {
     }
 }
 
-/// Enough to tell the builds of one user apart.
+/// The length of a digest: enough to tell the builds of one user apart.
 const DIGEST_DIGITS: usize = 16;
-/// More than a build with debug information has.
+/// The size limit of a named program: above the size of a build with debug information.
 const PROGRAM_BYTES_MAX: u64 = 1 << 31;
