@@ -37,7 +37,7 @@ pub enum LocalnetError {
         /// The number of nodes.
         total: usize,
     },
-    /// Another command creates, starts or changes the network at this moment.
+    /// Another command is creating, starting or changing the network.
     #[error("another command is starting or changing the network in {}", dir.display())]
     Busy {
         /// The network's directory.
@@ -55,7 +55,7 @@ pub enum LocalnetError {
     /// ready in time.
     #[error("{what}")]
     Check {
-        /// The description.
+        /// The error message.
         what: String,
     },
     /// The wallet has enough UTXOs, but other transactions are spending them.
@@ -99,12 +99,12 @@ pub enum LocalnetError {
         /// The content's hash.
         hash: String,
     },
-    /// A port that was asked for is taken.
+    /// A requested port is in use.
     #[error("port {port} cannot be used: {reason}")]
     PortInUse {
         /// The port.
         port: u16,
-        /// Why not.
+        /// Why the port cannot be used.
         reason: String,
     },
     /// The network is not a devnet with blocks on demand.
@@ -115,7 +115,7 @@ pub enum LocalnetError {
     UnknownSnapshot {
         /// The name.
         name: String,
-        /// The existing ones.
+        /// The names of the existing snapshots.
         known: String,
     },
     /// A snapshot cannot have this name.
@@ -124,7 +124,7 @@ pub enum LocalnetError {
         /// The name.
         name: String,
     },
-    /// There is a snapshot with this name.
+    /// A snapshot with this name exists already.
     #[error("there is a snapshot called {name} already")]
     SnapshotExists {
         /// The name.
@@ -184,7 +184,7 @@ pub enum LocalnetError {
         /// The locked amount.
         got: Amount,
     },
-    /// The settings do not result in a valid genesis.
+    /// No valid genesis can be made from the settings.
     #[error("the settings do not result in a valid genesis: {reason}")]
     Genesis {
         /// The reason.
@@ -223,7 +223,7 @@ pub enum LocalnetError {
         /// The reason.
         reason: String,
     },
-    /// A machine of the network cannot be reached, or cannot do what it is asked to.
+    /// A machine of the network cannot be reached, or cannot carry out a request.
     #[error("machine {machine}: {reason}")]
     Machine {
         /// The machine's name.
@@ -234,7 +234,7 @@ pub enum LocalnetError {
     /// The machines of the network did not start in time.
     #[error("{what} took longer than {}", format_duration(*limit))]
     MachinesLate {
-        /// What was waited for.
+        /// The step that timed out.
         what: String,
         /// The time limit.
         limit: Duration,
@@ -251,7 +251,7 @@ pub enum LocalnetError {
         /// The directory.
         dir: PathBuf,
     },
-    /// The chain that a command was following is gone.
+    /// The network was reset, so the chain that a command was following no longer exists.
     #[error("the network was reset, and its transactions are gone; run the command again")]
     WasReset,
     /// No node answers.
@@ -270,7 +270,7 @@ pub enum LocalnetError {
         /// Why the last port could not be used; may be empty.
         reason: String,
     },
-    /// The system does not list processes, by which nodes are recognised.
+    /// The system does not list its processes. That list is needed to recognise running nodes.
     #[error(
         "nodes cannot be supervised here, because this system does not list processes with their \
          command lines; networks run on macOS, and on Linux with /proc mounted"
@@ -279,7 +279,7 @@ pub enum LocalnetError {
     /// The operating system provides no random numbers.
     #[error("the operating system provides no random numbers")]
     NoRandomness,
-    /// The process may open too few files.
+    /// The process's limit on open files is too low.
     #[error(
         "this network needs up to {expected} open files, but only {got} are allowed (`ulimit -Hn`)"
     )]
@@ -329,7 +329,7 @@ pub enum LocalnetError {
     /// Nodes cannot be removed.
     #[error(transparent)]
     Removal(#[from] Refusal),
-    /// A switch was refused, or its nodes do not start.
+    /// A switch was refused, or the nodes did not start in the new era.
     #[error(transparent)]
     Switch(#[from] SwitchError),
     /// The node is already running.
@@ -348,7 +348,7 @@ pub enum LocalnetError {
         /// The version of the file.
         got: u32,
     },
-    /// A parameter that a built-in engine lacks, or a value of another type.
+    /// A built-in engine has no such parameter, or the value has the wrong type.
     #[error("invalid setting `params`: {0}")]
     Parameter(synod_consensus::engine::EngineError),
     /// An invalid setting.
@@ -368,11 +368,11 @@ pub enum LocalnetError {
     /// Nodes have stopped because their stores are damaged.
     #[error("{}", describe_damage(peers, *running, timeout.as_deref()))]
     StoresDamaged {
-        /// Those nodes.
+        /// The nodes whose stores are damaged.
         peers: Vec<DamagedPeer>,
-        /// The number of nodes that run.
+        /// The number of running nodes.
         running: usize,
-        /// What the others have not reached in time, if anything.
+        /// The timeout error, if the wait for the other nodes also timed out.
         timeout: Option<Box<LocalnetError>>,
     },
     /// An operation exceeded its time limit.
@@ -434,7 +434,7 @@ pub enum LocalnetError {
     /// The scenario needs a feature that only simulated nodes have.
     #[error("real nodes cannot run {}", list_fields(fields))]
     Unreal {
-        /// All such fields, each with the reason.
+        /// Each field of the scenario that real nodes cannot run, with the reason.
         fields: Vec<(String, &'static str)>,
     },
     /// This network does not support the request.
@@ -448,7 +448,7 @@ pub enum LocalnetError {
     Utxo {
         /// The wallet.
         wallet: String,
-        /// The rest of the sentence.
+        /// The reason, worded to follow the wallet's name in the message.
         reason: String,
     },
     /// A wallet with this name exists already.
@@ -469,7 +469,7 @@ pub enum LocalnetError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DamagedPeer {
-    /// Its name.
+    /// The node's name.
     pub name: String,
     /// Which file is damaged, and how.
     pub report: String,
@@ -497,7 +497,7 @@ fn list_fields(fields: &[(String, &str)]) -> String {
 }
 
 impl LocalnetError {
-    /// The error's code for programs. It does not change when the message does.
+    /// Returns the machine-readable error code. The code stays the same if the message changes.
     pub fn code(&self) -> &str {
         match self {
             Self::Adversary { .. } => "adversary",
@@ -566,17 +566,17 @@ impl LocalnetError {
         }
     }
 
-    /// An error for one field that real nodes cannot run.
+    /// Creates the error for one scenario field that real nodes cannot run.
     pub(crate) fn unreal(field: &str, reason: &'static str) -> Self {
         Self::Unreal { fields: vec![(field.to_owned(), reason)] }
     }
 
-    /// An error of a machine.
+    /// Creates an error that concerns one machine.
     pub(crate) fn machine(machine: &str, reason: impl Into<String>) -> Self {
         Self::Machine { machine: machine.to_owned(), reason: reason.into() }
     }
 
-    /// The message, for a text that has named the machine already.
+    /// Returns the message without the machine's name, for a text that already names the machine.
     pub(crate) fn reason(&self) -> String {
         if let Self::Machine { reason, .. } = self { reason.clone() } else { self.to_string() }
     }
@@ -597,12 +597,12 @@ impl LocalnetError {
     }
 }
 
-/// The end of an error message: a reason, if it is known.
+/// Formats a reason as the end of an error message. Empty if the reason is empty.
 fn after_colon(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }
 
-/// The end of an error message: the last lines of a node's log, if there are any.
+/// Formats the last lines of a node's log as the end of an error message. Empty if there are none.
 fn tail(log: &[String]) -> String {
     if log.is_empty() {
         String::new()

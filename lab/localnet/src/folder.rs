@@ -1,7 +1,6 @@
-//! A network's directory: everything that needs its files, but none of its processes.
+//! A network's directory: the operations that need the network's files, but not its processes.
 //!
-//! [`Folder`] has the description and the paths. The modules below read and write each kind of
-//! file.
+//! [`Folder`] holds the description and the paths. The submodules read and write each kind of file.
 
 pub mod actual_settings;
 pub mod change_lock;
@@ -49,18 +48,19 @@ pub struct Folder {
     pub(crate) description: Description,
     /// The version of the manifest from which the description was read.
     version: Option<Version>,
-    /// A warning for each setting in `net.toml` that the network does not have.
+    /// A warning for each setting in `net.toml` that differs from the network's actual value.
     pub(crate) ignored_settings: Vec<String>,
-    /// Whether the pending manifest undoes a change of this process, and applies once it has ended.
+    /// Whether this process has made a temporary change. The pending manifest undoes that change,
+    /// and is applied only after this process has ended.
     pub(crate) is_changed_for_now: bool,
-    /// In a supervisor: the machine whose nodes it runs.
+    /// The machine whose nodes this process runs, if this process is a supervisor.
     share_of: Option<String>,
     /// The token of the nodes' APIs, if they listen beyond loopback.
     token: Option<String>,
 }
 
 impl Folder {
-    /// Opens the network in `dir`. A supervisor names the machine whose share it runs.
+    /// Opens the network in `dir`. A supervisor passes its machine's name as `share_of`.
     pub(crate) fn open(dir: &Path, share_of: Option<String>) -> Result<Self, LocalnetError> {
         let missing = || LocalnetError::NoNetwork { dir: dir.to_owned() };
         // Use the canonical path, because processes are recognised by it.
@@ -73,7 +73,7 @@ impl Folder {
         let (description, ignored_settings) =
             manifest::load_with_warnings(&canonical.join(MANIFEST))?.ok_or_else(missing)?;
         Ok(Self {
-            // If the token is missing, the nodes say so.
+            // Ignore a missing token here: nodes that require it report the error.
             token: files::read(&canonical.join(TOKEN_FILE)).ok(),
             dir: canonical,
             description,
@@ -98,43 +98,43 @@ impl Folder {
         self.version
     }
 
-    /// In a supervisor: the machine whose nodes it runs.
+    /// The machine whose nodes this process runs, if this process is a supervisor.
     pub(crate) fn share_of(&self) -> Option<&str> {
         self.share_of.as_deref()
     }
 
-    /// The absolute path of its directory.
+    /// The absolute path of the network's directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// Its description.
+    /// The network's description.
     pub const fn description(&self) -> &Description {
         &self.description
     }
 
-    /// A warning for each setting in `net.toml` that the network does not have. The
-    /// [description](Self::description) has the true values.
+    /// A warning for each setting in `net.toml` that differs from the network's actual value. The
+    /// [description](Self::description) has the actual values.
     pub fn ignored_settings(&self) -> &[String] {
         &self.ignored_settings
     }
 
-    /// Its nodes.
+    /// The network's nodes.
     pub const fn nodes(&self) -> &Nodes {
         &self.description.nodes
     }
 
-    /// Which of its nodes are validators.
+    /// Which of the network's nodes are validators.
     pub const fn validators(&self) -> &Validators {
         &self.description.validators
     }
 
-    /// The indices of its nodes. Those of removed nodes are missing.
+    /// The indices of the network's nodes, without those of removed nodes.
     pub fn indices(&self) -> Vec<NodeId> {
         self.nodes().indices()
     }
 
-    /// Its nodes' names, in the order of [`indices`](Self::indices).
+    /// The nodes' names, in the order of [`indices`](Self::indices).
     pub fn names(&self) -> Vec<&str> {
         self.nodes().values().map(|entry| entry.name.as_str()).collect()
     }
@@ -152,10 +152,10 @@ impl Folder {
         })
     }
 
-    /// Those of these nodes whose processes and files this process manages itself.
+    /// Returns the nodes in `indices` whose processes and files this process manages directly.
     pub(crate) fn own(&self, indices: &[NodeId]) -> Vec<NodeId> {
         let is_own = |&index: &NodeId| match self.nodes().get(index).map(|entry| &entry.place) {
-            // A node whose key the machine has lost would make a new one.
+            // Skip a node whose key the machine has lost, because the node would create a new key.
             Some(Some(place)) => {
                 Some(&place.machine) == self.share_of.as_ref()
                     && self.data_path(index).join(IDENTITY_FILE).exists()
@@ -171,13 +171,14 @@ impl Folder {
         self.machine_of(self.nodes().first()).is_some()
     }
 
-    /// The machine of a node, unless this process runs it itself.
+    /// The machine that runs a node; `None` if this process runs the node itself.
     pub fn machine_of(&self, index: NodeId) -> Option<&str> {
         let place = self.nodes().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
 
-    /// These nodes by their machines. It is empty unless the network spans machines.
+    /// Groups the nodes in `indices` by machine. The map is empty unless the network spans
+    /// machines.
     pub(crate) fn by_machine(&self, indices: &[NodeId]) -> BTreeMap<&str, Vec<NodeId>> {
         let mut shares: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
         for &index in indices {
@@ -188,7 +189,7 @@ impl Folder {
         shares
     }
 
-    /// Whether the nodes take part in any overlay, if only for their gossip.
+    /// Whether the nodes take part in any overlay, including a DHT that only their gossip uses.
     pub fn has_overlays(&self) -> bool {
         let description = self.description();
         description.overlays_config().with_table_of(description.deployment.gossip).is_on()
@@ -230,7 +231,7 @@ impl Folder {
         self.dir.join(GENESIS)
     }
 
-    /// The chain that its genesis begins.
+    /// Loads the chain that the network's genesis defines.
     pub fn chain(&self) -> Result<Arc<Chain>, LocalnetError> {
         Chain::real(load_genesis(&self.genesis_path())?)
             .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
@@ -246,18 +247,19 @@ impl Folder {
         self.dir.join(PENDING).exists()
     }
 
-    /// Whether its manifest has changed since it was opened.
+    /// Whether the manifest has changed since the description was read.
     pub fn is_outdated(&self) -> bool {
         Version::of(&self.dir) != self.version
     }
 
-    /// Reads the description again if it was replaced, and returns whether it did. While the file
-    /// is missing or damaged, the last description stays.
+    /// Reloads the description if the manifest was replaced, and returns whether it was reloaded.
+    /// While the manifest is missing or damaged, the previous description is kept.
     pub fn refresh(&mut self) -> bool {
         self.is_outdated() && self.reload().is_ok()
     }
 
-    /// Keeps other commands from starting a node, until the returned folder is closed.
+    /// Locks a node's folder, so that no other command starts the node until the returned file is
+    /// closed.
     pub(crate) fn lock_node(&self, index: NodeId) -> Result<File, LocalnetError> {
         let folder = self.peer_dir(index);
         let locked = File::open(&folder).and_then(|file| file.lock().map(|()| file));

@@ -37,12 +37,12 @@ pub struct JoinTarget {
     pub bootstrap: Vec<Multiaddr>,
     /// The gossip protocol of the network.
     pub gossip: Gossip,
-    /// How the network's transactions travel. `None` for the engine's own route.
+    /// How the network disseminates transactions; `None` for the engine's default.
     pub payments: Option<synod_consensus::PaymentRoute>,
     /// The overlays of the network.
     pub overlays: OverlaysConfig,
-    /// The ports of the network's nodes on this machine, which must stay free even if they do not
-    /// run.
+    /// The ports of the network's nodes on this machine. The new node must not take these ports,
+    /// even if their nodes are stopped.
     pub reserved_ports: BTreeSet<u16>,
 }
 
@@ -53,7 +53,7 @@ pub struct NewPeer {
     pub name: Option<String>,
     /// Whether it is a light client, which stores only headers.
     pub light: bool,
-    /// For whom it makes blocks; `None` if it makes none.
+    /// How the node makes blocks; `None` if it makes none.
     pub mining: Option<NewMining>,
     /// The transport of its connections.
     pub transport: Transport,
@@ -64,9 +64,9 @@ pub struct NewPeer {
 /// How a new node makes blocks.
 #[derive(Clone, Debug)]
 pub struct NewMining {
-    /// For whom.
+    /// The miner that receives the block rewards.
     pub miner: Miner,
-    /// Its hashes per second, under proof of work.
+    /// The node's hashes per second, under proof of work.
     pub hash_rate: u64,
 }
 
@@ -90,7 +90,7 @@ pub struct JoinedPeer {
 }
 
 impl JoinTarget {
-    /// The network in `dir`.
+    /// Reads what a new node needs in order to join the network in `dir`.
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
         scenario::check_blocks_are_pushed(&network, "nodes that join from outside")?;
@@ -111,14 +111,14 @@ impl JoinTarget {
         })
     }
 
-    /// The address of this machine that the network's nodes can reach.
+    /// Returns the address at which the network's nodes can reach this machine.
     pub fn own_address(&self) -> Result<IpAddr, LocalnetError> {
         let Some(other) = self.bootstrap.iter().find_map(ip_of) else { return Ok(LOOPBACK) };
         own_address_towards(other)
             .map_err(|error| LocalnetError::NoPeerAnswers { last: format!("{other}: {error}") })
     }
 
-    /// A transport at which the bootstrap nodes listen.
+    /// Returns a transport that the bootstrap nodes accept: TCP if possible, or else QUIC.
     pub fn transport(&self) -> Transport {
         let has_tcp = self.bootstrap.iter().any(|it| it.protocol_stack().any(|name| name == "tcp"));
         if has_tcp { Transport::Tcp } else { Transport::Quic }
@@ -140,8 +140,9 @@ impl JoinTarget {
     }
 }
 
-/// Like [`create_peer`], but a node of the same chain that is in `dir` gets the present addresses
-/// and eras, and the given options. Returns the path of its configuration.
+/// Like [`create_peer`], but if `dir` already contains a node of the same chain, updates that node
+/// with the network's current addresses and eras, and with the given options. Returns the path of
+/// the node's configuration.
 pub fn create_or_update_peer(
     dir: &Path,
     target: JoinTarget,
@@ -178,7 +179,7 @@ pub fn create_or_update_peer(
     if old_genesis.era_digest() != target.genesis.era_digest() {
         era::prepare(dir, &old_config, &old_genesis, &target.genesis)?;
         save_genesis(dir, &target.genesis)?;
-        // A file elsewhere may belong to other nodes too.
+        // Use the copy in `dir`, because a genesis file elsewhere may be shared with other nodes.
         config.genesis = GENESIS.into();
     }
     let data = dir.join(&config.data);
@@ -265,7 +266,7 @@ fn check_config(config: &Config, genesis: &VersionedGenesis) -> Result<(), Local
     Ok(())
 }
 
-/// The first line that a node would refuse in a configuration, and the reason.
+/// Returns the first line of a configuration that a node would refuse, with the reason.
 pub(crate) fn mistake_in(config: &str) -> Option<String> {
     match Config::parse(config, Path::new(CONFIG)).err()? {
         ConfigError::Invalid { line, message, .. } => {
@@ -275,8 +276,8 @@ pub(crate) fn mistake_in(config: &str) -> Option<String> {
     }
 }
 
-/// The number of bootstrap nodes, for which those that run come first. One of them must answer, so
-/// the new node can join while the other two are offline.
+/// The maximum number of bootstrap nodes. Running nodes are chosen first. Only one has to answer,
+/// so the new node can join while the other two are offline.
 const BOOTSTRAP_PEERS: usize = 3;
 
 #[cfg(test)]

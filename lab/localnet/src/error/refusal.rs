@@ -5,94 +5,94 @@ use synod_text::counted;
 
 use crate::error::LocalnetError;
 
-/// Why nodes cannot be removed. They all stay in the network.
+/// Why nodes cannot be removed. After a refusal, all nodes stay in the network.
 #[derive(Debug, thiserror::Error)]
 pub enum Refusal {
-    /// No other node has followed its chain.
+    /// No running node that stays has the node's tip on its chain.
     #[error("no running node that stays has block {height} of {node} on its chain")]
     Blocks {
         /// The node.
         node: String,
-        /// The height of its tip.
+        /// The height of the node's tip.
         height: Height,
-        /// Whether blocks are made on demand, so that a tie does not end by itself.
+        /// Whether blocks are made on demand. A tie between chains then does not resolve by itself.
         is_on_demand: bool,
     },
-    /// Its drain has ended early.
+    /// The node was stopped or restarted during the handover.
     #[error("{node} was stopped or restarted during the handover")]
     Disturbed {
         /// The node.
         node: String,
     },
-    /// Its shared files cannot be handed on.
+    /// The node's shared files cannot be handed over to a successor.
     #[error("{reason}")]
     Files {
         /// The error.
         reason: String,
     },
-    /// The others prune.
+    /// The node keeps all blocks, and no running node that stays does.
     #[error("{node} keeps all blocks, and no running node that stays does")]
     History {
         /// The node.
         node: String,
     },
-    /// At most light clients would stay.
+    /// No full node would remain.
     #[error("without {nodes}, no node would store and make blocks")]
     LastFullNode {
-        /// The leaving nodes.
+        /// The names of the nodes to remove.
         nodes: String,
     },
-    /// No other node has a hash rate.
+    /// No remaining node would mine.
     #[error("without {nodes}, no node would mine")]
     LastMiner {
-        /// The leaving nodes.
+        /// The names of the nodes to remove.
         nodes: String,
         /// A full node that stays.
         other: String,
     },
-    /// No other node has a stake that can win the next block.
+    /// No remaining node would have a stake that can win the next block.
     #[error("without {nodes}, no node would mint with a stake that counts")]
     LastMinter {
-        /// The leaving nodes.
+        /// The names of the nodes to remove.
         nodes: String,
     },
-    /// The other miners or minters do not run.
+    /// None of the remaining miners or minters is running.
     #[error("without {nodes}, no running node would make blocks")]
     LastRunning {
-        /// The leaving nodes.
+        /// The names of the nodes to remove.
         nodes: String,
         /// The nodes that stay, and would make blocks if they ran.
         other: String,
     },
-    /// Nobody can take its data.
+    /// No honest full node is running that could take over the node's data.
     #[error("no honest full node is running that could take over from {node}")]
     NoSuccessor {
         /// The node.
         node: String,
     },
-    /// A scenario's topology would fall apart.
+    /// The scenario's topology would be disconnected.
     #[error("without {nodes}, the scenario's topology would not connect {one} with {other}")]
     OnlyLink {
-        /// The leaving nodes.
+        /// The names of the nodes to remove.
         nodes: String,
         /// A node on one side.
         one: String,
         /// A node on another side.
         other: String,
     },
-    /// The others refuse transactions that it has acknowledged.
+    /// The remaining nodes refuse transactions that the node has acknowledged.
     #[error("no node takes {} of {node}; {id}: {reason}", counted(count, "transaction"))]
     Transactions {
         /// The node.
         node: String,
-        /// Their number.
+        /// The number of refused transactions.
         count: usize,
-        /// One of them.
+        /// One of the refused transactions.
         id: TxId,
-        /// Why that one was refused.
+        /// Why the transaction `id` was refused.
         reason: String,
     },
-    /// It does not start, or does not answer.
+    /// The node does not start or does not answer, so its data cannot be handed over.
     #[error("{node} cannot hand on what only it may have: {reason}")]
     Unreadable {
         /// The node.
@@ -100,7 +100,7 @@ pub enum Refusal {
         /// The error.
         reason: String,
     },
-    /// The engine does not work with the other validators alone.
+    /// The node is a validator, and the engine cannot work with only the remaining validators.
     #[error("{node} is a validator: {reason}")]
     Validator {
         /// The node.
@@ -111,7 +111,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// The error's code for programs.
+    /// Returns the machine-readable error code.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::Blocks { .. }

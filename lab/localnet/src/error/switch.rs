@@ -7,24 +7,25 @@ use synod_ledger::{BlockId, Height};
 
 use crate::error::LocalnetError;
 
-/// Why a switch has failed. Except after [`Start`](Self::Start), the old era goes on.
+/// Why a switch has failed. The old era continues, unless the error is [`Start`](Self::Start).
 #[derive(Debug, thiserror::Error)]
 pub enum SwitchError {
     /// The user has chosen a block that cannot end the era.
     #[error("`--at`: {reason}")]
     At {
-        /// What is wrong with it.
+        /// What is wrong with the block.
         reason: String,
     },
-    /// Safety was violated.
+    /// Safety was violated: two different blocks of the same height are final.
     #[error("two different blocks of height {height} are final, so a side has to be chosen")]
     Conflict {
         /// The height of the two blocks.
         height: Height,
-        /// The tips, each with its height and the nodes that have it.
+        /// The conflicting tips, each with its height and the names of the nodes that have that
+        /// tip.
         sides: Vec<(BlockId, Height, String)>,
     },
-    /// Another command has started a node, whose store may have changed.
+    /// Another command has started a node during the switch, so that node's store may have changed.
     #[error("{node} was started during the switch")]
     Disturbed {
         /// The node.
@@ -33,37 +34,38 @@ pub enum SwitchError {
     /// The blocks before the current era are gone.
     #[error(transparent)]
     Lost(TerminalError),
-    /// The new era would stand still.
+    /// No block could be made in the new era.
     #[error("no block could be made in the new era, because {reason}")]
     NoMaker {
-        /// Who is missing.
+        /// Why no block could be made, such as which nodes are missing.
         reason: String,
-        /// What to do.
+        /// What the user can do.
         remedy: String,
     },
-    /// The nodes could not be started again after a refusal.
+    /// The protocol's code has changed since the nodes were started, so they could not be restarted
+    /// in the old era if the switch were refused.
     #[error("the protocol `{name}` has changed since the nodes were started")]
     ProtocolChanged {
         /// The protocol.
         name: &'static str,
     },
-    /// A node could never get to the terminal block.
+    /// A node could never reach the terminal block, because blocks that it needs were pruned.
     #[error("{node} could not reach the new era, because blocks that it needs were pruned")]
     Pruned {
         /// The node.
         node: String,
     },
-    /// The switch is committed, but a node does not run.
+    /// The switch is committed, but a node is not running.
     #[error("era {era} has begun, but {cause}{outcome}")]
     Start {
         /// The new era.
         era: u32,
-        /// What has failed.
+        /// The underlying error.
         cause: Box<LocalnetError>,
-        /// What the switch has done, if that is known.
+        /// The results of the switch, as the end of the message. Empty if they are unknown.
         outcome: String,
     },
-    /// A node would wait for ever for a block that the new era lacks.
+    /// A node would wait for ever for its `trusted_block`, which the new era lacks.
     #[error("{node} could not follow the new era, which lacks its `trusted_block` {block}")]
     Trusted {
         /// The node.
@@ -73,10 +75,10 @@ pub enum SwitchError {
         /// The file with the setting.
         config: PathBuf,
     },
-    /// A final block may be missing from the stores that count.
+    /// A final block may be missing from the stores that the switch can use.
     #[error("{reason}")]
     Unsure {
-        /// Why.
+        /// Why a final block may be missing.
         reason: String,
         /// The best block that is known.
         best: BlockId,
@@ -84,7 +86,7 @@ pub enum SwitchError {
 }
 
 impl SwitchError {
-    /// The error's code for programs.
+    /// Returns the machine-readable error code.
     pub const fn code(&self) -> &'static str {
         match self {
             Self::At { .. } => "terminal_invalid",

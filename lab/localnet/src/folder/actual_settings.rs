@@ -1,7 +1,7 @@
 //! The settings that a stored network really has.
 //!
-//! `net.toml` only records them, and people edit it. The nodes follow the genesis and their own
-//! configurations, so these count wherever the record differs.
+//! `net.toml` only records the settings, and users may edit it. The nodes follow the genesis and
+//! their own configurations, so those files take precedence wherever `net.toml` differs.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -24,8 +24,8 @@ use crate::folder::Folder;
 use crate::folder::manifest::{MANIFEST, Manifest};
 
 impl Manifest {
-    /// Takes the settings that cannot change from the genesis. Returns a warning for each that
-    /// differed.
+    /// Overwrites the fixed settings with the values in the genesis. Returns a warning for each
+    /// setting that differed.
     pub(crate) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
         let mut actual = self.settings.clone();
         actual.name.clone_from(&genesis.name);
@@ -55,8 +55,8 @@ impl Manifest {
     }
 }
 
-/// Leaves `stakes` out of chosen settings if it only repeats the staked coins of the genesis.
-/// Under proof of stake, the stored settings lack that parameter after a switch, and after a
+/// Removes the parameter `stakes` from `chosen` if it only repeats the stakes in the genesis, and
+/// the stored settings lack it. Under proof of stake, they lack it after a switch, and after a
 /// reset with other nodes.
 pub(crate) fn without_first_stakes(folder: &Folder, mut chosen: Settings) -> Settings {
     if chosen.params.contains_key(STAKES)
@@ -82,8 +82,8 @@ fn has_first_stakes_of(folder: &Folder, chain: &ChainDescription) -> bool {
         })
 }
 
-/// The same network in the current era of `genesis`, with the code of the engine that this
-/// process has.
+/// Returns `description` updated to the current era of `genesis`, with the fingerprint of the
+/// engine's code that this process has loaded.
 pub(crate) fn with_genesis(description: &Description, genesis: &VersionedGenesis) -> Description {
     let validators = genesis.engine.validators();
     let mut settings = description.settings();
@@ -110,8 +110,8 @@ pub(crate) fn with_genesis(description: &Description, genesis: &VersionedGenesis
     }
 }
 
-/// Takes the settings that can change from the configurations of all nodes, as far as settings
-/// can express them. Returns a warning for each that differed.
+/// Overwrites the changeable settings with the values in the nodes' configurations, as far as
+/// settings can express these values. Returns a warning for each setting that differed.
 pub(crate) fn follow_nodes(
     description: &mut Description,
     configs: &BTreeMap<NodeId, Config>,
@@ -147,14 +147,14 @@ pub(crate) fn follow_nodes(
             None => actual.adversaries.remove(&name),
         };
     }
-    // People may configure nodes in ways that no option of `up` allows.
+    // Users may configure nodes in ways that no option of `up` allows. Then keep the description.
     let Ok(corrected) = description.with_settings(&actual) else { return Vec::new() };
     *description = corrected;
     recorded.warnings(&actual, "the nodes have", "use an option of `synod up`, or its --config")
 }
 
 impl Settings {
-    /// A warning for each of these recorded settings that is not the actual one.
+    /// Returns a warning for each recorded setting in `self` that differs from `actual`.
     fn warnings(&self, actual: &Self, source: &str, remedy: &str) -> Vec<String> {
         if self == actual {
             return Vec::new();
@@ -173,7 +173,8 @@ impl Settings {
         names.into_iter().filter_map(warning).collect()
     }
 
-    /// Takes over the engine and what it uses. Settings that it has no use for stay.
+    /// Copies the engine, and the settings that it uses, from the genesis. Other settings are
+    /// unchanged.
     fn follow_engine(&mut self, genesis: &VersionedGenesis) {
         let engine = &genesis.engine;
         self.consensus = Consensus::named(engine.as_str()).unwrap_or(self.consensus);
@@ -190,21 +191,23 @@ impl Settings {
                 Retarget::Off => 0,
             };
         }
-        // The first rules have no choice of lotteries, so their networks record none.
+        // The first version of the rules has no choice of lottery, so its networks record no
+        // lottery.
         if engine.stake_rules().is_some() && genesis.version() != RulesVersion::FIRST {
             self.lottery = genesis.lottery();
         }
         self.params = self.params_in(genesis);
     }
 
-    /// The parameters that are set, with the values of the genesis. The others are left out,
-    /// because the release that made the genesis may have had other defaults.
+    /// Returns the parameters that are set in `self`, with their values from the genesis. Unset
+    /// parameters are left out, because the release that made the genesis may have had other
+    /// defaults.
     fn params_in(&self, genesis: &VersionedGenesis) -> EngineFields {
         if self.params.is_empty() {
             return EngineFields::new();
         }
         let given = params_of(genesis);
-        // Completing gives a value one spelling, and adds the defaults that a genesis leaves out.
+        // `complete_params` normalises the values, and adds the defaults that a genesis leaves out.
         let actual = self.consensus.about().complete_params(&given).unwrap_or(given);
         let recorded = self.chain().all_params().ok();
         let params = self.params.iter().filter_map(|(name, value)| {

@@ -1,8 +1,8 @@
 //! The lock that lets one command at a time change a network.
 //!
-//! It is not the [lock of the directory](crate::folder::lock), which a `synod up` in the foreground
-//! holds for as long as it runs. Commands wait for locks in this order: changes, blocks on demand,
-//! faults.
+//! This lock is separate from the [lock of the directory](crate::folder::lock), which a `synod up`
+//! in the foreground holds for as long as it runs. Commands take locks in this order: the change
+//! lock, the lock for blocks on demand, the lock for faults.
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::FileExt as _;
@@ -20,7 +20,7 @@ use crate::poll::Poll;
 pub(crate) const ATTACK_LOCK: &str = "attack.lock";
 /// The file that is locked, in the network's directory.
 const LOCK: &str = ".change.lock";
-/// The content of that file while its holder starts the whole network.
+/// The content of the lock file while the lock's holder starts the whole network.
 const STARTING: &[u8] = b"starting";
 
 /// Keeps other commands from changing a network, until this value is dropped.
@@ -28,13 +28,13 @@ const STARTING: &[u8] = b"starting";
 pub struct ChangeLock {
     dir: PathBuf,
     file: File,
-    /// Further locks that end with this one.
+    /// Other locks that are released together with this lock.
     included: Vec<File>,
 }
 
-/// Lets a change of the network in `dir` finish before its nodes are stopped, and keeps further
-/// ones out. A network can always be stopped, so this gives up if the files are damaged, if the
-/// change takes long, or if the network is still starting.
+/// Waits for a running change of the network in `dir` to finish, and takes the lock so that the
+/// nodes can be stopped. Stopping must always be possible, so this returns `None` if the files are
+/// damaged, if the change takes too long, or if the network is still starting.
 pub async fn hold_off_changes(dir: &Path) -> Option<ChangeLock> {
     let poll = Poll::within(HOLD_OFF_TIME_MAX);
     while dir.join(MANIFEST).exists() && !poll.is_overdue() {
@@ -59,7 +59,7 @@ impl ChangeLock {
         is_held
     }
 
-    /// Blocks until it has the lock, for a command that starts the whole network.
+    /// Takes the lock for a command that starts the whole network. Blocks until the lock is free.
     pub(crate) fn for_start(dir: &Path) -> Result<Self, LocalnetError> {
         let path = dir.join(LOCK);
         let file = open(&path)?;
@@ -68,14 +68,14 @@ impl ChangeLock {
         Ok(Self { dir: dir.to_owned(), file, included: Vec::new() })
     }
 
-    /// Creates the folder for new files, which has the layout of the network's directory. They are
-    /// discarded unless [`commit`](crate::control::change::commit) follows.
+    /// Creates the staging folder for new files, which has the layout of the network's directory.
+    /// The files are discarded unless [`commit`](crate::control::change::commit) follows.
     pub(crate) fn staging(&self) -> Result<PathBuf, LocalnetError> {
         let folder = self.dir.join(STAGING);
         files::create_dir(&folder).map(|()| folder)
     }
 
-    /// Waits for the lock, but not for an attack, which can take hours.
+    /// Waits for the lock. Fails if an attack is running, because an attack can take hours.
     pub(crate) async fn for_change(dir: &Path) -> Result<Self, LocalnetError> {
         let poll = Poll::endless().every(POLL / 10);
         loop {
@@ -88,12 +88,12 @@ impl ChangeLock {
         }
     }
 
-    /// The lock, unless a change or an attack is running.
+    /// Takes the lock without waiting; `None` if a change or an attack is running.
     pub(crate) fn if_free(dir: &Path) -> Result<Option<Self>, LocalnetError> {
         Self::try_acquire(dir)?.map_or(Ok(None), Self::without_attacks)
     }
 
-    /// Holds another locked file for as long as this lock.
+    /// Keeps another file locked until this lock is released.
     pub(crate) fn include(&mut self, file: File) {
         self.included.push(file);
     }
@@ -105,7 +105,7 @@ impl ChangeLock {
         Ok(Some(Self { dir: dir.to_owned(), file, included: Vec::new() }))
     }
 
-    /// Keeps attacks out, too; `None` if one is running.
+    /// Also takes the lock that keeps attacks from starting; `None` if an attack is running.
     fn without_attacks(mut self) -> Result<Option<Self>, LocalnetError> {
         let path = self.dir.join(ATTACK_LOCK);
         let Some(file) = try_lock(&path, File::try_lock_shared)? else { return Ok(None) };
@@ -118,7 +118,8 @@ impl Drop for ChangeLock {
     fn drop(&mut self) {
         // If this fails, the next holder empties the file.
         let _ = self.file.set_len(0);
-        // Closing is not enough: a process that another thread starts at this moment has copies.
+        // Closing is not enough: a process that another thread is spawning at this moment has
+        // copies of the file descriptors.
         for file in self.included.iter().chain([&self.file]) {
             let _ = file.unlock();
         }

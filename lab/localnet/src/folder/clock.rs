@@ -1,4 +1,4 @@
-//! The time of this machine, as a network's files state it.
+//! This machine's clock, in the unit that a network's files use.
 
 use std::time::SystemTime;
 

@@ -1,5 +1,5 @@
-//! Checks and updates the nodes' configurations. What people have edited there stays, unless a
-//! change concerns it.
+//! Checks and updates the nodes' configurations. Users' edits are kept, unless a change affects the
+//! same field.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -22,8 +22,8 @@ use crate::poll::Poll;
 /// The time for killed nodes to release their ports.
 const PORTS_GRACE: Duration = Duration::from_secs(3);
 
-/// The description. In a network from a scenario, only the genesis has the parameters of a
-/// built-in engine, so they are read from there.
+/// Returns the description, including the engine's parameters. If the network was made from a
+/// scenario, only the genesis has the parameters of a built-in engine, so they are read from there.
 pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, LocalnetError> {
     let mut description = folder.description().clone();
     if description.has_scenario && description.chain.params.is_empty() {
@@ -32,9 +32,9 @@ pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, Lo
     Ok(description)
 }
 
-/// Waits until the ports of these nodes are free, at most for a short time. A process that was
-/// killed keeps its ports until the system has released its memory, and on a busy machine it is
-/// gone from the list of processes long before.
+/// Waits briefly for the ports of these nodes to become free. A killed process keeps its ports
+/// until the system has released its memory. On a busy machine, that is long after the process has
+/// disappeared from the process list.
 pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[NodeId]) {
     let transport = folder.description().deployment.transport;
     let is_free = |&index: &NodeId| {
@@ -46,14 +46,14 @@ pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[NodeId]) {
     Poll::within(PORTS_GRACE).until(|| folder.own(indices).iter().all(is_free)).await;
 }
 
-/// The configurations of all nodes, which people may have edited.
+/// Reads the configurations of all nodes, which users may have edited.
 pub fn configs(folder: &Folder) -> Result<BTreeMap<NodeId, Config>, LocalnetError> {
     let read = |index| Ok((index, read_config(&folder.config_path(index))?));
     folder.indices().into_iter().map(read).collect()
 }
 
-/// Takes the settings that can change from the nodes' configurations, and writes nothing. It
-/// does nothing while a change is under way, or if a configuration cannot be read.
+/// Updates the changeable settings in `folder` from the nodes' configurations, without writing any
+/// file. Does nothing while a change is under way, or if a configuration cannot be read.
 pub fn follow_nodes(folder: &mut Folder) {
     if !folder.has_pending_change()
         && let Ok(configs) = self::configs(folder)
@@ -64,7 +64,7 @@ pub fn follow_nodes(folder: &mut Folder) {
     }
 }
 
-/// Writes the settings that the genesis and the nodes have to `net.toml`, if it has others.
+/// Rewrites `net.toml` if its settings differ from the genesis or from the nodes' configurations.
 pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError> {
     follow_nodes(folder);
     if folder.ignored_settings.is_empty() {
@@ -73,8 +73,8 @@ pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError>
     manifest::save(folder.description(), &folder.dir().join(MANIFEST))
 }
 
-/// Makes the nodes use the ports in `net.toml`, where people may have changed them. What they
-/// have added to `node.toml` stays, such as further addresses.
+/// Makes the nodes use the ports in `net.toml`, which users may have edited. Users' additions to
+/// `node.toml`, such as further addresses, are kept.
 pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
     let transport = folder.description().deployment.transport;
     let addresses: BTreeMap<String, Vec<Multiaddr>> = folder
@@ -90,7 +90,8 @@ pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
         replace_port(&mut config.listen, entry.port);
         replace_old(&mut config.bootstrap, &addresses);
         replace_old(&mut config.overlays.index, &addresses);
-        // In networks of earlier releases, no node takes over the first one's blocks.
+        // Upgrade networks of earlier releases, in which no other node makes blocks in place of the
+        // first node.
         let usual = folder.description().node_config(index);
         if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
             config.mine = usual.mine;
@@ -103,7 +104,7 @@ pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Updates the configurations of the nodes that stay to `new`. Can be repeated.
+/// Updates the remaining nodes' configurations to match `new`. It is safe to repeat this.
 pub(crate) fn update_configs(folder: &Folder, new: &Description) -> Result<(), LocalnetError> {
     for (index, config) in updated_configs(folder, new)? {
         save_config(&folder.config_path(index), &config)?;
@@ -111,7 +112,7 @@ pub(crate) fn update_configs(folder: &Folder, new: &Description) -> Result<(), L
     Ok(())
 }
 
-/// The configurations that the nodes which stay have after a change to `new`.
+/// Returns the configurations that the remaining nodes will have after a change to `new`.
 pub(crate) fn configs_after(
     folder: &Folder,
     new: &Description,
@@ -150,7 +151,8 @@ pub(crate) fn updated_configs(
     Ok(updated)
 }
 
-/// Unless the node listens at `port`, replaces the port of its first address in all addresses.
+/// Changes the port to `port` in every address that has the same port as the first address. Does
+/// nothing if an address already has `port`.
 fn replace_port(listen: &mut [Multiaddr], port: u16) {
     let port = port.to_string();
     let Some(old) = listen
@@ -166,8 +168,8 @@ fn replace_port(listen: &mut [Multiaddr], port: u16) {
     }
 }
 
-/// Replaces the addresses on this machine at which a node of the network no longer listens.
-/// `addresses` has the present ones by peer id.
+/// Replaces each outdated loopback address of a node in `list` with that node's current addresses.
+/// `addresses` maps each peer id to the current addresses.
 fn replace_old(list: &mut Vec<Multiaddr>, addresses: &BTreeMap<String, Vec<Multiaddr>>) {
     let mut new: Vec<Multiaddr> = Vec::new();
     for address in list.drain(..) {
@@ -240,7 +242,7 @@ pub fn check_files(folder: &Folder, indices: &[NodeId]) -> Result<(), LocalnetEr
     check_configs(folder, indices)
 }
 
-/// Like [`check_files`], but the code of a user's protocol may have changed.
+/// Like [`check_files`], but accepts changes to the code of a user's protocol.
 pub(crate) fn check_configs(folder: &Folder, indices: &[NodeId]) -> Result<(), LocalnetError> {
     let chain_id = load_genesis(&folder.genesis_path())?.chain_id().to_string();
     if chain_id != folder.description().chain.id {
@@ -270,7 +272,7 @@ pub(crate) fn check_configs(folder: &Folder, indices: &[NodeId]) -> Result<(), L
     Ok(())
 }
 
-/// What a [`LocalnetError::Contradiction`] names if the genesis file is another chain's.
+/// The `option` of a [`LocalnetError::Contradiction`] if the genesis file belongs to another chain.
 pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
 
 /// Reads a configuration without resolving its paths, so that it can be written again.

@@ -1,15 +1,15 @@
 //! Creates a network's directory: the genesis, the wallets, and each node's key and configuration.
 //!
 //! ```text
-//! net.toml           the manifest: settings, peers, ports
+//! net.toml           the manifest: settings, nodes, ports
 //! genesis.toml       the chain's first block
 //! episode.jsonl      the faults since the network was started
 //! scenario.toml      the scenario, if the network was made from one; its files are in inputs/
 //! machines/          the supervisors, if the network spans machines; it then has api.token, too
-//! wallets/           key files of alice, bob, …, and of each peer's miner
-//! peer1/node.toml    the peer's configuration
-//! peer1/node.log     the peer's log
-//! peer1/data/        the peer's key and store, and run.json while the peer runs
+//! wallets/           key files of alice, bob, …, and of each node's miner
+//! peer1/node.toml    the node's configuration
+//! peer1/node.log     the node's log
+//! peer1/data/        the node's key and store, and run.json while the node runs
 //! ```
 
 mod draft;
@@ -50,7 +50,7 @@ pub fn create(dir: &Path, description: &Description) -> Result<NetworkLock, Loca
     create_with(dir, |draft| write_network(draft, description.clone(), &chain))
 }
 
-/// As [`create`], for a scenario file.
+/// Like [`create`], but from a scenario.
 pub(crate) fn create_from_scenario(
     dir: &Path,
     real: &RealScenario,
@@ -62,7 +62,7 @@ pub(crate) fn create_from_scenario(
     })
 }
 
-/// The IP address with which a node's address begins, unless it has a host's name.
+/// Returns the IP address at the start of `address`; `None` if it starts with a host name.
 pub(crate) fn ip_of(address: &Multiaddr) -> Option<IpAddr> {
     let text = address.to_string();
     let rest = text.strip_prefix("/ip4/").or(text.strip_prefix("/ip6/"))?;
@@ -117,7 +117,7 @@ pub(crate) fn assign_ports(
     Ok(())
 }
 
-/// Creates the files of a network in `dir`, and the parents of `dir`.
+/// Like `create`, but first creates the parents of `dir`.
 pub(crate) fn create_locked(
     dir: &Path,
     description: &Description,

@@ -1,7 +1,8 @@
-//! Deletes what belongs to an earlier chain. Each file is named, so those of users stay.
+//! Deletes a node's files from an earlier chain. Only files with known names are deleted, so users'
+//! own files stay.
 //!
-//! A reset cannot reach a data folder that a failed machine holds, or its backup. So in a network
-//! that was reset, the file [`STAMP`] names the chain of each data folder. It travels with the
+//! A reset cannot reach a data folder on a failed machine, or that folder's backup. So after a
+//! reset, each data folder has a file [`STAMP`] with the id of its chain. The file moves with the
 //! folder, and is checked before the node starts.
 
 use std::fs;
@@ -24,7 +25,7 @@ use crate::folder::{Folder, configs, stores};
 /// The file in a data folder with the id of its chain.
 const STAMP: &str = "chain.id";
 
-/// Deletes what a stopped node has from before the last reset.
+/// Deletes a stopped node's data if it dates from before the last reset.
 pub(crate) fn discard_old_store(folder: &Folder, index: NodeId) -> Result<(), LocalnetError> {
     let chain = &folder.description().chain;
     let data = folder.data_path(index);
@@ -36,18 +37,21 @@ pub(crate) fn discard_old_store(folder: &Folder, index: NodeId) -> Result<(), Lo
     if stamped.as_ref().is_some_and(|id| id.trim() == chain.id) {
         return Ok(());
     }
-    // Without the genesis, the present store would look like another chain's.
+    // Check the genesis first: with a wrong genesis, the current store would look like another
+    // chain's.
     configs::check_files(folder, &[])?;
-    // Added nodes and copies have no stamp either.
+    // A missing stamp does not prove that the data is old: added nodes and copies have no stamp.
     let is_old = if data.join(STORE).exists() {
         match stores::has_store_of_other_chain(folder, index) {
             Some(is_old) => is_old,
             None if stamped.is_some() => true,
-            // The node says what is wrong with its store, which may be of the present chain.
+            // The unreadable store may belong to the current chain. Keep it; the node reports the
+            // error.
             None => return Ok(()),
         }
     } else {
-        // A wiped node that the reset has reached may have voted since.
+        // Clear only a folder that may have missed the reset. Any other wiped node may have voted
+        // since the reset, so its key must not be marked as unused.
         let was_away = stamped.is_some() || folder.nodes()[index].place.is_some();
         was_away && !Identity::is_unused(&key)
     };
@@ -57,14 +61,14 @@ pub(crate) fn discard_old_store(folder: &Folder, index: NodeId) -> Result<(), Lo
     stamp(&data, &chain.id)
 }
 
-/// Makes a data folder that of a node which has never run.
+/// Resets a data folder to the state of a node that has never run.
 pub(crate) fn clear(data: &Path) -> Result<(), LocalnetError> {
     for name in [CHANGES_FILE, DROPPED, FAULTS_FILE, HISTORY_FILE, RESTORED_FILE] {
         remove(&data.join(name))?;
     }
     remove(&data.join(damage_report::FILE))?;
     remove(&RunFile::path(data))?;
-    // Otherwise a validator would take itself for one that has lost its disk, and not vote.
+    // Otherwise a validator would assume that it has lost its disk, and would not vote.
     mark_key_unused(data)?;
     synod_crash::point("reset/key-marked");
     let store = data.join(STORE);

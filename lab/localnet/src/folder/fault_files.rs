@@ -10,7 +10,7 @@ use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 
-/// Ends the faults of a network that does not run.
+/// Clears the faults of a stopped network.
 pub(crate) fn forget(folder: &Folder) {
     for index in folder.indices() {
         // Most nodes have no such file, and a damaged folder is reported when the node starts.
@@ -23,12 +23,13 @@ pub(crate) fn write(folder: &Folder, index: NodeId, faults: &Faults) -> Result<(
     fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
 }
 
-/// The faults in a file of a node's data folder. Without the file, there are none.
+/// Reads a faults file in a node's data folder. A missing file means no faults.
 pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
     fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
 }
 
-/// Whether a node has faults beside cuts, which may keep it from connecting for any time.
+/// Whether a node has faults other than cut links and suspended block production. Such faults may
+/// keep the node from connecting indefinitely.
 pub(crate) fn are_more_than_cuts(faults: &Faults) -> bool {
     let Faults { cut, notice_ms, resting, .. } = faults.clone();
     *faults != Faults { cut, notice_ms, resting, ..Faults::default() }

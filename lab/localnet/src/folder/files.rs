@@ -15,8 +15,9 @@ pub fn write(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
     write_with_mode(path, bytes, 0o644)
 }
 
-/// The user's folder on this machine, as `launch.sh` has it. A home is often shared between
-/// machines, and `/tmp` is emptied when one restarts.
+/// Creates and returns the user's folder on this machine, the same one that `launch.sh` uses. By
+/// default it is in `/var/tmp`, because a home directory is often shared between machines, and
+/// `/tmp` is emptied when a machine restarts.
 pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
     let user = nix::unistd::getuid().as_raw();
     let parent = std::env::var_os("SYNOD_MACHINE_DIR").filter(|parent| !parent.is_empty());
@@ -52,7 +53,7 @@ pub(crate) fn remove(path: &Path) -> Result<(), LocalnetError> {
     synod_files::remove_all(path).map_err(|error| LocalnetError::io(path, error))
 }
 
-/// Makes the content of a file durable, or the names in a folder.
+/// Syncs a file's content, or a folder's entries, to disk.
 pub(crate) fn sync(path: &Path) -> Result<(), LocalnetError> {
     synod_files::sync(path).map_err(|error| LocalnetError::io(path, error))
 }
@@ -91,7 +92,8 @@ impl Drop for ScratchDir {
 }
 
 fn write_with_mode(path: &Path, bytes: &[u8], mode: u32) -> Result<(), LocalnetError> {
-    // A device or a pipe must not be replaced, and a folder gives the system's error.
+    // Write directly to anything but a regular file: a device or a pipe must not be replaced, and
+    // for a folder the system reports the error.
     let is_special = fs::metadata(path).is_ok_and(|metadata| !metadata.is_file());
     let written = if is_special || path.file_name().is_none() {
         fs::write(path, bytes)

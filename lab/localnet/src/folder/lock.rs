@@ -1,9 +1,9 @@
 //! The lock of a network's directory. Whoever creates, starts or reconfigures a network holds it.
 //!
-//! `synod up` leaves a note in the file until it releases the lock, so that the next command
-//! notices if it was killed. In the foreground, it holds the lock until the network stops, and the
-//! note is its process id. Nodes that other commands restart meanwhile can therefore end with that
-//! process, too.
+//! `synod up` keeps a note in the lock file until it releases the lock, so that the next command
+//! can detect a killed `synod up`. In the foreground, `synod up` holds the lock until the network
+//! stops, and the note is its process id. Nodes that other commands restart meanwhile can therefore
+//! end with that process, too.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -13,8 +13,8 @@ use std::path::Path;
 /// The file that is locked, in the network's directory.
 pub(crate) const LOCK: &str = "lock";
 
-/// The note in the file after a `synod up` was killed, until another one has stopped the nodes that
-/// it left.
+/// The note in the lock file after a `synod up` was killed. The note stays until another `synod up`
+/// has stopped the leftover nodes.
 const ABANDONED: &str = "abandoned";
 
 /// The lock of a network's directory. It is released when this value is dropped.
@@ -42,14 +42,14 @@ impl NetworkLock {
         let is_abandoned = !read_note(&mut file).is_empty();
         let mut lock = Self { file, is_abandoned };
         if is_abandoned {
-            // The process id in the old note must not be taken for that of this process.
+            // Replace the old note, so that its process id is not mistaken for the new holder's.
             lock.write_note(ABANDONED)?;
         }
         Ok(Some(lock).filter(|lock| lock.is_in(dir)))
     }
 
-    /// Whether this is the lock of the directory `dir`: false if that was removed, renamed or
-    /// replaced.
+    /// Whether this is the lock of the directory `dir`. False if the directory was removed, renamed
+    /// or replaced.
     pub fn is_in(&self, dir: &Path) -> bool {
         match (fs::metadata(dir.join(LOCK)), self.file.metadata()) {
             (Ok(found), Ok(ours)) => (found.dev(), found.ino()) == (ours.dev(), ours.ino()),
@@ -57,8 +57,8 @@ impl NetworkLock {
         }
     }
 
-    /// Whether the `synod up` that started or supervised the network was killed. Some of its peers
-    /// may still run.
+    /// Whether the `synod up` that started or supervised the network was killed. Some of the
+    /// network's nodes may still be running.
     pub(crate) const fn is_abandoned(&self) -> bool {
         self.is_abandoned
     }
@@ -68,8 +68,8 @@ impl NetworkLock {
         self.is_abandoned = false;
     }
 
-    /// Notes that this process starts the network. If it also supervises the network, nodes that
-    /// other commands start end with it.
+    /// Records that this process is starting the network. If it also supervises the network, nodes
+    /// that other commands start end when this process ends.
     pub fn note_start(&mut self, supervises: bool) -> io::Result<()> {
         self.is_abandoned = false;
         if supervises {
@@ -92,16 +92,16 @@ impl Drop for NetworkLock {
             // If this fails, the next `synod up` stops nodes that still run.
             let _ = self.file.set_len(0);
         }
-        // Closing the file is not enough: a process that another thread starts at this moment has a
-        // copy of it.
+        // Closing the file is not enough: a process that another thread is spawning at this moment
+        // has a copy of the file descriptor.
         let _ = self.file.unlock();
     }
 }
 
-/// The process that supervises the network in `dir`: a `synod up` in the foreground.
+/// Returns the process id of the foreground `synod up` that supervises the network in `dir`.
 pub(crate) fn supervisor(dir: &Path) -> Option<u32> {
     let mut file = File::open(dir.join(LOCK)).ok()?;
-    // The process id counts only while its process holds the lock.
+    // The process id is valid only while that process holds the lock.
     if file.try_lock_shared().is_ok() {
         let _ = file.unlock();
         return None;
@@ -111,7 +111,7 @@ pub(crate) fn supervisor(dir: &Path) -> Option<u32> {
 
 fn read_note(file: &mut File) -> String {
     let mut note = String::new();
-    // A note that cannot be read is like none.
+    // Treat an unreadable note as empty.
     let _ = file.read_to_string(&mut note);
     note
 }

@@ -1,7 +1,7 @@
 //! The manifest of a network, `net.toml` in its directory: the stored form of its description.
 //!
-//! What only a network that has grown or shrunk needs is left out of all others, so that earlier
-//! releases still read those.
+//! The fields for added and removed nodes are written only if a network needs them, so that earlier
+//! releases can still read the manifests of all other networks.
 
 mod convert;
 
@@ -37,8 +37,8 @@ pub(crate) fn load_file(path: &Path) -> Result<Option<Description>, LocalnetErro
     Ok(load_with_warnings(path)?.map(|(description, _)| description))
 }
 
-/// Like [`load_file`], with a warning for each setting that the genesis beside
-/// the file overrules.
+/// Like [`load_file`], but also returns a warning for each setting that the genesis in the same
+/// directory overrides.
 pub(crate) fn load_with_warnings(
     path: &Path,
 ) -> Result<Option<(Description, Vec<String>)>, LocalnetError> {
@@ -47,7 +47,7 @@ pub(crate) fn load_with_warnings(
     let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
     let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
     let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it));
-    // A change replaces the genesis before the manifest.
+    // Do not warn during a change, which replaces the genesis before it replaces the manifest.
     let warnings = warnings.filter(|_| !path.with_file_name(PENDING).exists());
     let warnings = warnings.unwrap_or_default();
     match manifest.describe(genesis.as_ref()) {
@@ -63,7 +63,8 @@ pub(crate) fn save(description: &Description, path: &Path) -> Result<(), Localne
     Manifest::from(description).save(path)
 }
 
-/// Checks that a node that starts now has the code with which the network was made.
+/// Checks that the protocol's code has not changed, so that a node that starts now runs the code
+/// with which the network was made.
 pub(crate) fn check_protocol(description: &Description) -> Result<(), LocalnetError> {
     Ok(description
         .chain
@@ -83,13 +84,14 @@ pub(super) struct Manifest {
     /// How often the network was reset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     resets: Option<u32>,
-    /// The number of the current era, after the first.
+    /// The number of the current era; `None` in the first era.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     era: Option<u32>,
-    /// The engine's code, if `--protocol` has loaded it.
+    /// The fingerprint of the engine's code, if `--protocol` has loaded the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     protocol: Option<Fingerprint>,
-    /// The server of the central index, if the first node has handed that on.
+    /// The server of the central index, if another node has taken over that role from the first
+    /// node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     index_server: Option<String>,
     /// The current settings, some of which may have changed since the network was created.
@@ -97,7 +99,7 @@ pub(super) struct Manifest {
     /// What a scenario says about the nodes, if the network was made from one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) layout: Option<Layout>,
-    /// The nodes. In this order, they have the indices that no removed node has.
+    /// The current nodes, in the order of their indices. The indices of removed nodes are skipped.
     peers: Vec<PeerEntry>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     removed: Vec<RemovedEntry>,
@@ -189,10 +191,10 @@ impl Manifest {
     }
 }
 
-/// What errors about its protocol call a network.
+/// How error messages about a protocol refer to the network.
 const SUBJECT: &str = "the network";
 
-/// Tells one `net.toml` from the next.
+/// Identifies a version of `net.toml`, to detect when the file changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Version {
     inode: u64,
@@ -201,7 +203,8 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// Call it before the file is read, so that no change is missed.
+    /// Returns the version of the manifest in `dir`. Call this before reading the file, so that no
+    /// change is missed.
     pub(crate) fn of(dir: &Path) -> Option<Self> {
         let file = dir.join(MANIFEST).metadata().ok()?;
         Some(Self { inode: file.ino(), modified: file.modified().ok()?, bytes: file.len() })

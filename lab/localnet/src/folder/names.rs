@@ -1,4 +1,4 @@
-//! The names of the files in a network's directory that several modules use.
+//! File names in a network's directory that several modules use.
 
 use std::path::{Path, PathBuf};
 
@@ -10,14 +10,14 @@ use crate::folder::manifest::MANIFEST;
 
 /// The scenario in the directory of a network that was made from one.
 pub(crate) const SCENARIO: &str = "scenario.toml";
-/// The folder with the files that it names.
+/// The folder with the files that the network's scenario names.
 pub(crate) const INPUTS: &str = "inputs";
 
-/// The id of the process that plays a network's scenario, in the network's directory.
+/// The file in a network's directory with the id of the process that runs its scenario.
 pub(crate) const PLAYER_PID: &str = "scenario.pid";
 
-/// The file in a network's directory, with an [`Entry`](crate::control::journal::Entry) in each
-/// line.
+/// The fault history in a network's directory, with one [`Entry`](crate::control::journal::Entry)
+/// per line.
 pub(crate) const JOURNAL: &str = "episode.jsonl";
 
 /// The name of a node's configuration file.
@@ -29,8 +29,8 @@ pub(crate) const STORE: &str = synod_node::store::FILE;
 /// The name of a node's key in its data folder.
 pub(crate) const IDENTITY_FILE: &str = "identity.key";
 
-/// Whether `dir` has a network, and the path `inner` within it belongs to that. Users may keep
-/// files of their own beside the network's.
+/// Whether `dir` contains a network, and the relative path `inner` is one of that network's files
+/// or folders. Users may keep their own files in `dir`, too.
 pub fn is_part_of_network(dir: &Path, inner: &Path) -> bool {
     let Some(first) = inner.iter().next().and_then(|name| name.to_str()) else { return false };
     let is_file = [JOURNAL, GENESIS, LOCK, MANIFEST, SCENARIO, TOKEN_FILE].contains(&first);
@@ -39,12 +39,13 @@ pub fn is_part_of_network(dir: &Path, inner: &Path) -> bool {
     dir.join(MANIFEST).is_file() && (is_file || is_folder && dir.join(inner).exists())
 }
 
-/// The journal's path in a network's directory. Each command that attacks begins it anew.
+/// The path of the attack log in a network's directory. Each command that runs an attack starts a
+/// new log.
 pub fn attack_log_path(dir: &Path) -> PathBuf {
     dir.join("attack.log")
 }
 
 /// The manifest of a change that is committed, but not complete yet.
 pub(crate) const PENDING: &str = "net.toml.new";
-/// The folder with the new files of a change. It exists until all nodes have been told.
+/// The folder with the new files of a change. It exists until all nodes have been notified.
 pub(crate) const STAGING: &str = ".change";

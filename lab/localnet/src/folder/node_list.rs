@@ -9,8 +9,8 @@ use crate::error::LocalnetError;
 use crate::error::node_list::PeerListError;
 use crate::folder::Folder;
 
-/// The indices in `names` of the nodes in a list, such as `peer1,peer3` or `all`, in ascending
-/// order.
+/// Parses a list of nodes, such as `peer1,peer3` or `all`. Returns their positions in `names`, in
+/// ascending order.
 pub(super) fn positions_in(text: &str, names: &[&str]) -> Result<Vec<usize>, PeerListError> {
     if text == "all" {
         return Ok((0..names.len()).collect());
@@ -27,7 +27,7 @@ pub(super) fn positions_in(text: &str, names: &[&str]) -> Result<Vec<usize>, Pee
     Ok(indices)
 }
 
-/// The side of each node of `names` in a partition, such as `peer1,peer2|peer3|rest`.
+/// Parses a partition, such as `peer1,peer2|peer3|rest`. Returns the side of each node in `names`.
 ///
 /// If the text is a single list, all nodes that are not in the list form the second side. Every
 /// node must be on a side, because a node without a side would relay blocks between the sides.
@@ -77,7 +77,8 @@ fn find(name: &str, text: &str, names: &[&str]) -> Result<usize, PeerListError> 
         .ok_or_else(|| PeerListError::Unknown { peer: name.to_owned(), known: names.join(", ") })
 }
 
-/// The full nodes in a list, at least one. Only a group, such as `all`, may have light clients.
+/// Returns the full nodes in a list, at least one. Light clients in a group, such as `all`, are
+/// skipped; naming a light client directly is an error.
 pub(crate) fn full_nodes_in(folder: &Folder, names: &str) -> Result<Vec<NodeId>, LocalnetError> {
     let (light, full): (Vec<NodeId>, Vec<NodeId>) =
         parse_peers(folder, names)?.into_iter().partition(|index| folder.nodes()[*index].light);
@@ -113,7 +114,7 @@ pub fn parse_sides(folder: &Folder, text: &str) -> Result<Vec<Vec<NodeId>>, Loca
     Ok(members.into_values().collect())
 }
 
-/// Tells a node that was removed from one that has never existed.
+/// Converts the error, and distinguishes a removed node from a node that has never existed.
 fn list_error(folder: &Folder, error: PeerListError) -> LocalnetError {
     if let PeerListError::Unknown { peer, .. } = &error
         && let Err(removed @ LocalnetError::RemovedPeer { .. }) = folder.find(peer)
@@ -123,7 +124,7 @@ fn list_error(folder: &Folder, error: PeerListError) -> LocalnetError {
     error.into()
 }
 
-/// Writes the names of a machine's nodes in place of its own, in a list or a partition.
+/// Replaces each machine's name in a list or a partition with the names of that machine's nodes.
 fn with_machines_replaced(folder: &Folder, text: &str) -> String {
     let machines = folder.by_machine(&folder.indices());
     let replace = |word| match machines.get(str::trim(word)) {

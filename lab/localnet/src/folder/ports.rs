@@ -1,11 +1,10 @@
 //! Free ports for a network's nodes.
 //!
-//! They are below the range of ephemeral ports. Otherwise an outgoing connection of any program
-//! could take a stopped node's port, and the node could not restart.
+//! The ports are below the range of ephemeral ports. Otherwise an outgoing connection of any
+//! program could take a stopped node's port, and the node could not restart.
 //!
-//! A port stays free from its choice until the node has started. So that networks that are created
-//! at the same time do not choose the same, all processes of a user take ports in turn from one
-//! counter.
+//! A chosen port is not bound until its node starts. All processes of a user therefore take ports
+//! from one shared counter, so that networks that are created at the same time get different ports.
 //!
 //! Ports that browsers refuse are left out.
 
@@ -43,7 +42,7 @@ pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, Localnet
         }
     }
     if let Some(counter) = counter {
-        // The ports are free all the same.
+        // Ignore an error: the chosen ports are usable even if the counter is not saved.
         let _ = counter.write_all_at(&next.to_le_bytes(), 0);
     }
     if found.len() < count {
@@ -80,7 +79,7 @@ fn lock_counter() -> Option<fs::File> {
         .mode(0o600)
         .custom_flags(nix::libc::O_NOFOLLOW);
     let file = options.open(std::env::temp_dir().join(format!("synod-ports-{user}"))).ok()?;
-    // Another user could have made the file, and hold its lock for ever.
+    // Refuse another user's file, because that user could hold its lock for ever.
     file.metadata().ok().filter(|metadata| metadata.uid() == user)?;
     file.lock().ok().map(|()| file)
 }

@@ -1,13 +1,14 @@
-//! Reserves the UTXOs that transactions are made with, so that processes that pay from one wallet
-//! at once choose different ones.
+//! Reserves the UTXOs that transactions spend, so that processes that spend from the same wallet at
+//! the same time choose different UTXOs.
 //!
-//! A node does not say which UTXOs a transaction spends that is on its way to it. The processes
-//! that use a network's folder tell each other in a file there. A reservation ends by itself, so a
-//! process that is killed blocks its UTXOs for a short time only.
+//! A node cannot report the UTXOs spent by a transaction that has not reached it yet. So the
+//! processes that use a network's folder record these UTXOs in a shared file there. Reservations
+//! expire, so a killed process blocks its UTXOs for a short time only.
 //!
-//! A load pays hundreds of times a second, from the change of its own transactions. It notes no
-//! UTXO of these. Instead, all UTXOs that are newer than the load are its own, unless a block
-//! created them or another transaction noted them.
+//! A load sends hundreds of transactions a second, which spend the change of its earlier
+//! transactions. It does not record these UTXOs one by one. Instead, it claims all of its payers'
+//! UTXOs that are newer than the load, except block rewards and the recorded outputs of other
+//! transactions.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -28,25 +29,27 @@ pub struct Reservations {
     path: PathBuf,
 }
 
-/// What is reserved at a moment. Each entry has its end, in milliseconds since the Unix epoch.
+/// The reservations at one moment. Each entry has an expiry time, in milliseconds since the Unix
+/// epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reserved {
     /// UTXOs that transactions spend.
     coins: BTreeMap<OutPoint, u64>,
-    /// The loads that run, by payer and by the first UTXO of the load, which tells loads apart.
+    /// The running loads, each with its `since` height and its expiry time. The key is a payer and
+    /// the load's first UTXO, which identifies the load.
     loads: BTreeMap<(Address, OutPoint), (Height, u64)>,
-    /// UTXOs that other transactions than those of loads have created.
+    /// UTXOs created by transactions that are not part of a load.
     created: BTreeMap<OutPoint, u64>,
 }
 
 /// The UTXOs that a running load spends.
 #[derive(Clone, Debug)]
 pub(crate) struct LoadClaim {
-    /// The UTXOs that it starts with, at least one.
+    /// The UTXOs that the load starts with, at least one.
     pub(crate) coins: Vec<OutPoint>,
-    /// The payers. Those of their UTXOs that are newer than `since` are the load's, too.
+    /// The payers. The load also claims their UTXOs that are newer than `since`.
     pub(crate) payers: Vec<Address>,
-    /// The height of the newest UTXOs that the load's transactions cannot have created.
+    /// The load's transactions cannot have created any UTXO at or below this height.
     pub(crate) since: Height,
 }
 
@@ -93,18 +96,18 @@ impl Reservations {
         Self { path: dir.join(FOLDER).join(FILE) }
     }
 
-    /// The file.
+    /// The path of the file with the reservations.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// What is reserved now.
+    /// Returns the current reservations.
     pub(crate) async fn current(&self) -> Result<Reserved, LocalnetError> {
         self.change(|reserved| reserved.clone()).await
     }
 
-    /// Passes the reserved UTXOs to `choose`, and reserves the UTXOs that it returns until their
-    /// transaction is sent.
+    /// Passes the current reservations to `choose`, and reserves the UTXOs that `choose` returns
+    /// until their transaction is sent.
     pub(crate) async fn reserve<T>(
         &self,
         choose: impl FnOnce(&Reserved) -> Result<(Vec<OutPoint>, T), LocalnetError>,
@@ -117,8 +120,8 @@ impl Reservations {
         .await?
     }
 
-    /// Passes the reserved UTXOs to `choose`, and reserves what it claims for a load, which then
-    /// has to be [`renew`](Self::renew)ed.
+    /// Passes the current reservations to `choose`, and reserves the claim that `choose` returns
+    /// for a load. The claim expires unless [`renew`](Self::renew) keeps it alive.
     pub(crate) async fn reserve_for_load<T>(
         &self,
         choose: impl FnOnce(&Reserved) -> Result<(LoadClaim, T), LocalnetError>,
@@ -141,7 +144,8 @@ impl Reservations {
     pub(crate) async fn renew(&self, claim: &LoadClaim) -> Infallible {
         loop {
             tokio::time::sleep(LOADING / 3).await;
-            // If this fails, others may choose the UTXOs, and one of two transactions is refused.
+            // If this fails, another process may choose the same UTXOs, and one of the two
+            // transactions is refused.
             let _ = self.change(|reserved| reserved.insert_load(claim)).await;
         }
     }
@@ -162,8 +166,8 @@ impl Reservations {
         self.change(|reserved| reserved.coins.retain(|coin, _| !coins.contains(coin))).await
     }
 
-    /// Reads the file, changes the reservations, and writes them if they differ. No other process
-    /// does so meanwhile.
+    /// Reads the reservations, applies `change`, and writes them back if they differ. The file is
+    /// locked meanwhile.
     async fn change<T>(&self, change: impl FnOnce(&mut Reserved) -> T) -> Result<T, LocalnetError> {
         let failed = |error| LocalnetError::io(&self.path, error);
         let file = match File::options()
@@ -174,8 +178,8 @@ impl Reservations {
             .open(&self.path)
         {
             Ok(file) => file,
-            // The user may pay from wallets in a folder that only others may write to, but cannot
-            // reserve UTXOs.
+            // A user without write access to the folder can still spend from its wallets, but
+            // cannot reserve UTXOs.
             Err(error) if is_read_only(&error) => return Ok(change(&mut Reserved::default())),
             Err(error) => return Err(failed(error)),
         };
@@ -193,12 +197,12 @@ impl Reservations {
     }
 }
 
-/// Locks the file until it is closed. Each process holds the lock for milliseconds, so this fails
-/// only if one was paused meanwhile. Nobody goes on without the lock: two transactions could choose
-/// the same UTXO, and would be the same transaction.
+/// Locks the file until it is closed. Each process holds the lock for milliseconds, so this times
+/// out only if a process was paused while holding it. Callers must not continue without the lock:
+/// two processes could choose the same UTXO and build the same transaction.
 async fn lock(file: File) -> io::Result<File> {
-    // The operating system wakes the waiting processes one after the other. If hundreds polled,
-    // some would starve.
+    // Block rather than poll: the operating system wakes the waiting processes one after the other.
+    // If hundreds of processes polled, some would starve.
     let locking = tokio::task::spawn_blocking(move || file.lock().map(|()| file));
     match tokio::time::timeout(LOCK_TIMEOUT, locking).await {
         Ok(locked) => locked.map_err(io::Error::other)?,
@@ -217,8 +221,8 @@ fn to_text(reserved: &Reserved) -> String {
     coins.chain(created).chain(loads).collect()
 }
 
-/// Parses the file and leaves out what has expired. Entries that end later than any can were made
-/// before the clock was set back. Other lines are the rest of a write that was interrupted.
+/// Parses the file. Skips expired entries, entries that expire impossibly late (made before the
+/// clock was set back), and malformed lines (left by an interrupted write).
 fn parse(text: &str, now_ms: u64) -> Reserved {
     let mut reserved = Reserved::default();
     for line in text.lines() {
@@ -274,11 +278,11 @@ const FILE: &str = "reserved-coins";
 const SENDING: Duration = Duration::from_secs(60);
 /// The duration of a load's claim, unless the load renews it.
 const LOADING: Duration = Duration::from_secs(15);
-/// The duration of a reservation once a node has accepted the transaction. Other nodes hear of it
-/// within seconds, or when they are connected again.
+/// The duration of a reservation once a node has accepted the transaction. Other nodes receive the
+/// transaction within seconds, or when they reconnect.
 const SENT: Duration = Duration::from_secs(600);
-/// The time for which the UTXOs that a transaction creates are noted, and their maximum number. The
-/// oldest are dropped first.
+/// How long the UTXOs that a transaction creates stay recorded. At most `CREATED_MAX` are kept, and
+/// the oldest are dropped first.
 const CREATED: Duration = Duration::from_secs(86_400);
 const CREATED_MAX: usize = 1_000;
 /// How long to wait for the lock.

@@ -18,14 +18,14 @@ use crate::folder::{Folder, files};
 pub struct RealScenario {
     /// The scenario as a network stores it.
     scenario: Scenario,
-    /// The path and text of each file that it names.
+    /// The path and text of each file that the scenario names.
     inputs: Vec<(String, String)>,
     plan: ScenarioPlan,
     gossip: Gossip,
 }
 
 impl RealScenario {
-    /// Checks a scenario. `read` returns the text of a file that it names.
+    /// Checks a scenario. `read` returns the text of a file that the scenario names.
     ///
     /// # Errors
     /// [`LocalnetError::Unreal`] names all fields that real nodes cannot run.
@@ -57,8 +57,8 @@ impl RealScenario {
         Ok(Self { gossip: gossip_of(&scenario), scenario, inputs, plan })
     }
 
-    /// Lets the nodes use libp2p's gossipsub, which the simulator lacks, if `gossip` names it. Any
-    /// other protocol must be the scenario's.
+    /// Sets the nodes' gossip protocol. `gossip` must be the scenario's own protocol, or libp2p's
+    /// gossipsub, which the simulator lacks.
     pub fn with_gossip(mut self, gossip: Gossip) -> Result<Self, LocalnetError> {
         if gossip != self.gossip && gossip != Gossip::Gossipsub {
             let reason = "`--gossip` names another; `--set gossip.kind=…` changes both backends";
@@ -98,7 +98,7 @@ impl RealScenario {
         &self.scenario
     }
 
-    /// The network that runs it.
+    /// Returns the description of the network that runs the scenario.
     pub fn description(&self) -> Description {
         Description::from_scenario(&self.scenario, &self.plan, self.gossip)
     }
@@ -118,13 +118,13 @@ pub(crate) const fn gossip_of(scenario: &Scenario) -> Gossip {
         GossipConfig::Chord {} => Gossip::Chord,
         GossipConfig::Flood(_) => Gossip::Flood,
         GossipConfig::Kadcast(_) => Gossip::Kadcast,
-        // Rumours are refused.
+        // `Rumour` does not occur here, because real nodes refuse such scenarios.
         GossipConfig::Mesh(_) | GossipConfig::Rumour(_) => Gossip::Mesh,
         GossipConfig::Plumtree(_) => Gossip::Plumtree,
     }
 }
 
-/// The scenario of the network in `dir`. The paths of its files begin with `dir`.
+/// Reads the scenario of the network in `dir`, and prefixes the paths of its files with `dir`.
 pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
     let path = dir.join(SCENARIO);
     let scenario = Scenario::parse(&files::read(&path)?);
@@ -134,7 +134,8 @@ pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
     Ok(scenario)
 }
 
-/// Refuses `newcomers`, which know no other relay, unless the network pushes whole blocks.
+/// Fails unless the network pushes whole blocks, the only kind of relay that new nodes support.
+/// `newcomers` names these nodes in the error.
 pub(crate) fn check_blocks_are_pushed(
     folder: &Folder,
     newcomers: &str,

@@ -27,7 +27,7 @@ use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::files::{self, remove, sync};
 
-/// The file of a snapshot that describes it.
+/// The name of the file that describes a snapshot.
 pub(crate) const ABOUT: &str = "snapshot.json";
 
 /// The content of [`ABOUT`].
@@ -35,16 +35,16 @@ pub(crate) const ABOUT: &str = "snapshot.json";
 pub(crate) struct About {
     #[serde(flatten)]
     pub(crate) snapshot: Snapshot,
-    /// Snapshots of earlier releases have none.
+    /// `None` in snapshots of earlier releases.
     pub(crate) contents: Option<Contents>,
-    /// The engine's code, if `--protocol` has loaded it.
+    /// The fingerprint of the engine's code, if `--protocol` has loaded the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) protocol: Option<Fingerprint>,
     /// The digest of the height, the tip and the contents.
     digest: Option<Bytes<32>>,
 }
 
-/// What a snapshot has besides its tip.
+/// A snapshot's files, and which of its nodes were paused or stopped.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Contents {
     /// The SHA-256 of each file, by its name.
@@ -90,7 +90,7 @@ impl About {
     }
 }
 
-/// Deletes the files of a snapshot, and its folder unless the user has others there.
+/// Deletes a snapshot's files. Also deletes its folder, unless the user has put other files there.
 pub(super) fn discard_snapshot(folder: &Folder, dir: &Path) -> Result<(), LocalnetError> {
     if dir.is_symlink() {
         return remove(dir);
@@ -114,7 +114,7 @@ pub(crate) fn store_name(peer: &Node) -> String {
     format!("{}.redb", peer.name)
 }
 
-/// The name of a node's faults in the folder of a snapshot.
+/// The name of a node's faults file in the folder of a snapshot.
 pub(crate) fn faults_name(peer: &Node) -> String {
     format!("{}.faults.json", peer.name)
 }
@@ -133,7 +133,7 @@ pub(crate) fn copy_file(from: &Path, to: &Path) -> Result<Bytes<32>, LocalnetErr
     Ok(digest)
 }
 
-/// Writes a file to `copy`, whose name is `to`, and returns its SHA-256.
+/// Writes the file `from` to `copy`, and returns its SHA-256. `to` names the copy in errors.
 fn copy_to(from: &Path, copy: &mut impl io::Write, to: &Path) -> Result<Bytes<32>, LocalnetError> {
     let unread = |error| LocalnetError::io(from, error);
     let unwritten = |error| LocalnetError::io(to, error);
@@ -156,7 +156,7 @@ const BUFFER_BYTES: usize = 1 << 18;
 pub(crate) struct Draft(PathBuf);
 
 impl Draft {
-    /// Creates the folder. What an interrupted command left there is removed.
+    /// Creates the folder, after removing anything that an interrupted command left there.
     pub(crate) fn create(path: PathBuf) -> Result<Self, LocalnetError> {
         remove(&path)?;
         files::create_dir(&path)?;
@@ -177,12 +177,12 @@ impl Draft {
 
 impl Drop for Draft {
     fn drop(&mut self) {
-        // The next draft removes what is left.
+        // If this fails, the next draft removes the leftovers.
         let _ = remove(&self.0);
     }
 }
 
-/// Opens a file, unless it is a folder, or a pipe or device, which could be read for ever.
+/// Opens a regular file. Refuses a folder, and a pipe or device, which could be read for ever.
 fn open_regular(path: &Path) -> io::Result<File> {
     if fs::metadata(path)?.is_file() {
         File::open(path)
@@ -194,21 +194,22 @@ fn open_regular(path: &Path) -> io::Result<File> {
 /// The folder of the snapshots in a network's directory.
 pub(crate) const FOLDER: &str = "snapshots";
 
-/// A saved state.
+/// A saved state of a devnet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Snapshot {
-    /// Its name.
+    /// The snapshot's name.
     pub name: String,
-    /// The height of the main chain. In a partition, it is that of the side on which commands act.
+    /// The height of the main chain. In a partition, this is the height on the side on which
+    /// commands act.
     pub height: Height,
     /// The last block.
     pub tip: BlockId,
-    /// The number of its era, unless that is the first.
+    /// The number of the snapshot's era; `None` for the first era.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub era: Option<u32>,
 }
 
-/// Checks that this is a devnet.
+/// Checks that the network is a devnet.
 pub fn check_play(folder: &Folder) -> Result<(), LocalnetError> {
     if folder.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
 }
@@ -237,13 +238,13 @@ pub(crate) fn snapshot_names(folder: &Folder) -> Result<Vec<String>, LocalnetErr
     Ok(names)
 }
 
-/// An empty folder on the file system of the nodes' stores.
+/// Creates an empty draft folder on the same file system as the nodes' stores.
 pub(crate) fn draft(folder: &Folder) -> Result<Draft, LocalnetError> {
     Draft::create(folder.dir().join(".draft"))
 }
 
-/// Waits until no other command makes blocks, moves the time or works on snapshots, and keeps
-/// them from it until the file is dropped. Fails unless this is a devnet.
+/// Waits for the lock that a command holds while it makes blocks, advances the time or works on
+/// snapshots. The lock is held until the file is dropped. Fails unless the network is a devnet.
 pub async fn lock_play(folder: &Folder) -> Result<File, LocalnetError> {
     check_play(folder)?;
     let dir = folder.dir().join(FOLDER);

@@ -1,4 +1,4 @@
-//! The tasks that a switch does in a node's data folder, here or at a supervisor.
+//! The tasks that a switch runs in a node's data folder, either locally or through a supervisor.
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::Record as ReplicaRecord;
@@ -18,19 +18,21 @@ use crate::error::LocalnetError;
 use crate::folder::names::{IDENTITY_FILE, STORE};
 use crate::folder::{Folder, discard, fault_files, stores};
 
-/// An operation on a data folder, in the era that ends. Except for `Inspect`, its node is stopped.
+/// An operation on a node's data folder, in the era that is ending. The node must be stopped,
+/// except for `Inspect`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum StoreTask {
     /// Store these blocks.
     AddBlocks(BlockBatch),
-    /// Create a missing store, as the node would. A marker of disk loss then belongs to the old
-    /// era, so the node votes in the new one, and stays silent if the switch is interrupted.
+    /// Create the store if it is missing, as the node would. Any marker of disk loss then belongs
+    /// to the old era, so the node votes in the new era, but stays silent if the switch is
+    /// interrupted.
     Create,
-    /// Whether this block is stored, and not pruned.
+    /// Check whether this block is stored and not pruned.
     HasBody(BlockId),
     /// Look at the files beside the store.
     Inspect,
-    /// Read as many of these blocks as one batch takes.
+    /// Read as many of these blocks as fit in one batch.
     ReadBlocks(Vec<BlockId>),
     /// Read the acknowledged transactions. This is done after the commit.
     ReadTransactions,
@@ -38,7 +40,7 @@ pub(crate) enum StoreTask {
     Stakes(BlockId),
     /// Summarise the headers.
     Summary,
-    /// List the transactions of those of these blocks that are stored.
+    /// List the transactions in these blocks. Blocks that are not stored are skipped.
     TxIds(Vec<BlockId>),
 }
 
@@ -49,7 +51,7 @@ pub(crate) enum StoreAnswer {
     Done,
     Folder(Box<DataFolder>),
     HasBody(bool),
-    /// `None` if the blocks for that were pruned.
+    /// `None` if the blocks needed to compute the stakes were pruned.
     Stakes(Option<Vec<(Address, Amount)>>),
     /// `None` if there is no store.
     Summary(Option<Box<StoreSummary>>),
@@ -57,17 +59,17 @@ pub(crate) enum StoreAnswer {
     TxIds(Vec<(BlockId, Vec<TxId>)>),
 }
 
-/// What the files beside a store tell.
+/// A node's state according to the files beside its store.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct DataFolder {
     pub(crate) faults: Faults,
     /// Whether the node has the key of the wallet for which it mines.
     pub(crate) has_stake_key: bool,
-    /// Whether the node has run, and has no store.
+    /// Whether the node has run before, but its store is missing.
     pub(crate) has_lost_store: bool,
 }
 
-/// Does a task in a folder of this machine.
+/// Runs a task in a node's data folder on this machine.
 pub(crate) fn do_store_task(
     folder: &Folder,
     index: NodeId,

@@ -1,5 +1,5 @@
-//! What snapshots need from the stores of stopped nodes: whether they are whole, what a return
-//! drops, and copies that know no addresses.
+//! Operations on the stores of stopped nodes, for snapshots: verifying stores, finding what a
+//! revert drops, and removing other nodes' addresses from copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -23,8 +23,8 @@ use crate::folder::names::STORE;
 use crate::folder::snapshots::store_name;
 use crate::folder::{Folder, files};
 
-/// Checks that the stores in `dir` are their nodes', with every page as it was written.
-/// Returns the blocks that they have.
+/// Checks that each store in `dir` belongs to its node and has no damaged page. Returns the blocks
+/// in these stores.
 pub(crate) fn verify_stores(
     folder: &Folder,
     dir: &Path,
@@ -49,8 +49,9 @@ pub(crate) fn close_stores(folder: &Folder, dir: &Path) -> Result<(), LocalnetEr
     })
 }
 
-/// Returns what nodes have and the snapshot in `dir` lacks. Writes the blocks that a node
-/// will lack to the folder [`DROPPED`] of all nodes, for readers of events. No node may run.
+/// Returns the transactions and files that a revert to the snapshot in `dir` drops. Each block that
+/// is missing from any of the snapshot's stores is written to every node's [`DROPPED`] folder, for
+/// readers of events. All nodes must be stopped.
 pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, LocalnetError> {
     let mut saved = Vec::new();
     for (index, entry) in folder.nodes().iter() {
@@ -60,7 +61,7 @@ pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, Loc
     let mut payments = BTreeSet::new();
     let mut files = BTreeSet::new();
     for index in folder.indices() {
-        // A damaged store must not prevent the return that replaces it.
+        // A damaged store must not prevent the revert that replaces it.
         let Ok(store) =
             self::open_store(folder, index, folder.data_path(index).join(STORE), Store::preview)
         else {
@@ -92,8 +93,8 @@ pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, Loc
     Ok(Dropped { transactions, files: files.into_iter().map(|(name, _)| name).collect() })
 }
 
-/// Removes the addresses of other nodes from a copy of a node's store. They lead to the
-/// original network, whose nodes have the same keys as those that the copy looks for.
+/// Removes the addresses of other nodes from a copy of a node's store. These addresses lead to the
+/// original network, whose nodes have the same keys as the nodes of the copied network.
 pub(crate) fn forget_contacts(
     folder: &Folder,
     index: NodeId,
@@ -126,7 +127,7 @@ fn stores_in(folder: &Folder, dir: &Path) -> Vec<(NodeId, PathBuf)> {
     paths.filter(|(_, path)| path.exists()).collect()
 }
 
-/// The key by which a store names its node.
+/// Returns the node's public key, which identifies the owner of its store.
 pub(crate) fn public_key(folder: &Folder, index: NodeId) -> Result<Bytes<32>, LocalnetError> {
     let node = &folder.nodes()[index];
     let key = node.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
@@ -159,20 +160,20 @@ pub(crate) struct Dropped {
     pub(crate) files: Vec<String>,
 }
 
-/// An open store, and what its hot records name.
+/// An open store, with an index of its hot records.
 pub(super) struct PeerStore {
     store: Store,
     path: PathBuf,
     /// The transactions that the node's user has submitted.
     acknowledged: BTreeSet<TxId>,
-    /// The blocks whose headers it has.
+    /// The blocks whose headers are in the store.
     pub(super) blocks: BTreeMap<BlockId, Height>,
     contacts: Vec<Key>,
     /// The name and the hash of each shared file.
     files: BTreeSet<(String, Bytes<32>)>,
-    /// What the node's user has given it: transactions and shared files.
+    /// The keys of the records that the node's user has submitted: transactions and shared files.
     entrusted: Vec<Key>,
-    /// What its engine remembers, such as its votes.
+    /// The keys of the engine's own records, such as the node's votes.
     engine: Vec<Key>,
 }
 
@@ -216,7 +217,7 @@ impl PeerStore {
         Ok(Self { store, path, acknowledged, blocks, contacts, files, entrusted, engine })
     }
 
-    /// Makes this copy the store of another node, which gets only the chain and its time.
+    /// Turns this copy into the store of another node. Only the chain and its time are kept.
     pub(super) fn give_to(self, peer: &Bytes<32>) -> Result<(), LocalnetError> {
         let failed = |error| failure(&self.path, &error);
         let pieces = self.store.piece_keys().map_err(failed)?;
@@ -226,7 +227,7 @@ impl PeerStore {
         self.store.give_to(peer).map_err(failed)
     }
 
-    /// Copies the transactions and shared files that were given to another node.
+    /// Copies the submitted transactions and the shared files from `other` into this store.
     pub(super) fn inherit(&self, other: &Self) -> Result<(), LocalnetError> {
         let unread = |error| failure(&other.path, &error);
         let pieces = other.store.piece_keys().map_err(unread)?;
@@ -241,14 +242,14 @@ impl PeerStore {
         Ok(())
     }
 
-    /// A block, if it can be read. Of some branches, a node has the headers only.
+    /// Returns a block, if it can be read. A node stores only the headers of some branches.
     fn block(&self, id: BlockId) -> Option<Block> {
         let record = self.store.record_of_peer(&ReplicaRecord::body_key(id)).ok()??;
         if let Record::Replica(ReplicaRecord::Body(block)) = record { Some(block) } else { None }
     }
 
-    /// Those of the `payments` that were neither submitted to this node nor are in one of its
-    /// blocks.
+    /// Returns the transactions in `payments` that were not submitted to this node and are in none
+    /// of its blocks.
     fn unknown(&self, payments: Vec<TxId>) -> Result<Vec<TxId>, LocalnetError> {
         let mut unknown = Vec::new();
         for id in payments.into_iter().filter(|id| !self.acknowledged.contains(id)) {
@@ -261,7 +262,7 @@ impl PeerStore {
     }
 }
 
-/// Bounds the memory that a copy of shared files takes.
+/// The number of file pieces per commit. This bounds the memory needed to copy shared files.
 const PIECES_PER_COMMIT: usize = 64;
 
 fn failure(path: &Path, error: &StoreError) -> LocalnetError {

@@ -25,7 +25,7 @@ use crate::folder::files;
 /// The folder of wallets in a network's directory.
 pub const FOLDER: &str = "wallets";
 
-/// The environment variable with the passphrase of wallets that are no test wallets.
+/// The environment variable with the passphrase of wallets other than test wallets.
 pub const PASSPHRASE_VARIABLE: &str = "SYNOD_PASSPHRASE";
 
 /// The file with the passphrase of all test wallets.
@@ -268,7 +268,8 @@ pub fn is_test(file: &KeyFile) -> bool {
     file.kdf == TEST_COST
 }
 
-/// The bytes that can stand for a passphrase. The first form encrypts new wallets.
+/// Returns the byte sequences that can represent a passphrase. New wallets are encrypted with the
+/// first.
 ///
 /// A letter such as `ü` is one character on some systems and two on others, so new wallets use the
 /// composed form (NFC). Wallets of earlier releases have the passphrase as it was typed or stored

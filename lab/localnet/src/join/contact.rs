@@ -1,4 +1,4 @@
-//! Watches whether a node that has just started reaches its network, and finds out why not.
+//! Waits for a newly started node to reach its network, and diagnoses why if it does not.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -14,11 +14,12 @@ use crate::description::settings::Transport;
 use crate::folder::create::ip_of;
 use crate::poll::Poll;
 
-/// How long a node may be alone before that is reported. It dials four times meanwhile.
+/// How long a node may have no connection before that is reported. The node dials four times in
+/// this period.
 pub const CONTACT_TIME: Duration = Duration::from_secs(10);
 
-/// Waits until the node behind `client` has a peer. If it has none after [`CONTACT_TIME`],
-/// `on_alone` gets a line for each of its bootstrap addresses, which says what is wrong there.
+/// Waits until the node behind `client` is connected to another node. If that takes longer than
+/// [`CONTACT_TIME`], calls `on_alone` once with a diagnosis for each bootstrap address.
 pub async fn wait_for_contact(
     client: &Client,
     bootstrap: &[Multiaddr],
@@ -45,7 +46,7 @@ pub async fn wait_for_contact(
 /// The interval between requests to the node.
 const POLL: Duration = Duration::from_millis(250);
 
-/// Where and how a node dials an address. `None` if it cannot.
+/// Returns the socket address and transport of `address`; `None` if a node cannot dial it.
 pub(crate) fn endpoint(address: &Multiaddr) -> Option<(SocketAddr, Transport)> {
     let text = address.to_string();
     let parts: Vec<&str> = text.split("/p2p/").next()?.split('/').skip(3).collect();

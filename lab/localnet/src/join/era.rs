@@ -1,7 +1,7 @@
-//! Takes a guest into the eras of a newer invitation.
+//! Updates an external node to the eras of a newer invitation.
 //!
-//! A switch reads no guest's store, so it may have dropped a block that only a guest holds final.
-//! That guest refuses the era.
+//! A switch does not read the stores of external nodes, so it may have dropped a block that only an
+//! external node has finalised. That node refuses the new era.
 
 use std::path::Path;
 
@@ -16,8 +16,9 @@ use crate::error::LocalnetError;
 use crate::folder::create::load_identity;
 use crate::folder::names::STORE;
 
-/// Checks that the guest in `dir` can go from the genesis `old` to `new`, which is of the same
-/// chain. Its store may be too far behind to tell, so it also gets a record of its final block.
+/// Checks that the external node in `dir` can move from the genesis `old` to `new`, which belongs
+/// to the same chain. The node's store may be too far behind for this check, so the last final
+/// block is also recorded there: the node halts if a later era turns out to drop that block.
 pub(super) fn prepare(
     dir: &Path,
     config: &Config,

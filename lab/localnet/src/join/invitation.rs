@@ -1,5 +1,5 @@
-//! An invitation: one file with all that a node on another machine needs to join a network. It has
-//! no token and no secret key.
+//! An invitation: one file with everything that a node on another machine needs to join a network.
+//! The file contains no token and no secret key.
 
 #[cfg(test)]
 mod tests;
@@ -22,14 +22,15 @@ use crate::folder::manifest;
 use crate::join::contact::endpoint;
 use crate::join::{JoinTarget, mistake_in};
 
-/// The content of the file.
+/// The content of an invitation file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Invitation {
-    /// The chain's id, by which a changed genesis is noticed.
+    /// The chain's id, used to detect a modified genesis.
     pub chain_id: String,
-    /// The id of the current era, unless that is the first. The chain's id covers no later one.
+    /// The id of the current era; `None` in the first era. It is needed because the chain's id
+    /// covers only the first era.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     era_id: Option<String>,
     /// The addresses of some nodes.
@@ -48,15 +49,15 @@ pub struct Invitation {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Accepted {
-    /// The network to which it invites.
+    /// The network to join.
     pub target: JoinTarget,
-    /// The fields that `synod invite` writes but the file lacks, which have their defaults. They
-    /// come last, so the file may have been cut short.
+    /// The fields that `synod invite` writes but the file lacks. They get their default values.
+    /// These fields are written last, so the file may have been truncated.
     pub missing: Vec<String>,
 }
 
 impl Invitation {
-    /// An invitation to the network in `dir`.
+    /// Creates an invitation to the network in `dir`.
     pub fn to(dir: &Path) -> Result<Self, LocalnetError> {
         let target = JoinTarget::open(dir)?;
         target.check()?;
@@ -68,7 +69,8 @@ impl Invitation {
         Ok(Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
 
-    /// Whether only nodes on this machine can follow it.
+    /// Whether all bootstrap addresses are on loopback, so that only nodes on this machine can
+    /// join.
     pub fn is_on_loopback(&self) -> bool {
         self.bootstrap.iter().filter_map(ip_of).all(|ip| ip.is_loopback())
     }
@@ -79,7 +81,7 @@ impl Invitation {
         format!("# An invitation to a network. `synod join THIS-FILE` runs a node in it.\n{text}")
     }
 
-    /// Reads a file, and checks all of it.
+    /// Reads an invitation file and validates all its fields.
     pub fn accept(path: &Path) -> Result<Accepted, LocalnetError> {
         let invalid = |reason: String| LocalnetError::Toml { path: path.to_owned(), reason };
         let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
@@ -146,7 +148,7 @@ fn check_addresses(bootstrap: &[Multiaddr], overlays: &OverlaysConfig) -> Result
     Ok(())
 }
 
-/// What has probably happened to an invitation that cannot be parsed, and what to do.
+/// Returns the likely reason why an invitation cannot be parsed, and what the user can do.
 fn diagnose(text: &str) -> String {
     let start = text.trim_start();
     let cause = if start.is_empty() {

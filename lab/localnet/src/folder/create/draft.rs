@@ -10,9 +10,9 @@ use crate::folder::manifest::MANIFEST;
 
 /// Creates `dir`, which must be new or empty, with the files that `fill` writes. Returns its lock.
 ///
-/// The files are first written to a hidden directory beside `dir`. Its lock keeps other commands
-/// away, and moves with it when it gets its final name. What an interrupted command left there is
-/// removed.
+/// The files are first written to a hidden directory beside `dir`, after removing anything that an
+/// interrupted command left there. The hidden directory's lock keeps other commands out, and is
+/// still held after the directory is renamed to `dir`.
 pub(crate) fn create_with(
     dir: &Path,
     fill: impl FnOnce(&Path) -> Result<(), LocalnetError>,
@@ -21,7 +21,7 @@ pub(crate) fn create_with(
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     let draft = dir.with_file_name(format!(".{name}.new"));
     if !draft.join(LOCK).exists() {
-        check_empty(&draft)?; // It is somebody else's.
+        check_empty(&draft)?; // Without a lock file, any files there are somebody else's.
     }
     files::create_dir(&draft)?;
     let lock = NetworkLock::acquire(&draft).map_err(|error| LocalnetError::io(&draft, error))?;

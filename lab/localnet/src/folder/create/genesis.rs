@@ -13,7 +13,7 @@ use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::files;
 
-/// The genesis of a new network whose nodes have their keys.
+/// Makes the genesis of a new network. The nodes must already have their keys.
 pub(crate) fn make_genesis(
     description: &Description,
     chain: &ChainConfig,
@@ -45,7 +45,7 @@ pub(crate) fn save_genesis(dir: &Path, genesis: &VersionedGenesis) -> Result<(),
     files::write(&dir.join(GENESIS), text.as_bytes())
 }
 
-/// Checks that transactions can take a route on the chain of this genesis.
+/// Checks that the chain of `genesis` supports `route` for disseminating transactions.
 pub(crate) fn check_route(
     genesis: &VersionedGenesis,
     route: Option<PaymentRoute>,
@@ -56,13 +56,13 @@ pub(crate) fn check_route(
     routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
-/// A node's name and key, as a genesis has them.
+/// Returns a node's name and key in the form that a genesis stores.
 pub(crate) fn founder(node: &Node) -> Validator {
     let key = node.peer_id.parse().ok().and_then(|id| public_key_of(&id));
     let key = PublicKey(Bytes(key.expect("a node's peer id contains its key")));
     Validator { name: node.name.clone(), key }
 }
 
-/// The time at which all devnets begin: 1 January 2026, since 1970. Their time moves by
-/// their blocks.
+/// The time at which all devnets begin: 1 January 2026, in milliseconds since the Unix epoch. A
+/// devnet's time advances with its blocks.
 pub(crate) const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;

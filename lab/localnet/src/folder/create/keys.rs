@@ -35,8 +35,8 @@ pub(super) fn make_wallets(
     Ok(balances)
 }
 
-/// Creates a node's data folder and key in the network's directory, and a wallet with that key. It
-/// gets the node's block rewards, unless the node mines for another wallet.
+/// Creates a node's data folder and key in the network's directory, and a wallet with that key.
+/// This wallet receives the node's block rewards, unless the node mines for another wallet.
 pub(crate) fn make_key(
     dir: &Path,
     node: &mut Node,
@@ -66,7 +66,7 @@ pub fn load_identity(data: &Path) -> Result<Identity, LocalnetError> {
     Identity::load_or_create(&data.join(IDENTITY_FILE)).map_err(|error| identity_error(data, error))
 }
 
-/// Notes that the key in a data folder has signed nothing on the network's chain.
+/// Records that the key in a data folder has signed nothing on the network's chain.
 pub(crate) fn mark_key_unused(data: &Path) -> Result<(), LocalnetError> {
     let path = data.join(IDENTITY_FILE);
     // A lost key must not be replaced by a new one.
@@ -86,8 +86,7 @@ pub(super) fn identity_error(data: &Path, error: IdentityError) -> LocalnetError
     }
 }
 
-/// The secret key that follows from a seed, for a wallet or node of this name. Anybody can compute
-/// it.
+/// Derives the secret key of the wallet or node `name` from a seed. Anybody can compute this key.
 fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
     synod_ledger::digest(purpose, &(seed, name)).0
 }

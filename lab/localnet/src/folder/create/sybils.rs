@@ -1,4 +1,5 @@
-//! Makes the keys of a scenario's nodes so that its Sybils lie next to the censored item's key.
+//! Makes the keys of a scenario's nodes so that the Sybils' ids are close to the censored item's
+//! key.
 
 use std::path::Path;
 
@@ -14,7 +15,8 @@ use crate::folder::files;
 use crate::folder::names::IDENTITY_FILE;
 use crate::folder::wallets::new_key;
 
-/// Stores a key for each node, if the plan has Sybils in a DHT. They are its last nodes.
+/// Stores a key for each node, if the plan has Sybils in a DHT. The Sybils are the plan's last
+/// nodes.
 pub(super) fn store_keys(dir: &Path, plan: &ScenarioPlan) -> Result<(), LocalnetError> {
     let Some(overlays) = plan.overlays() else { return Ok(()) };
     let Some(honest) = overlays.sybils().next().map(|first| first.0) else { return Ok(()) };
@@ -46,8 +48,8 @@ pub(super) fn store_keys(dir: &Path, plan: &ScenarioPlan) -> Result<(), Localnet
     Err(LocalnetError::Check { what: "no keys were found for the Sybils; try again".to_owned() })
 }
 
-/// If an id takes this many times the usual tries, an honest node is very close to the key. To draw
-/// all keys anew is then faster.
+/// The limit on tries for one Sybil's id, as a multiple of the usual number. If the limit is
+/// reached, an honest node is very close to the censored key, and drawing all keys again is faster.
 const EFFORT_MAX: u64 = 100;
-/// Most attempts succeed.
+/// The limit on attempts, each of which draws all keys again. Most attempts succeed.
 const ATTEMPTS_MAX: u32 = 100;

@@ -7,8 +7,8 @@ use super::{Layout, Manifest, PeerEntry, RemovedEntry, SCHEMA};
 use crate::description::{Description, Node, NodeId, Nodes, Validators};
 
 impl Manifest {
-    /// The network, or what is wrong with the manifest. Without the genesis, the validators are
-    /// those that the settings would give a new network.
+    /// Returns the network's description, or what is wrong with the manifest. Without the genesis,
+    /// the validators are chosen from the settings, as for a new network.
     pub(super) fn describe(
         mut self,
         genesis: Option<&VersionedGenesis>,

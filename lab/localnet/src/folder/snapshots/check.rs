@@ -1,4 +1,4 @@
-//! Copies a snapshot, and checks that the copy is whole.
+//! Copies a snapshot, and checks that the copy is intact.
 
 use std::path::Path;
 
@@ -8,9 +8,9 @@ use crate::description::{GENESIS, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::{Folder, stores};
 
-/// Copies the snapshot in `dir` to the empty folder `to`, and checks that the copy is whole
-/// and belongs to this network. The copy then has a store for each present node. Also returns
-/// the snapshot's era, if that is not the network's.
+/// Copies the snapshot in `dir` to the empty folder `to`, and checks that the copy is intact and
+/// belongs to this network. The copy then has a store for each current node. Also returns the
+/// snapshot's era, if the network is in another era.
 pub(crate) fn copy_checked(
     folder: &Folder,
     dir: &Path,
@@ -18,7 +18,7 @@ pub(crate) fn copy_checked(
 ) -> Result<(About, Option<SavedEra>), LocalnetError> {
     copy_and_check(folder, dir, to).map_err(|error| {
         let name = dir.file_name().unwrap_or_default().to_string_lossy();
-        // People know the files by their names in the snapshot.
+        // Remove the copy's path, because users know the files by their names in the snapshot.
         let reason = error.to_string().replace(&format!("{}/", to.display()), "");
         let what = format!("the snapshot {name} cannot be used, so nothing was changed: {reason}");
         LocalnetError::Check { what }
@@ -63,7 +63,7 @@ fn copy_and_check(
     Ok((about, era))
 }
 
-/// The nodes of which a snapshot must have a store, including those that were removed since.
+/// Returns the nodes whose stores a snapshot must contain, including nodes that were removed since.
 pub(crate) fn saved_nodes(folder: &Folder, about: &About) -> Vec<NodeId> {
     let is_saved = |&(index, node): &(NodeId, &Node)| match &about.contents {
         Some(contents) => {

@@ -1,6 +1,7 @@
 //! The era of a snapshot, which may be earlier or later than its network's, or on another branch.
 //!
-//! A snapshot of the first era has no genesis file, because every later one begins with that era.
+//! A snapshot of the first era has no genesis file, because the genesis of every later era contains
+//! the first era.
 
 use std::path::Path;
 
@@ -15,13 +16,13 @@ use crate::folder::Folder;
 use crate::folder::actual_settings;
 use crate::folder::create::check_route;
 
-/// The present nodes in the era of a snapshot.
+/// A snapshot's era: its genesis, and the description of the current nodes in that era.
 pub(crate) struct SavedEra {
     pub(crate) genesis: VersionedGenesis,
     pub(crate) description: Description,
 }
 
-/// The era of the checked copy of a snapshot, unless the network is in that era.
+/// Returns the era of a snapshot's checked copy; `None` if the network is already in that era.
 pub(super) fn other_era(
     folder: &Folder,
     copy: &Path,
@@ -40,7 +41,7 @@ pub(super) fn other_era(
         protocol.check_unchanged("the snapshot")?;
     }
     let mut description = actual_settings::with_genesis(folder.description(), &genesis);
-    // Not every engine has a leader to which transactions could go.
+    // The snapshot's engine may have no leader to send transactions to. Then use batches.
     if check_route(&genesis, description.chain.payments).is_err() {
         description.chain.payments = Some(PaymentRoute::Batches);
         check_route(&genesis, description.chain.payments)?;

@@ -1,8 +1,8 @@
-//! Fits the copy of a snapshot to the nodes that its network has now.
+//! Adapts the copy of a snapshot to the network's current nodes.
 //!
-//! A return changes no membership, because the name of a removed node is never used again. A node
-//! that was added since gets the chain and the cut links of a saved node. The transactions and
-//! files of a node that was removed since go to one that stays.
+//! Reverting to a snapshot keeps the current nodes, because the name of a removed node is never
+//! used again. A node that was added since the snapshot gets the chain and the cut links of a saved
+//! node. The transactions and files of a node that was removed since go to a remaining node.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,13 +19,13 @@ use crate::error::LocalnetError;
 use crate::folder::files::remove;
 use crate::folder::{self, Folder, stores};
 
-/// The present nodes that a snapshot lacks.
+/// Returns the nodes that were added since the snapshot was saved.
 pub(crate) fn added_since(folder: &Folder, about: &About) -> Vec<NodeId> {
     let saved = check::saved_nodes(folder, about);
     folder.indices().into_iter().filter(|index| !saved.contains(index)).collect()
 }
 
-/// The nodes of a snapshot that the network no longer has.
+/// Returns the snapshot's nodes that were removed since it was saved.
 pub(crate) fn removed_since(folder: &Folder, about: &About) -> Vec<NodeId> {
     check::saved_nodes(folder, about)
         .into_iter()
@@ -33,8 +33,8 @@ pub(crate) fn removed_since(folder: &Folder, about: &About) -> Vec<NodeId> {
         .collect()
 }
 
-/// Makes `dir` hold the stores and faults of exactly the present nodes. `validators` are
-/// those of the snapshot's era.
+/// Changes `dir` so that it has the stores and faults of exactly the current nodes. `validators`
+/// are the validators of the snapshot's era.
 pub(super) fn fit_to_nodes(
     folder: &Folder,
     dir: &Path,
@@ -90,8 +90,9 @@ pub(super) fn fit_to_nodes(
     stores::close_stores(folder, dir)
 }
 
-/// The saved nodes that have the snapshot's tip. The first is on the side on which commands
-/// acted: that of the first running node, or with validators the largest.
+/// Returns the saved nodes that have the snapshot's tip. In a partition, the first of them is on
+/// the side on which commands acted: the largest side if there are validators, or else the side of
+/// the first running node.
 fn holders_of_tip(
     folder: &Folder,
     dir: &Path,
@@ -121,7 +122,7 @@ fn was_down(folder: &Folder, about: &About, index: NodeId) -> bool {
     about.contents.iter().any(|it| it.paused.contains(name) || it.stopped.contains(name))
 }
 
-/// Cuts the node `index` off from all from which `model` is cut off.
+/// Gives the node `index` the same cut links as `model`.
 fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<NodeId, Faults>, model: NodeId, index: NodeId) {
     let Faults { cut, lost_to, lost_from, .. } = faults[&model].clone();
     for list in faults.values_mut().flat_map(cut_lists) {
@@ -132,7 +133,7 @@ fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<NodeId, Faults>, model: Node
     faults.insert(index, Faults { cut, lost_to, lost_from, ..Faults::default() });
 }
 
-/// Writes the faults without those of links to removed nodes.
+/// Writes the faults of the current nodes, without the faults of links to removed nodes.
 fn write_present_faults(
     folder: &Folder,
     dir: &Path,
@@ -155,7 +156,7 @@ fn store_in(folder: &Folder, dir: &Path, index: NodeId) -> PathBuf {
     dir.join(store_name(&folder.nodes()[index]))
 }
 
-/// The lists of peers to which a node's links are cut, in both directions or in one.
+/// Returns the lists of peer ids to which a node's links are cut, in both directions or in one.
 const fn cut_lists(faults: &mut Faults) -> [&mut Vec<String>; 3] {
     [&mut faults.cut, &mut faults.lost_to, &mut faults.lost_from]
 }

@@ -1,5 +1,5 @@
-//! Completes a revert: moves a snapshot's stores into the nodes' folders. A node starts only after
-//! that.
+//! Completes a revert by moving a snapshot's stores into the nodes' folders. No node starts until
+//! the revert is complete.
 
 use std::path::Path;
 use std::{fs, io};
@@ -15,19 +15,19 @@ use crate::folder::files::{self, remove, sync};
 use crate::folder::names::STORE;
 use crate::folder::reservations::Reservations;
 
-/// The folder in a network's directory with the state to which it is returning.
+/// The folder in a network's directory that holds the snapshot's copy during a revert.
 pub(crate) const REVERTING: &str = ".reverting";
-/// The file among the snapshots in which earlier releases named the one to which they returned.
+/// The file in the snapshots' folder in which earlier releases named the target of a revert.
 const RETURNING: &str = ".returning";
 
-/// Completes the return to a snapshot, if one has begun. No node runs then.
+/// Completes a revert, if one has begun. No node runs during a revert.
 pub(crate) fn complete_revert(folder: &Folder) -> Result<(), LocalnetError> {
     let dir = folder.dir().join(REVERTING);
     let marker = folder.dir().join(FOLDER).join(RETURNING);
     if marker.exists() {
         let draft = super::draft(folder)?;
         let snapshot = marker.with_file_name(files::read(&marker)?);
-        // Without a whole snapshot, the nodes keep the stores that they have.
+        // If the snapshot is not intact, the nodes keep their current stores.
         if check::copy_checked(folder, &snapshot, draft.path()).is_ok() {
             remove(&dir)?;
             draft.rename(&dir)?;
@@ -47,8 +47,8 @@ pub(crate) fn complete_revert(folder: &Folder) -> Result<(), LocalnetError> {
     sync(folder.dir())
 }
 
-/// Moves a node's store from `folder` to its data folder, and has it start with the faults in
-/// `folder`. This can be repeated.
+/// Moves a node's store from `folder` to its data folder, and makes the node start with the faults
+/// saved in `folder`. It is safe to repeat this.
 pub(crate) fn install(folder: &Path, peer: &Node, data: &Path) -> Result<(), LocalnetError> {
     let store = folder.join(store_name(peer));
     if !store.exists() {

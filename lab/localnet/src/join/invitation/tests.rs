@@ -43,7 +43,7 @@ impl Invited {
         create_or_update_peer(&self.external_node(), self.accept(text)?.target, peer)
     }
 
-    /// The guest's configuration and genesis, without the ports that it has drawn.
+    /// The external node's configuration and genesis, without its ports, which differ each time.
     fn written(&self) -> Option<[Table; 2]> {
         let read =
             |name| fs::read_to_string(self.external_node().join(name)).ok()?.parse::<Table>().ok();
@@ -94,7 +94,7 @@ fn every_field_changes_the_node_or_is_refused_before_anything_is_written() {
             }
             for has_node in [false, true] {
                 let case = format!("{field} = {value}, with a node already: {has_node}");
-                let _ = fs::remove_dir_all(invited.external_node()); // A refusal has left none.
+                let _ = fs::remove_dir_all(invited.external_node()); // Absent after a refusal.
                 if has_node {
                     invited.join(&invited.text).expect("the invitation is valid");
                 }
