@@ -1,9 +1,9 @@
-//! Scenarios on real nodes: each peer is a process, with the links, the load and the actions that
+//! Scenarios on real nodes: each node is a process, with the links, the load and the actions that
 //! the simulator would give it.
 //!
-//! A [`RealScenario`](crate::folder::scenario::RealScenario) becomes a network's files. Each node
-//! finds its routes there ([`emulation()`]). A `RunningScenario` then submits the transactions,
-//! sends the searches and executes the actions, on the scenario's clock.
+//! A [`RealScenario`](crate::folder::scenario::RealScenario) is written to a network's directory,
+//! from which each node reads its routes ([`emulation()`]). A `RunningScenario` then submits the
+//! transactions, sends the searches and executes the actions, on the scenario's clock.
 
 pub mod actions;
 mod emulation;

@@ -1,7 +1,8 @@
-//! Joins the transactions that a load sends to one node into requests.
+//! Batches the transactions that a load sends to one node into requests.
 //!
-//! One request is on its way at a time, and the next one takes all that have come meanwhile. So a
-//! transaction leaves at once while the node is idle, and the requests grow with the rate.
+//! Only one request is in flight at a time, and the next request carries all transactions that were
+//! queued meanwhile. So a transaction is sent at once while the node is idle, and batches grow with
+//! the rate.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::context::LoadContext;
 
-/// A transaction that waits for a request. The reply is dropped if it is not sent.
+/// A transaction that waits for the next request. If it is never sent, `reply` is dropped.
 pub(crate) struct Queued {
     pub(crate) tx: Tx,
     pub(crate) reply: oneshot::Sender<Result<Submitted, ClientError>>,
@@ -20,11 +21,11 @@ pub(crate) struct Queued {
 
 /// The maximum number of transactions in a request, which is the API's limit.
 pub const BATCH_MAX: usize = 1_000;
-/// A request of transactions with this many bytes is well below the API's limit.
+/// The maximum size of the transactions in a request, in bytes. It is well below the API's limit.
 const BYTES_MAX: usize = 1 << 20;
 
 /// Sends the transactions of `queue` to the target with this index, until the task is aborted. The
-/// clients bound the queue.
+/// queue is bounded by the clients' limit on transactions in flight.
 pub(crate) async fn run(
     common: Arc<LoadContext>,
     peer: usize,
@@ -40,7 +41,8 @@ pub(crate) async fn run(
             bytes += next.tx.len();
             batch.push(next);
         }
-        // The last request has failed while these waited. They can still go to another node.
+        // The last request failed while this batch was queued. Dropping the batch lets the clients
+        // try another node.
         if !common.is_up(peer) {
             continue;
         }

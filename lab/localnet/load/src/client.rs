@@ -1,4 +1,4 @@
-//! A client of a load: submits its share of the transactions when they are due, several in parallel
+//! A client of a load: submits its part of the transactions when they are due, several in parallel
 //! if answers are slow.
 
 use std::collections::VecDeque;
@@ -24,9 +24,9 @@ use crate::{Schedule, Spending, unless_stopped};
 /// A transaction's due time and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PaymentOutcome {
-    /// The time at which it was due.
+    /// The time at which the transaction was due.
     pub(crate) due: Instant,
-    /// Whether it waited for a block, because the client had no UTXO.
+    /// Whether the transaction waited for a block, because the client had no UTXO.
     pub(crate) lacked_coin: bool,
     /// The result.
     pub(crate) result: SubmissionResult,
@@ -35,7 +35,7 @@ pub(crate) struct PaymentOutcome {
 /// The result of submitting a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum SubmissionResult {
-    /// A node acknowledged it.
+    /// A node acknowledged the transaction.
     Accepted {
         /// The transaction.
         id: TxId,
@@ -44,18 +44,17 @@ pub(crate) enum SubmissionResult {
         /// The time of the acknowledgement.
         at: Instant,
     },
-    /// It is the first of the transactions that a client never sent.
+    /// The client never sent this transaction, nor any of its later ones.
     NotSent {
-        /// The number of these transactions. Billions of them may remain when a long load is
-        /// stopped.
+        /// The number of unsent transactions. Billions may remain when a long load is stopped.
         count: u64,
     },
-    /// A node refused it.
+    /// A node refused the transaction.
     Refused {
         /// The error code.
         code: String,
     },
-    /// It was sent, but not answered.
+    /// The transaction was sent, but not answered.
     Unknown {
         /// The transaction.
         id: TxId,
@@ -71,7 +70,7 @@ enum Answer {
     Refused {
         code: String,
     },
-    /// Somebody else has spent the UTXOs.
+    /// Another program has spent the UTXOs.
     Taken,
     Unknown,
     Unreachable,
@@ -106,13 +105,14 @@ struct Sender {
     /// When a node last refused a transaction.
     refused_at: Option<Instant>,
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
-    /// For each transaction in flight, whether its block has come before its answer.
+    /// For each transaction in flight, whether its block has arrived before the node's answer.
     is_confirmed: IdMap<TxId, bool>,
-    /// The transactions without an answer or a block, each with its node. Each holds a UTXO.
+    /// The transactions that are neither answered nor confirmed, each with its node. Each ties up a
+    /// UTXO.
     unanswered: IdMap<TxId, (Tx, usize)>,
-    /// The requests that repeat them.
+    /// The requests that resubmit unanswered transactions after a switch.
     repeats: JoinSet<Answer>,
-    /// The last [`Pace::origin`] with which it has sent.
+    /// The last [`Pace::origin`] that the client has used. A different origin means a switch.
     origin: Instant,
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
@@ -122,11 +122,11 @@ struct Sender {
 /// The maximum number of a client's transactions in flight, unless one request holds more. Further
 /// transactions wait, which counts as latency.
 const IN_FLIGHT_MAX: usize = 64;
-/// For this long after it had no UTXO, a client without a rate counts as short of UTXOs.
+/// A client without a rate counts as short of UTXOs for this long after it last had none.
 const CATCH_UP: Duration = Duration::from_secs(1);
 /// How long a client without a rate pauses after a refusal.
 const PAUSE: Duration = Duration::from_millis(50);
-/// The interval at which a client that is held looks whether it may go on.
+/// The interval at which a held client checks whether it may resume.
 const HOLD_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Sends the transactions of the client with this index.
@@ -198,7 +198,7 @@ impl Sender {
         }
         self.await_answers().await;
         let mut rest = self.waiting.iter().copied().chain(upcoming.map(|number| due(number, pace)));
-        // The schedule knows its length without going through it.
+        // Use `size_hint`, which is exact here, because counting could take billions of steps.
         let count = rest.size_hint().0 as u64;
         if let Some(first) = rest.next() {
             self.report(first, SubmissionResult::NotSent { count });
@@ -212,7 +212,7 @@ impl Sender {
             let pace = self.pace();
             let end = pace.origin + self.common.plan.duration;
             let at = Instant::now();
-            // If the silence is the pause of a switch, the end moves.
+            // Do not end the load yet: if this hold is the pause of a switch, the end is postponed.
             if pace.awaits_change || pace.is_held && at < end + self.common.plan.settle {
                 next = at + HOLD_INTERVAL;
                 continue;
@@ -231,8 +231,8 @@ impl Sender {
         self.await_answers().await;
     }
 
-    /// The present pace. After a switch, it repeats the transactions that the stopping nodes left
-    /// unanswered, because the new era would lack their UTXOs.
+    /// Returns the current pace. After a switch, also resubmits the transactions that the stopping
+    /// nodes left unanswered, because the load would otherwise lose their UTXOs in the new era.
     fn pace(&mut self) -> Pace {
         let pace = self.common.pace();
         if !pace.is_held && pace.origin != self.origin {
@@ -253,7 +253,7 @@ impl Sender {
             _ = self.stop.wait_for(|stop| *stop).map(drop) => return false,
             Some(submission) = self.in_flight.next(), if !self.in_flight.is_empty() => {
                 self.on_answer(submission);
-                // Answers come by the hundred.
+                // Answers arrive in batches of hundreds, so handle all that are ready.
                 while let Some(Some(submission)) = self.in_flight.next().now_or_never() {
                     self.on_answer(submission);
                 }
@@ -264,7 +264,7 @@ impl Sender {
         true
     }
 
-    /// Whether a client without a schedule makes another transaction.
+    /// Whether a client without a schedule should make another transaction.
     fn wants_more(&self, pace: Pace) -> bool {
         let backlog = self.pool.unconfirmed_payments() + self.in_flight.len();
         let is_short = backlog * self.common.plan.clients < pace.backlog_max;
@@ -275,8 +275,7 @@ impl Sender {
         self.in_flight.len() < IN_FLIGHT_MAX.max(self.common.plan.batch_max / 2)
     }
 
-    /// Sends due transactions, as far as there are UTXOs and the limit of transactions in flight
-    /// allows.
+    /// Sends due transactions until the UTXOs run out or too many transactions are in flight.
     fn send_waiting(&mut self) {
         while self.has_room() {
             let Some(&due) = self.waiting.front() else { return };
@@ -351,8 +350,8 @@ impl Sender {
                 | ErrorCode::TxMissingCoin
                 | ErrorCode::TxPoolFull,
             ) if selected.depth == 0 => self.pool.returned(selected),
-            // The node has not looked at the UTXOs. It takes transactions again when earlier ones
-            // are final.
+            // The node has not checked the UTXOs, so they stay usable. The node accepts
+            // transactions again once earlier ones are final.
             Some(ErrorCode::TooManyPending) => self.pool.returned(selected),
             Some(_) | None => self.pool.set_aside(selected),
         }
@@ -379,7 +378,8 @@ impl Sender {
     }
 
     fn report(&self, due: Due, result: SubmissionResult) {
-        // Without a schedule, the transactions that would have waited are made afterwards.
+        // Without a schedule, no transaction is due during a shortage of UTXOs, so count the
+        // transactions made just after it.
         let after = if self.common.schedule.is_some() { Duration::ZERO } else { CATCH_UP };
         let lacked_coin = self.lacked_coin_at.is_some_and(|at| due.at <= at + after);
         // The receiver is dropped only if the whole load was cancelled.
@@ -448,7 +448,7 @@ impl LoadContext {
     }
 
     /// Submits a transaction again, to the next node, because `first_peer` did not answer. The same
-    /// transaction cannot be confirmed twice. If the transaction was lost and not repeated, its
+    /// transaction cannot be confirmed twice. If the transaction were lost and not resubmitted, its
     /// UTXO would stay unusable until the load ends.
     async fn submit_again(&self, tx: &Tx, first_peer: usize) {
         let peer_count = self.targets().all.len();
@@ -460,7 +460,7 @@ impl LoadContext {
     }
 }
 
-/// Whether the node takes no transactions at all.
+/// Whether the error means that the node accepts no transactions at all.
 fn is_unavailable(error: &ApiError) -> bool {
     [ErrorCode::Halted, ErrorCode::Stopping, ErrorCode::Unsettled]
         .into_iter()

@@ -1,7 +1,7 @@
 //! The UTXOs of a load's clients. Each client has its own UTXOs, so that no two clients spend the
-//! same one. A client also spends the change of its own unconfirmed transactions, and what its
-//! confirmed transactions paid to wallets of the load. UTXOs that are too small for a transaction
-//! are combined.
+//! same one. A client also spends the change of its own unconfirmed transactions, and the outputs
+//! that its confirmed transactions paid to wallets of the load. UTXOs that are too small for a
+//! transaction are combined.
 //!
 //! An unconfirmed UTXO can be spent only at the node that accepted its transaction, and only up to
 //! a maximum chain length, because mempools limit chains of unconfirmed transactions. A confirmed
@@ -29,8 +29,8 @@ struct Unconfirmed {
     coin: OwnCoin,
     /// The index of the node that accepted its transaction.
     peer: usize,
-    /// The number of unconfirmed transactions that it depends on; [`UNCERTAIN`] if it may not
-    /// exist.
+    /// The number of unconfirmed transactions that the UTXO depends on; [`UNCERTAIN`] if the UTXO
+    /// may not exist.
     depth: u32,
 }
 
@@ -62,7 +62,7 @@ impl SelectedCoins {
 /// The outputs of a load's transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CreatedCoins {
-    /// What the recipient got. Its amount is zero if the load does not spend it.
+    /// The recipient's output. Its amount is recorded as zero if the load will not spend it.
     pub received: OwnCoin,
     /// The payer's change.
     pub change: OwnCoin,
@@ -76,9 +76,9 @@ pub struct CoinPool {
     small: BTreeMap<usize, SmallCoins>,
     /// The change of unconfirmed transactions, by transaction id.
     unconfirmed: IdMap<TxId, Unconfirmed>,
-    /// Those of them that can be spent, by node and depth.
+    /// The spendable entries of `unconfirmed`, keyed by node and sorted by depth.
     spendable: BTreeMap<usize, BTreeSet<(u32, TxId)>>,
-    /// What unconfirmed transactions paid to a wallet of the load, by transaction id.
+    /// The outputs that unconfirmed transactions paid to a wallet of the load, by transaction id.
     received: IdMap<TxId, OwnCoin>,
     /// See [`spare_small_coins`](Self::spare_small_coins).
     spares_small_coins: bool,
@@ -115,7 +115,7 @@ impl SmallCoins {
         }
     }
 
-    /// The number of UTXOs that a transaction of `amount` needs, the largest first, if they
+    /// How many UTXOs, taken largest first, a transaction of `amount` needs; `None` if they do not
     /// suffice.
     fn count_for(&self, amount: Amount) -> Option<usize> {
         if self.sum < amount {
@@ -146,9 +146,9 @@ impl CoinPool {
         Self { confirmed: coins.into_iter().collect(), ..Self::default() }
     }
 
-    /// From now on, waits for a block instead of combining small UTXOs, if one is expected. In a
-    /// fast load, such transactions are not signed ahead and cost the nodes more, so they would
-    /// deepen the backlog that has caused them.
+    /// Makes the pool wait for a block instead of combining small UTXOs, as long as it has
+    /// unconfirmed change. Transactions that combine UTXOs are not signed ahead and cost the nodes
+    /// more, so in a fast load they would worsen the backlog that caused them.
     pub(crate) const fn spare_small_coins(&mut self) {
         self.spares_small_coins = true;
     }
@@ -170,9 +170,10 @@ impl CoinPool {
         coins
     }
 
-    /// Takes UTXOs of at least `amount`, to spend at `peer` if possible and otherwise at another
-    /// node. Prefers a confirmed UTXO, then an unconfirmed one at `peer`, then the one with the
-    /// shortest chain, then several small ones. Returns `None` if the client must wait for a block.
+    /// Takes UTXOs worth at least `amount`, to spend at `peer` if possible and otherwise at another
+    /// node. Prefers a confirmed UTXO, then an unconfirmed UTXO at `peer`, then the UTXO with the
+    /// shortest chain, then several small UTXOs. Returns `None` if the client must wait for a
+    /// block.
     pub fn take(
         &mut self,
         amount: Amount,
@@ -204,7 +205,7 @@ impl CoinPool {
         Some(SelectedCoins { coins, peer, depth: 0 })
     }
 
-    /// Records that `peer` accepted the transaction of `spent`, which leaves `created`.
+    /// Records that `peer` accepted the transaction that spends `spent` and creates `created`.
     pub fn accepted(&mut self, spent: &SelectedCoins, created: CreatedCoins, peer: usize) {
         let CreatedCoins { received, change } = created;
         self.add_unconfirmed(Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
@@ -271,9 +272,9 @@ impl CoinPool {
     }
 }
 
-/// Groups UTXOs so that the UTXOs of each group suffice for a transaction of `amount` and belong to
-/// one wallet. The rest joins the first group. Returns nothing if no wallet has enough in as many
-/// UTXOs as a transaction can spend.
+/// Groups UTXOs so that each group belongs to one wallet and covers a transaction of `amount`.
+/// Leftover UTXOs join the first group. Returns no groups if no wallet covers `amount` within the
+/// limit on a transaction's inputs.
 pub fn group(coins: impl IntoIterator<Item = OwnCoin>, amount: Amount) -> Vec<Vec<OwnCoin>> {
     let mut groups: Vec<Vec<OwnCoin>> = Vec::new();
     let mut unfinished: BTreeMap<usize, (u64, Vec<OwnCoin>)> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! What the clients of a running load share: its plan, its nodes, and which of these answer.
+//! The state that the clients of a running load share: the plan, the nodes, and which nodes answer.
 
 use std::ops::Range;
 use std::sync::atomic::Ordering;
@@ -29,21 +29,22 @@ pub(crate) struct LoadContext {
     pub(crate) payers: Payers,
 }
 
-/// How the clients send at present.
+/// The current timing and limits by which the clients send.
 #[derive(Clone, Copy)]
 pub(crate) struct Pace {
-    /// The time from which the schedule counts. Each pause of a switch moves it.
+    /// The time from which the schedule counts. The pause of each switch postpones it.
     pub(crate) origin: Instant,
-    /// Whether they send nothing, because no node answers or a new era is starting.
+    /// Whether the clients must send nothing, because no node answers or a new era is starting.
     pub(crate) is_held: bool,
-    /// Whether they are held for a command that still runs. No time limit ends the load meanwhile.
+    /// Whether the clients are held while a command changes the network. No time limit ends the
+    /// load meanwhile.
     pub(crate) awaits_change: bool,
     /// The number of transactions that a load without a rate leaves unconfirmed.
     pub(crate) backlog_max: usize,
 }
 
 impl LoadContext {
-    /// Sends to these nodes from now on. Each new one gets a task in `senders`.
+    /// Makes `present` the targets. Each new node gets a task in `senders`.
     pub(crate) fn set_targets(self: &Arc<Self>, present: &[Endpoint], senders: &mut JoinSet<()>) {
         let queues = self.targets.write().unwrap_or_else(PoisonError::into_inner).set(present);
         for (peer, queue) in queues {
@@ -59,7 +60,7 @@ impl LoadContext {
         self.eras.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The time since the start, with the pauses.
+    /// The time since the start, including pauses.
     pub(crate) fn now(&self) -> Time {
         Time::ZERO + self.start.elapsed()
     }
@@ -74,7 +75,8 @@ impl LoadContext {
         }
     }
 
-    /// Takes in a node's status. At the end of a pause, all targets are tried again at once.
+    /// Updates the eras from a node's status. If the clients were held, all targets count as up
+    /// again at once.
     pub(crate) fn on_status(&self, status: &Status) {
         let mut eras = self.eras();
         let was_held = eras.is_held();
@@ -90,7 +92,7 @@ impl LoadContext {
         self.targets().all[index].client.clone()
     }
 
-    /// The target of the transaction with this number. The transactions of this process take turns.
+    /// The target of the transaction with this number. This process sends to the targets in turn.
     pub(crate) fn target_of(&self, number: u64) -> usize {
         let clients = self.plan.clients as u64;
         let turn = number / clients * self.clients.len() as u64 + number % clients;

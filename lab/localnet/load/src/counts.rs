@@ -20,7 +20,7 @@ pub struct LoadProgress {
     pub accepted: u64,
     /// Accepted transactions that are confirmed.
     pub confirmed: u64,
-    /// For how long switches have stopped the schedule.
+    /// The total time for which switches have paused the schedule.
     #[serde(default)]
     pub paused: Duration,
 }
@@ -53,13 +53,14 @@ pub struct Counts {
     pub confirmed: u64,
     /// Unanswered transactions in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The schedule up to an interruption, or until the last acknowledgement if that came later.
+    /// The duration of the schedule up to any interruption, or the time until the last
+    /// acknowledgement if that is longer.
     pub elapsed: Duration,
     /// The transactions per second that were confirmed within the schedule, after its warm-up.
     pub confirmed_rate: f64,
-    /// What the load itself lacked.
+    /// The resource that the load generator itself was short of, if any.
     pub limit: Option<LoadLimit>,
-    /// Since when nothing was confirmed, if the load ended that way.
+    /// The period without confirmations, if the load ended in a stall.
     pub stall: Option<Stall>,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: LatencyHistogram,
@@ -81,15 +82,17 @@ pub struct Counts {
 /// The results of some clients in one era.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct EraCounts {
-    /// The era's part of the schedule, or of the time after it if it began only then.
+    /// The era's part of the schedule. An era that began after the schedule extends to the end of
+    /// the load.
     pub span: EraSpan,
-    /// Whether a confirmed transaction was final.
+    /// Whether the era's engine makes a transaction final with its first confirmation.
     pub is_final: bool,
-    /// Acknowledged transactions that were due in it, or in the pause after it.
+    /// Acknowledged transactions that were due in the era, or in the pause after it.
     pub accepted: u64,
-    /// Those of them that were pending at its end.
+    /// The era's acknowledged transactions that were still pending when it ended.
     pub carried_over: u64,
-    /// The transactions per second that were confirmed in it, earlier ones included.
+    /// The transactions per second that were confirmed in the era, including transactions from
+    /// earlier eras.
     pub confirmed_rate: f64,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: LatencyHistogram,
@@ -114,7 +117,7 @@ pub struct Spending {
     pub payers: BTreeSet<usize>,
     /// Accepted transactions with more than one input.
     pub combined: u64,
-    /// The UTXOs that temporary keys have left.
+    /// The UTXOs that temporary keys still own at the end.
     pub left: Vec<OwnCoin>,
 }
 
@@ -127,7 +130,8 @@ impl Spending {
 }
 
 impl Counts {
-    /// What is known of clients whose machine has failed after this progress.
+    /// Estimates the results of clients whose machine has failed, from their `last` progress
+    /// report.
     pub fn of_lost(plan: &LoadPlan, clients: Range<usize>, last: LoadProgress) -> Self {
         let LoadProgress { done, accepted, confirmed, .. } = last;
         let scheduled = plan.scheduled_for(clients).unwrap_or(done);
@@ -160,7 +164,7 @@ impl Counts {
         self.confirmation += other.confirmation;
         self.spending.add(other.spending);
         self.interrupted |= other.interrupted;
-        // The eras stay in the order of time: after a snapshot, a number can come again.
+        // Keep the eras in chronological order: reverting to a snapshot can repeat an era number.
         let mut index = 0;
         for era in other.eras {
             index += self.eras[index..].iter().take_while(|it| it.span.era < era.span.era).count();
@@ -178,12 +182,12 @@ impl Counts {
     }
 }
 
-/// Why a load, and not the network, was the limit.
+/// Why the load generator, and not the network, limited the throughput.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LoadLimit {
-    /// Its transactions waited for blocks that confirm their UTXOs.
+    /// Transactions waited for blocks to confirm their UTXOs.
     Coins,
-    /// It took most of a core for itself.
+    /// The load generator used most of a core.
     Processor,
 }

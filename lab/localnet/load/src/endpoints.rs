@@ -14,30 +14,32 @@ pub struct Endpoint {
     pub name: String,
     /// A client of the API.
     pub client: Client,
-    /// The others get transactions only while the preferred nodes do not answer.
+    /// Whether the node is preferred. Other nodes get transactions only while the preferred nodes
+    /// do not answer.
     pub is_preferred: bool,
 }
 
-/// All nodes that a load has had. Each keeps its index, by which unconfirmed UTXOs name it.
+/// All nodes that have ever been targets of a load. Each keeps its index, because unconfirmed UTXOs
+/// refer to nodes by index.
 #[derive(Default)]
 pub(crate) struct Endpoints {
     pub(crate) all: Vec<Endpoint>,
-    /// One for each of `all`.
+    /// The state of each node in `all`.
     pub(crate) states: Vec<EndpointState>,
-    /// The indices of those that take turns.
+    /// The indices of the nodes that get transactions in turn.
     pub(crate) turns: Vec<usize>,
 }
 
 pub(crate) struct EndpointState {
-    /// The transactions that wait for its next request.
+    /// The transactions that wait for the next request to the node.
     pub(crate) queue: mpsc::UnboundedSender<Queued>,
-    /// The time until which it gets no transactions, in milliseconds after the start.
+    /// The time until which the node gets no transactions, in milliseconds after the start.
     pub(crate) down_until_ms: AtomicU64,
     pub(crate) is_present: bool,
 }
 
 impl Endpoints {
-    /// Sends to these nodes from now on. Returns the index and the queue of each new one.
+    /// Makes `present` the targets. Returns the index and the queue of each new node.
     pub(crate) fn set(
         &mut self,
         present: &[Endpoint],

@@ -1,10 +1,11 @@
-//! Notices a switch of the consensus, and stops the load's schedule for its pause.
+//! Detects a switch of the consensus engine, and pauses the load's schedule during the switch.
 //!
-//! The clients hold while no node answers. If the nodes return in the same era, that was an outage,
-//! and the transactions that were due meanwhile are late. If they return in another, the schedule
-//! goes on where it stopped, so that the new engine gets no backlog from the pause. The load only
-//! reads statuses for this, because it need not have the network's directory. If it has, it also
-//! knows when a command is changing the network, and waits for that beyond its own time limits.
+//! The clients are held while no node answers. If the nodes return in the same era, that was an
+//! outage, and the transactions that were due meanwhile are late. If they return in another era,
+//! the schedule resumes where it stopped, so that the new engine gets no backlog from the pause.
+//! This needs only the nodes' statuses, because a load may run without the network's directory.
+//! With the directory, the load also knows when a command is changing the network, and waits for
+//! that command beyond its own time limits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,23 +20,23 @@ use tokio::time::{sleep, timeout};
 
 use crate::context::LoadContext;
 
-/// Tells whether a command, such as a switch, is changing the network.
+/// Returns whether a command, such as a switch, is changing the network.
 pub type ChangeProbe = Arc<dyn Fn() -> bool + Send + Sync>;
 
-/// The eras that a load has seen. Times count from its start.
+/// The eras that a load has seen. Times count from the start of the load.
 pub(crate) struct Eras {
     past: Vec<LoggedEra>,
     current: LoggedEra,
-    /// The current era's id; `None` in the first.
+    /// The current era's id; `None` in the chain's first era.
     id: Option<ChainId>,
     is_final: bool,
     block_time: Duration,
     phase: Phase,
-    /// Whether a command was changing the network at the last look.
+    /// Whether a command was changing the network at the last check.
     is_changing: bool,
     /// When a node last answered in the current era.
     seen_at: Time,
-    /// The most peers that a node had lately, and when.
+    /// The highest number of peers that a node has recently reported, and the time of that report.
     peers: u64,
     peers_at: Time,
     /// The sum of all pauses.
@@ -47,7 +48,7 @@ enum Phase {
     Running,
     /// No node answers.
     Silent,
-    /// The nodes of a new era read their stores and dial each other.
+    /// The nodes of a new era are loading their stores and dialling each other.
     Starting {
         ready_since: Option<Time>,
     },
@@ -101,12 +102,12 @@ impl Eras {
         self.phase != Phase::Running
     }
 
-    /// Whether the clients are held for a command that still runs.
+    /// Whether the clients are held while a command changes the network.
     pub(crate) fn awaits_change(&self) -> bool {
         self.is_held() && self.is_changing
     }
 
-    /// Since when such a command has kept all nodes down.
+    /// The time since which all nodes have been down, if a command is changing the network.
     pub(crate) fn stopped_since(&self) -> Option<Time> {
         (self.phase == Phase::Silent && self.is_changing).then_some(self.seen_at)
     }
@@ -118,7 +119,8 @@ impl Eras {
     /// The number of transactions that a load without a rate leaves unconfirmed. Nodes accept
     /// transactions faster than they confirm them, and a longer backlog only slows them down.
     pub(crate) const fn backlog_max(&self) -> usize {
-        // These engines make a block as soon as transactions wait. The others take seconds.
+        // Engines with instant finality make a block as soon as transactions wait. Other engines
+        // take seconds, so they need a longer backlog.
         if self.is_final { 4_000 } else { 30_000 }
     }
 
@@ -130,14 +132,16 @@ impl Eras {
         self.past.iter().chain([&self.current]).cloned().collect()
     }
 
-    /// After a switch, for how long the new engine may confirm nothing.
+    /// How long the new engine may confirm nothing before it counts as stalled; `None` if there was
+    /// no switch.
     pub(crate) fn patience(&self) -> Option<Duration> {
         (!self.past.is_empty())
             .then(|| Stall::patience_for(Some(0), self.is_final, self.block_time))
     }
 
     pub(crate) fn on_status(&mut self, now: Time, seen: Sighting<'_>) {
-        // A snapshot can bring back any era. A node that has only missed a switch is older than it.
+        // Reverting to a snapshot can bring back any era, and restarts the nodes. A node that has
+        // only missed a switch has been running since before the current era began.
         let has_restarted = seen.uptime < now.since(self.current.span.start);
         if seen.era > self.current.number || seen.id != self.id && has_restarted {
             self.id = seen.id;
@@ -174,9 +178,10 @@ impl Eras {
     }
 }
 
-/// A pause ends when a node has as many peers as before it, or has dialled for this long.
+/// A pause ends when a node has as many peers as before the pause, or has dialled for this long.
 const DIAL_TIME_MAX: Duration = Duration::from_secs(3);
-/// The last node to stop has lost its peers within this time.
+/// How long the highest number of peers is remembered. In a switch, the last node to stop loses its
+/// peers within this time.
 const PEERS_MEMORY: Duration = Duration::from_secs(2);
 
 /// Whether an engine is known to make blocks that are final at once.
@@ -184,12 +189,13 @@ pub(crate) fn is_final(engine: &str) -> bool {
     engine::all().any(|it| it.name == engine && it.is_final())
 }
 
-/// Asks the targets while the witness tells nothing, until the task is aborted.
+/// Polls the targets whenever the witness is silent, to detect that all nodes are down. Runs until
+/// the task is aborted.
 pub(crate) async fn watch(common: Arc<LoadContext>, is_changing: ChangeProbe) {
     loop {
         sleep(INTERVAL).await;
         let seen_at = common.eras().seen_at;
-        // The nodes are asked once more after the change has ended.
+        // Check for a change before polling, so that the nodes are asked once more after it ends.
         let was_held = common.eras().is_held();
         let was_changing = was_held && is_changing();
         let are_down = common.now().since(seen_at) > INTERVAL && are_all_down(&common).await;
@@ -202,12 +208,12 @@ pub(crate) async fn watch(common: Arc<LoadContext>, is_changing: ChangeProbe) {
     }
 }
 
-/// A little more than the interval at which the witness is asked.
+/// The interval between checks. It is a little longer than the witness's polling interval.
 const INTERVAL: Duration = Duration::from_millis(120);
-/// A slower node is busy or paused, and the next one is asked.
+/// The timeout of a status request. A slower node is busy or paused, so the next node is asked.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Asks one target after the other, until one answers.
+/// Whether all targets are down. Asks them in turn, and stops at the first that answers.
 async fn are_all_down(common: &LoadContext) -> bool {
     let mut are_down = true;
     let count = common.targets().all.len();
@@ -246,7 +252,7 @@ mod tests {
         Some(ChainId(Bytes([byte; 8])))
     }
 
-    /// The last node has answered at 10 s, when its peers had stopped.
+    /// The state after all nodes have stopped. The last node answered at 10 s, with no peers left.
     fn silent() -> Eras {
         let mut eras = Eras::new(WORK);
         eras.on_status(Time::from_secs(9), WORK);

@@ -33,10 +33,10 @@ pub(crate) enum ChainStep {
     },
 }
 
-/// The active chain as far as it was reported.
+/// The part of the active chain that has been reported to the listeners.
 struct FollowedChain {
-    /// The tip when the load started. After a reorganisation below it, the parent of the lowest
-    /// block that was read.
+    /// The tip when the load started. After a reorganisation below that tip, the parent of the
+    /// lowest block that was read.
     base: BlockId,
     /// The blocks on top of `base` with their transactions, in ascending order.
     blocks: Vec<(BlockId, Vec<TxId>)>,
@@ -44,16 +44,16 @@ struct FollowedChain {
     rank: ChainRank,
 }
 
-/// When the node's events named each block as its tip.
+/// The time at which the node's events announced each block as the tip.
 type AnnouncedTips = BTreeMap<BlockId, Instant>;
 
-/// The last block of a node whose transactions count as confirmed.
+/// The highest block of a node's chain in which transactions count as confirmed.
 fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
     status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
 }
 
-/// Sends every step to `listeners` until the task is aborted. Changes to another node whenever the
-/// witness falls behind it.
+/// Sends every step to `listeners` until the task is aborted. Moves to another node whenever that
+/// node overtakes the witness.
 pub(crate) async fn run(
     common: Arc<LoadContext>,
     mut witness: Witness,
@@ -68,8 +68,8 @@ pub(crate) async fn run(
     }
 }
 
-/// Subscribes to a node's events unless that is done, and then requests its status, so that no
-/// change is missed. `None` if the node does not answer, or is still connecting its stored blocks.
+/// Subscribes to a node's events if necessary, and then requests its status, so that no change is
+/// missed. `None` if the node does not answer, or is still connecting its stored blocks.
 async fn next_status(
     client: &Client,
     events: &mut Option<Events>,
@@ -86,7 +86,8 @@ async fn next_status(
     }
 }
 
-/// Nodes of earlier releases serve only whole blocks.
+/// Requests a block's transaction ids. Falls back to the whole block, because nodes of earlier
+/// releases serve only whole blocks.
 async fn block_ids(client: &Client, id: BlockId) -> Option<BlockIds> {
     match client.block_ids(BlockRef::Id(id)).await {
         Err(ClientError::Api(_)) => {
@@ -121,8 +122,8 @@ async fn note_next_tip(events: &mut Option<Events>, tips: &mut AnnouncedTips) {
     std::future::pending().await
 }
 
-/// When the load first heard of each of these blocks or of one above it. The highest comes first,
-/// and was known by `seen_at`.
+/// For each of `blocks`, when the load first heard of that block or of a higher one. `blocks`
+/// starts with the highest block, which was known by `seen_at` at the latest.
 fn times_heard(
     blocks: impl Iterator<Item = BlockId>,
     seen_at: Instant,
@@ -160,11 +161,11 @@ impl FollowedChain {
         let mut successor = JoinSet::new();
         successor.spawn(witness.successor);
         let mut events = None;
-        // The last witness may have moved on while this one was chosen.
+        // The previous witness's chain may have grown while the new witness was being chosen.
         let mut has_caught_up = false;
         loop {
-            // Reading the blocks of a busy node takes longer than making the next ones. That time
-            // is no part of their latency, so their events are timed meanwhile.
+            // A busy node makes new blocks faster than the load reads them. The reading time must
+            // not count as latency, so tip events are timestamped meanwhile.
             let earlier = std::mem::take(tips);
             let is_first = first_status.is_some();
             let status = match first_status.take() {
@@ -181,7 +182,7 @@ impl FollowedChain {
             if let Some(status) = status.as_ref().filter(|_| !is_first) {
                 common.on_status(status);
             }
-            // A snapshot can bring back an earlier era, whose chain never gets that rank.
+            // Reverting to a snapshot can restore an earlier era, which never reaches `self.rank`.
             let rank = status.as_ref().map(ChainRank::of);
             has_caught_up |= rank.is_some_and(|it| it >= self.rank || it.era != self.rank.era);
             if let Some(status) = status.filter(|_| has_caught_up) {
@@ -226,7 +227,8 @@ impl FollowedChain {
     ) -> Option<Vec<ChainStep>> {
         let seen_at = Instant::now();
         let mut next = followed_tip(plan, status);
-        // A block that becomes final later was not confirmed when it was the tip.
+        // If the load waits for finality, a block was not yet confirmed when it became the tip, so
+        // ignore the times of tip events.
         let tips = if next == status.tip { tips } else { &AnnouncedTips::new() };
         if next == self.tip() {
             return Some(Vec::new());

@@ -5,12 +5,12 @@
 //! time at which a transaction was due. If a transaction was sent but not answered, its result is
 //! unknown. A node that does not answer gets no more transactions for a short time.
 //!
-//! Without a rate, the loop is closed: a client pays whenever it has a UTXO and its backlog
-//! is short.
+//! Without a rate, the loop is closed: a client sends a transaction whenever it has a UTXO and its
+//! backlog is short.
 //!
-//! This crate has only what runs once for each transaction, because it is built for speed and
-//! `synod-localnet` is not. Its entries return boxed futures: the body of an `async fn` would be
-//! compiled in the crate that awaits it.
+//! This crate holds only the code that runs for every transaction, because it is compiled for speed
+//! and `synod-localnet` is not. Its entry points return boxed futures, because the body of an
+//! `async fn` would be compiled in the crate that awaits it.
 
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 

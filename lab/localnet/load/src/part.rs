@@ -1,4 +1,4 @@
-//! Runs the clients of a load that are in this process: all of them, or one machine's part.
+//! Runs this process's clients of a load: all clients, or the clients assigned to one machine.
 
 use std::io::{self, Write};
 use std::ops::Range;
@@ -33,7 +33,7 @@ pub struct ClientCoins {
 }
 
 impl ClientCoins {
-    /// Those of all clients. `keys` are those of the wallets, and then the temporary ones.
+    /// The UTXOs of all clients. `keys` lists the wallets' keys, followed by the temporary keys.
     pub fn new(pools: Vec<CoinPool>, keys: &[&SecretKey]) -> Self {
         Self {
             clients: 0..pools.len(),
@@ -42,7 +42,7 @@ impl ClientCoins {
         }
     }
 
-    /// Those of some of the clients.
+    /// A copy with only the UTXOs of `clients`, and all keys.
     pub fn part(&self, clients: Range<usize>) -> Self {
         Self { coins: self.coins[clients.clone()].to_vec(), clients, keys: self.keys.clone() }
     }
@@ -54,13 +54,13 @@ impl Drop for ClientCoins {
     }
 }
 
-/// Clients that can start.
+/// The clients of this process, ready to start.
 pub struct ReadyPart {
     plan: LoadPlan,
     clients: Range<usize>,
     pools: Vec<(CoinPool, SignedAhead)>,
     payers: Payers,
-    /// The witness before the load.
+    /// The witness, with its status from before the load.
     witness: Witness,
 }
 
@@ -85,8 +85,8 @@ impl ReadyPart {
         Self { plan, clients, pools, payers, witness }
     }
 
-    /// Sends the transactions to `targets`, which may change, but must never be empty.
-    /// Writes each acknowledgement to `out` as a line of JSON, and fails only if it cannot.
+    /// Sends the transactions to `targets`, which may change, but must never be empty. Writes each
+    /// acknowledgement to `out` as a line of JSON, and fails only if that write fails.
     #[inline(never)]
     pub fn run<'a, 'out: 'a>(
         self,
@@ -196,7 +196,7 @@ async fn run_clients(
     }
     drop(follower);
     on_progress(progress(&tally));
-    // A pause that has not ended is no cost of the old engine either.
+    // If the load ends during a pause, do not count that pause against the old engine.
     let end = common.eras().stopped_since().unwrap_or(common.now());
     let paused = common.eras().paused();
     let times = tally::Times {

@@ -12,7 +12,8 @@ use crate::{BATCH_MAX, DEPTH_MAX, Schedule};
 /// The parameters of a load.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct LoadPlan {
-    /// Transactions per second, of all clients together. `None` is as many as the network takes.
+    /// Transactions per second, of all clients together. `None` means as many as the network
+    /// accepts.
     pub rate: Option<f64>,
     /// The maximum number of transactions in one request, from 1 to [`BATCH_MAX`].
     pub batch_max: usize,
@@ -27,8 +28,8 @@ pub struct LoadPlan {
     /// The first part of `duration`, which the confirmed rate leaves out.
     #[serde(default)]
     pub warm_up: Duration,
-    /// The number of clients, which submit transactions in parallel. They are fewer if the payers
-    /// have too few UTXOs.
+    /// The number of clients, which submit transactions in parallel. Fewer clients run if the
+    /// payers have too few UTXOs.
     pub clients: usize,
     /// The number of temporary keys that pay, with money that the wallets lend them. With `None`,
     /// the wallets pay each other.
@@ -43,8 +44,8 @@ pub struct LoadPlan {
     /// The maximum time after `duration` for clients to send late transactions, and then the
     /// maximum time to wait until accepted transactions are confirmed.
     pub settle: Duration,
-    /// For how long the chain may confirm nothing before the report calls it stalled. With `None`,
-    /// that is `settle`. After a switch, it depends on the new engine.
+    /// How long the chain may confirm nothing before the report calls it stalled; `None` means
+    /// `settle`. After a switch, the new engine determines this time instead.
     #[serde(default)]
     pub patience: Option<Duration>,
     /// Whether a transaction counts as confirmed only when it is final, if the engine makes blocks
@@ -55,8 +56,9 @@ pub struct LoadPlan {
     pub has_timeline: bool,
 }
 
-/// The smallest amount. An output that a load has paid cannot pay that amount and a fee again, so a
-/// larger one soon grinds the wallets' money into outputs that must be combined.
+/// The default amount, which is the smallest possible. A received output is too small to pay the
+/// same amount plus a fee, so a larger amount soon splits the wallets' money into outputs that must
+/// be combined.
 pub const AMOUNT_DEFAULT: Amount = Amount(1);
 /// The maximum of [`LoadPlan::payers`].
 pub const PAYERS_MAX: u16 = 10_000;
@@ -93,7 +95,7 @@ impl LoadPlan {
         self.rate.map(|rate| Schedule::new(rate, self.duration))
     }
 
-    /// The amount that the UTXOs of one transaction must have.
+    /// The minimum value of one transaction's inputs: the amount, the fee and any padding.
     pub fn cost_max(&self) -> Amount {
         let padding = self.transaction_bytes.map_or(Amount::ZERO, padding::cost_max);
         Amount::checked_sum([self.amount, self.fee, padding]).unwrap_or(Amount::MAX)
@@ -111,12 +113,12 @@ pub fn transaction_sizes() -> RangeInclusive<u32> {
     padding::sizes(1, 2)
 }
 
-/// The number of UTXOs with which a load keeps its rate if blocks take up to ten seconds. Each
-/// pays [`DEPTH_MAX`] times before it needs one.
+/// The number of UTXOs with which a load keeps its rate if blocks take up to ten seconds. Each UTXO
+/// funds a chain of [`DEPTH_MAX`] transactions before it needs a block.
 pub fn coins_for(rate: Option<f64>) -> usize {
     let coins = rate.map_or(COINS_MAX, |rate| (10.0 * rate) as usize / DEPTH_MAX as usize);
     coins.min(COINS_MAX)
 }
 
-/// The transactions of more UTXOs could fill a mempool.
+/// The maximum number of UTXOs. With more, the unconfirmed transactions could fill a mempool.
 const COINS_MAX: usize = 3_500;

@@ -1,8 +1,8 @@
-//! Makes the transactions of a load, and signs them before it starts. A signature costs the load as
-//! much time as its checks cost several nodes, which may share its cores.
+//! Makes the transactions of a load, and signs them before the load starts. Making a signature
+//! takes as long as several nodes take to verify it, and the nodes may run on the load's cores.
 //!
-//! A transaction follows from its UTXO alone. So the chain of transactions that spend a UTXO, its
-//! change, and the change of that, is known in advance. Only the signatures are kept.
+//! A transaction is determined by its UTXO alone. So the chain of transactions that spends a UTXO,
+//! then its change, and so on, is known in advance. Only the signatures are stored.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -16,14 +16,14 @@ use tokio::sync::watch;
 use crate::LoadPlan;
 use crate::coins::{CreatedCoins, OwnCoin};
 
-/// Up to this many transactions a second, signing takes too little time to matter.
+/// Up to this rate in tx/s, signing takes too little time to matter, so nothing is signed ahead.
 pub(crate) const RATE_MIN: f64 = 1_000.0;
-/// The maximum number of signatures in advance. They take 256 MB.
+/// The maximum number of signatures made in advance. They take 256 MB.
 const SIGNATURES_MAX: usize = 4_000_000;
-/// Signing ends after this share of the load's duration. By then it has about as many transactions
-/// as four nodes on the same cores can take.
+/// Signing stops after this fraction of the load's duration. By then about as many transactions are
+/// signed as four nodes on the same cores can process.
 const TIME_SHARE_MAX: f64 = 0.3;
-/// UTXOs are not spent equally often, so a tenth more is signed than the schedule has.
+/// UTXOs are not spent equally often, so sign a tenth more transactions than are scheduled.
 const RESERVE: f64 = 1.1;
 
 /// The wallets of a load, and what they pay.
@@ -31,7 +31,7 @@ pub(crate) struct Payers {
     chain: ChainId,
     /// The user's wallets, and then the temporary keys.
     wallets: Vec<(Output, SecretKey)>,
-    /// The number of the user's wallets. Only they are paid.
+    /// The number of the user's wallets. Temporary keys are never recipients.
     recipients: usize,
     /// Whether the load spends what it has paid to a wallet.
     spends_received: bool,
@@ -40,7 +40,7 @@ pub(crate) struct Payers {
     bytes: Option<u32>,
 }
 
-/// The signatures of chains of transactions, each by the UTXO that its next transaction spends.
+/// The signatures of each chain of transactions, keyed by the UTXO that the chain spends next.
 #[derive(Default)]
 pub(crate) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
 
@@ -57,7 +57,8 @@ impl Payers {
         }
     }
 
-    /// The transaction that spends these UTXOs of one wallet, and its outputs. They must suffice.
+    /// The transaction that spends these UTXOs of one wallet, and its outputs. The UTXOs must cover
+    /// its cost.
     pub(crate) fn pay(&self, coins: &[OwnCoin], ahead: &mut SignedAhead) -> (Tx, CreatedCoins) {
         let (mut payment, created) = self.unsigned(coins).expect("the UTXOs suffice");
         let signed = (coins.len() == 1).then(|| ahead.take(coins[0].point, created.change.point));
@@ -112,7 +113,7 @@ impl Payers {
     fn unsigned(&self, coins: &[OwnCoin]) -> Option<(Payment, CreatedCoins)> {
         let payer = coins[0].wallet;
         let (own, secret) = &self.wallets[payer];
-        // The UTXO draws one of the other wallets. A single wallet pays itself.
+        // The first UTXO's id selects one of the other wallets. A single wallet pays itself.
         let TxId(draw) = coins[0].point.tx;
         let draw =
             usize::from(u16::from_le_bytes([draw.0[0], draw.0[1]])) + coins[0].point.index as usize;
@@ -162,7 +163,7 @@ impl SignedAhead {
     }
 }
 
-/// A chain of transactions while it is signed.
+/// A chain of transactions that is being signed.
 struct Chain {
     first: OutPoint,
     last: OwnCoin,

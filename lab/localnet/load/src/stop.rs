@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-/// Awaits requests, but gives up a second after `stop` has become true. A paused node would
+/// Awaits `requests`, but gives up a second after `stop` has become true. A paused node would
 /// otherwise delay the end by the timeout of each request.
 pub async fn unless_stopped<T>(
     requests: impl Future<Output = T>,

@@ -27,8 +27,8 @@ pub(crate) struct LoadTally {
     accepted: IdMap<TxId, Accepted>,
     /// The accepted transactions that are not on the active chain.
     unconfirmed: IdSet<TxId>,
-    /// All transactions in the blocks that were connected since the start, including those of
-    /// others, with the time at which they were confirmed.
+    /// All transactions in the blocks that were connected since the start, even if this load did
+    /// not send them, with the time at which they were confirmed.
     in_chain: IdMap<TxId, Instant>,
     /// The number of refused transactions by error code.
     refused: BTreeMap<String, u64>,
@@ -50,16 +50,16 @@ struct Accepted {
 /// How long a load has run.
 #[derive(Clone, Copy)]
 pub(crate) struct Times {
-    /// Its end, with the pauses that have ended.
+    /// The end of the load, including completed pauses.
     pub(crate) end: Time,
     pub(crate) interrupted_after: Option<Duration>,
     /// The processor time that the load itself has used.
     pub(crate) processor: Duration,
 }
 
-/// A load was short of UTXOs if one in this many transactions waited for one.
+/// A load was short of UTXOs if more than one in this many transactions waited for a UTXO.
 const LACKING_ONE_IN: u64 = 20;
-/// A load was short of processor time if it used this share of a core.
+/// A load was short of processor time if it used more than this fraction of a core.
 const PROCESSOR_SHARE_MAX: f64 = 0.8;
 
 impl LoadTally {
@@ -170,7 +170,7 @@ impl LoadTally {
         let eras = self.eras.iter().filter_map(|era| era_counts(&mut log, era, end)).collect();
         let stall = log.stall(end, plan.patience.unwrap_or(plan.settle));
         let timeline = plan.has_timeline.then(|| {
-            // It includes the second of the last commit.
+            // Extend the timeline to include the second in which the last commit happened.
             let commits = log.transactions.iter().flatten().filter_map(|tx| tx.committed);
             let last = commits.max().map_or(Time::ZERO, |at| at + Duration::from_secs(1));
             log.window.end = log.window.end.max(last);
@@ -179,7 +179,7 @@ impl LoadTally {
         if let Cow::Owned(unpaused) = log.without_pauses() {
             log = unpaused;
         }
-        // The rate is that within the schedule. All else counts late acknowledgements, too.
+        // The rate covers only the schedule. All other figures also count late acknowledgements.
         let warm_up = if plan.warm_up < scheduled_for { plan.warm_up } else { Duration::ZERO };
         log.window = Time::ZERO + warm_up..Time::ZERO + scheduled_for;
         let confirmed_rate = log.throughput_by(Throughput::InWindow);
@@ -215,7 +215,7 @@ impl LoadTally {
         }
     }
 
-    /// When the schedule, which stands still in the pauses, has reached a time.
+    /// Converts a time on the schedule, which stops during pauses, to the time since the start.
     fn with_pauses(&self, mut at: Time) -> Time {
         for pair in self.eras.windows(2) {
             if pair[0].span.end < at {
@@ -244,8 +244,8 @@ impl LoadTally {
     }
 }
 
-/// The window of `log` is the schedule, and stays so. An era that begins after the schedule is
-/// measured up to the load's `end`.
+/// The results of one era. The window of `log` must be the schedule, and is restored on return. An
+/// era that begins after the schedule is measured up to the load's `end`.
 fn era_counts(log: &mut RunLog, era: &LoggedEra, end: Time) -> Option<EraCounts> {
     let schedule_end = log.window.end;
     if era.span.start >= schedule_end {

@@ -1,4 +1,4 @@
-//! The node whose chain a load follows, and the order by which it is chosen.
+//! The node whose chain a load follows, and the ranking by which that node is chosen.
 
 use futures::future::BoxFuture;
 use synod_ledger::Height;
@@ -11,24 +11,27 @@ pub struct Witness {
     pub client: Client,
     /// Its status when it was chosen.
     pub status: Status,
-    /// Completes when another node has got ahead of it, or it is removed.
+    /// Completes with the next witness when another node overtakes this node, or this node is
+    /// removed.
     pub successor: BoxFuture<'static, Self>,
 }
 
-/// How good a node's chain is. The order of the fields is their precedence.
+/// How good a node's chain is. The fields are compared in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ChainRank {
     /// Whether the node stores blocks.
     pub is_full: bool,
-    /// A Byzantine node may have blocks that it shows to nobody.
+    /// Whether the node is honest. A Byzantine node may have blocks that it shows to nobody.
     pub is_honest: bool,
-    /// Whether it has connected its stored blocks.
+    /// Whether the node has connected its stored blocks.
     pub is_settled: bool,
-    /// The number of its era. A switch can drop final blocks.
+    /// The number of the node's era. It outranks the final height, because a switch can drop final
+    /// blocks.
     pub era: u32,
     /// The height of its last final block.
     pub final_height: Option<Height>,
-    /// The weight is a hexadecimal number without leading zeros, so its length comes first.
+    /// The length of `weight`. The weight is a hexadecimal number without leading zeros, so a
+    /// longer weight is greater.
     pub weight_digits: usize,
     /// The weight of its chain.
     pub weight: String,

@@ -1,8 +1,8 @@
 //! A merchant that delivers goods when a payment has enough confirmations, and then monitors the
 //! payment.
 //!
-//! After a switch, a final payment needs no further confirmations: their number may have been
-//! chosen for another engine, and the new one may make no blocks without transactions.
+//! After a switch, a final payment needs no further confirmations: the required number may have
+//! been chosen for another engine, and the new engine may make no blocks without transactions.
 //!
 //! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one
 //! node and updates the book.
@@ -24,8 +24,8 @@ use crate::error::LocalnetError;
 /// The maximum number of UTXOs and of conflicts to request.
 const LIST_MAX: u32 = 10_000;
 
-/// How long a node that was away may lack a payment before it counts as lost. After a restart, a
-/// node hears of the unconfirmed payments of others from its neighbours.
+/// How long a payment may be unknown to a node that was unavailable, before the payment counts as
+/// lost. A restarted node needs time to learn of unconfirmed payments from its neighbours.
 const RETURN_GRACE: Duration = Duration::from_secs(30);
 
 /// A merchant that uses one node.
@@ -38,11 +38,11 @@ pub struct Merchant {
     confirmations_min: u64,
     /// Whether a final payment needs no further confirmations, even before a switch.
     trusts_finality: bool,
-    /// Payments from before the merchant opened, and its own transactions.
+    /// Payments from before the merchant opened, and the merchant's own transactions.
     ignored: BTreeSet<TxId>,
     /// When the node last failed to answer.
     away_at: Option<Instant>,
-    /// Its payments and deliveries.
+    /// The merchant's payments and deliveries.
     pub book: DeliveryBook,
 }
 
@@ -68,12 +68,14 @@ impl Merchant {
         Ok(merchant)
     }
 
-    /// Delivers for final payments at once. Others still need their confirmations.
+    /// Makes the merchant deliver as soon as a payment is final. Other payments still need their
+    /// confirmations.
     pub const fn trust_finality(&mut self) {
         self.trusts_finality = true;
     }
 
-    /// Uses another node from now on. It gets the time to hear of unconfirmed payments.
+    /// Uses another node from now on. Like a restarted node, the new node gets time to learn of
+    /// unconfirmed payments.
     pub fn change_peer(&mut self, client: Client, peer: &str) {
         self.client = client;
         peer.clone_into(&mut self.peer);
@@ -93,15 +95,15 @@ impl Merchant {
     }
 
     /// Polls the node once and returns the new events. After an error the merchant can go on
-    /// polling: it misses no payment while the node is away ([`is_peer_away`]).
+    /// polling: it misses no payment while the node is unavailable ([`is_peer_away`]).
     pub async fn poll(&mut self) -> Result<Vec<MerchantEvent>, LocalnetError> {
         let mut events = Vec::new();
         let result = self.observe_payments(&mut events).await;
         if result.as_ref().is_err_and(is_peer_away) {
             self.away_at = Some(Instant::now());
         }
-        // The book already has the events that precede an error. The next poll meets the error
-        // again.
+        // The book has already recorded the events before an error, so return them. The next poll
+        // gets the error again.
         if events.is_empty() {
             result?;
         }
@@ -156,13 +158,15 @@ impl Merchant {
         Ok(())
     }
 
-    /// Whether a transaction spends only the merchant's UTXOs, so that it brings only change.
+    /// Whether a transaction spends only the merchant's UTXOs, so that the merchant receives only
+    /// change.
     fn has_sent(&self, info: &TransactionInfo) -> bool {
         let Some(payment) = &info.payment else { return false };
         payment.inputs.iter().all(|input| input.key.address() == self.address)
     }
 
-    /// Books a payment as if it had enough confirmations. The events have their true number.
+    /// Records a payment as if it had enough confirmations. The returned events report the actual
+    /// number of confirmations.
     fn observe_final(&mut self, seen: PaymentObservation) -> Vec<MerchantEvent> {
         let confirmations = seen.confirmations.max(self.confirmations_min);
         let mut events = self.book.observe(PaymentObservation { confirmations, ..seen });
@@ -186,12 +190,12 @@ impl Merchant {
     }
 }
 
-/// Whether an error means that the node is away, for example because it restarts. It may answer
-/// again later.
+/// Whether an error means that the node is unavailable, for example during a restart. The node may
+/// answer again later.
 pub fn is_peer_away(error: &LocalnetError) -> bool {
     let LocalnetError::Api { source, .. } = error else { return false };
     match source {
-        // The node is stopping, or still reads its chain.
+        // The node is stopping, or is still loading its chain.
         ClientError::Api(error) => error.status == 503,
         ClientError::Protocol { .. } => false,
         ClientError::Unanswered { .. } | ClientError::Unreachable { .. } => true,

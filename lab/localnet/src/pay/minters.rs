@@ -10,12 +10,12 @@ use crate::query::reach::{self, ReachablePeer};
 pub struct Minters {
     /// Each node that has reported an address, with that address.
     reported: Vec<(String, Address)>,
-    /// The other nodes, each with the address that it is set up for.
+    /// The other nodes, each with the address that it is configured to mint for.
     silent: Vec<(String, Address)>,
 }
 
 impl Minters {
-    /// Asks `peer`, and the nodes of `network` if that has the same chain.
+    /// Asks `peer`, and also the nodes of `network` if the network has the same chain as `peer`.
     pub async fn ask(peer: &ReachablePeer, network: Option<&Network>) -> Self {
         let chain = peer.status.chain.id.to_string();
         let mut minters = Self::default();
@@ -36,12 +36,12 @@ impl Minters {
         minters
     }
 
-    /// The nodes that say that they mint for an address.
+    /// The nodes that report minting for an address.
     pub fn of(&self, address: Address) -> Vec<&str> {
         names_with(&self.reported, address)
     }
 
-    /// The nodes that are set up to mint for an address, but have not said that they do.
+    /// The nodes that are configured to mint for an address, but have not reported any address.
     pub fn silent_of(&self, address: Address) -> Vec<&str> {
         names_with(&self.silent, address)
     }

@@ -31,9 +31,9 @@ use crate::query::{side, waiting};
 pub struct PaymentOrder {
     /// The recipient's address.
     pub to: Address,
-    /// The amount, or all that the wallet can spend less the fee.
+    /// The amount, or the wallet's whole spendable balance minus the fee.
     pub amount: Quantity,
-    /// The fee; `None` for the network's lowest.
+    /// The fee; `None` for the network's minimum fee.
     pub fee: Option<Amount>,
 }
 
@@ -41,7 +41,7 @@ pub struct PaymentOrder {
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmationWait {
     /// The number of confirmations. If the chain's validators vote on blocks, the wait ends as soon
-    /// as the transaction is final: after one confirmation, or after matching replies of f + 1
+    /// as the transaction is final: after one confirmation, or after matching replies from f + 1
     /// validators.
     pub confirmations: u64,
     /// How long to wait for the confirmations.
@@ -59,21 +59,21 @@ pub struct PaymentReceipt {
     pub to: Address,
     /// The amount.
     pub amount: Amount,
-    /// The fee. A signed transaction does not contain it, and a node may not know it.
+    /// The fee, if known. A signed transaction does not state its fee, and a node may not know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fee: Option<Amount>,
-    /// The node that accepted the transaction, or the one to which the wait has moved.
+    /// The node that accepted the transaction, or the node that replaced it during the wait.
     pub peer: String,
     /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the node does not
-    /// have the block yet, but f + 1 validators replied that it contains the transaction.
-    /// A transaction that was confirmed before it was submitted is `confirmed` at once.
+    /// have the block yet, but f + 1 validators replied that the block contains the transaction. A
+    /// transaction that was confirmed before it was submitted is `confirmed` at once.
     pub status: &'static str,
     /// Whether the node had the transaction already, so that nothing more is paid.
     pub known: bool,
     /// The number of confirmations. If the node has pruned the block, this is a lower bound, and
     /// `block` and `height` are missing.
     pub confirmations: u64,
-    /// Whether the transaction is final. It is missing if `block` is.
+    /// Whether the transaction is final. Missing whenever `block` is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub is_final: Option<bool>,
     /// The block that contains the transaction.
@@ -85,7 +85,7 @@ pub struct PaymentReceipt {
     /// The validators that replied.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<String>,
-    /// The fees of the transactions that have combined small UTXOs first.
+    /// The total fee of the transactions that first combined small UTXOs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub combining_fees: Option<Amount>,
     /// What stays in the wallet after [`Quantity::All`].
@@ -97,7 +97,7 @@ pub struct PaymentReceipt {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SignedPayment {
-    /// The transaction. Its first output pays the recipient, and a second one is the change.
+    /// The transaction. Its first output pays the recipient, and the second, if any, is the change.
     pub tx: Tx,
     /// The fee.
     pub fee: Amount,
@@ -105,8 +105,8 @@ pub struct SignedPayment {
     pub remainder: Option<Remainder>,
 }
 
-/// Signs a transaction that spends all the UTXOs in `spend`. If there are none, it chooses UTXOs as
-/// [`pay`] does. It reserves nothing, so the next transaction may spend the same ones.
+/// Signs a transaction that spends all the UTXOs in `spend`. If `spend` is empty, chooses UTXOs as
+/// [`pay`] does. Reserves nothing, so the next transaction may spend the same UTXOs.
 pub async fn sign(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
@@ -134,8 +134,8 @@ pub async fn sign(
     Ok(SignedPayment { tx, fee, remainder: None })
 }
 
-/// Submits a signed transaction to `peer`, whatever else spends its UTXOs. `wait`, `interrupt` and
-/// `on_confirmations` work as for [`pay`].
+/// Submits a signed transaction to `peer`, even if another transaction spends the same UTXOs.
+/// `wait`, `interrupt` and `on_confirmations` work as for [`pay`].
 pub async fn submit(
     peer: &ReachablePeer,
     tx: &Tx,
@@ -155,7 +155,7 @@ pub async fn submit(
         () = &mut interrupt => return Err(LocalnetError::InterruptedAfterSend { id }),
     };
     if matches!(&found, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned)) {
-        // No reorganisation reaches its block, and no wait would learn more about it.
+        // A pruned block is too deep for any reorganisation, and waiting would reveal nothing more.
         let receipt = PaymentReceipt::new(peer, tx, None);
         let confirmations = PRUNED_CONFIRMATIONS_MIN;
         return Ok(PaymentReceipt { status: "confirmed", known, confirmations, ..receipt });
@@ -164,18 +164,17 @@ pub async fn submit(
     let (peer, awaited) =
         wait_unless_interrupted(peer, tx, wait, interrupt, on_confirmations).await?;
     let fee = found.iter().chain(&awaited).find_map(|info| info.fee);
-    // A new transaction is `accepted`, however fast its block comes. A light client cannot tell
-    // whether one is new.
+    // Without a wait, a new transaction is `accepted`, however fast its block comes. A light client
+    // cannot tell whether a transaction is new.
     let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
     Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(&peer, tx, awaited.or(earlier)) })
 }
 
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
-/// `on_confirmations` is called repeatedly with the node at which the wait is, and their number
-/// there. Transactions that are made at once from one wallet spend different UTXOs, also if other
-/// processes make them.
+/// `on_confirmations` is called repeatedly with the polled node and the number of confirmations
+/// there. Concurrent transactions from one wallet spend different UTXOs, even across processes.
 ///
-/// If `interrupt` completes, the error tells the state of the transaction:
+/// If `interrupt` completes, the error shows the state of the transaction:
 /// [`LocalnetError::Interrupted`] before it was submitted, [`LocalnetError::UnknownResult`] before
 /// the node answered, and [`LocalnetError::InterruptedAfterSend`] once it was accepted.
 pub async fn pay(
@@ -206,7 +205,7 @@ pub async fn pay(
 }
 
 impl PaymentReceipt {
-    /// The receipt for a transaction that `peer` has. `info` is the result of the wait.
+    /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
     fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
         let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
         let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
@@ -243,9 +242,9 @@ impl PaymentReceipt {
     }
 }
 
-/// Why the node called `name` can confirm nothing, if the engine makes blocks only with a
-/// quorum and that node reaches too few validators. The node itself cannot tell: to it, the
-/// validators beyond a partition are merely silent.
+/// Explains why the node called `name` can confirm nothing, if the engine needs a quorum to make
+/// blocks and the node reaches too few validators. The node cannot detect this itself, because
+/// validators beyond a partition merely look silent.
 pub async fn lack_of_quorum(network: &Network, name: &str) -> Option<String> {
     if !network.description().chain.consensus.about().is_final() || network.is_changing() {
         return None;
@@ -256,7 +255,7 @@ pub async fn lack_of_quorum(network: &Network, name: &str) -> Option<String> {
     (!network.is_changing() && network.refreshed().is_none()).then(|| lack.to_string())
 }
 
-/// Builds the transaction from some of the wallet's UTXOs, which are sorted, largest first.
+/// Builds the transaction from some of `coins`, the wallet's UTXOs, sorted largest first.
 fn build(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
@@ -294,18 +293,20 @@ fn build_from(
     Ok(builder.build(from)?)
 }
 
-/// Chooses UTXOs for a transaction. Returns their sum if it is less than `needed`.
+/// Chooses UTXOs for a transaction. Fails with the sum of all spendable UTXOs if that is less than
+/// `needed`.
 fn choose(coins: &[CoinInfo], needed: Amount, inputs_max: usize) -> Result<Vec<&CoinInfo>, Amount> {
     let spendable = || coins.iter().filter(|coin| is_spendable(coin));
     // Every node knows confirmed UTXOs, so they come first.
     let confirmed = spendable().filter(|coin| !coin.pending);
     let chosen = take_until(confirmed.chain(spendable().filter(|coin| coin.pending)), needed)?;
-    // If these are too many, small UTXOs may have been combined: the result is large, and pending.
+    // With too many inputs, choose by size instead: combining small UTXOs leaves a large one that
+    // is still pending.
     if chosen.len() > inputs_max { take_until(spendable(), needed) } else { Ok(chosen) }
 }
 
-/// With `wait`, waits for the confirmations of an accepted transaction. Returns the node at which
-/// the wait has ended, and what that node reports. `interrupt` works as for [`pay`].
+/// With `wait`, waits for the confirmations of an accepted transaction. Returns the last node that
+/// was polled, and its information on the transaction. `interrupt` works as for [`pay`].
 pub(crate) async fn wait_unless_interrupted(
     peer: &ReachablePeer,
     tx: &Tx,
@@ -322,7 +323,8 @@ pub(crate) async fn wait_unless_interrupted(
     Ok((peer, Some(info)))
 }
 
-/// Waits at `peer`, and at its successors if it is removed, or is a witness that falls behind.
+/// Polls `peer` until the transaction is confirmed. Replaces `peer` by its successor whenever the
+/// node is removed, or is a witness and falls behind.
 async fn wait_confirmed(
     peer: &mut ReachablePeer,
     tx: &Tx,
@@ -377,8 +379,8 @@ async fn wait_at(
                 );
                 return Err(LocalnetError::UnknownResult { id, reason });
             }
-            // The former node may have been cut off before it relayed the transaction. Submitting
-            // the same one again cannot pay twice.
+            // The previous node may have been cut off before it relayed the transaction. Submitting
+            // the same transaction again cannot pay twice.
             Err(ClientError::Api(error))
                 if has_moved && error.is(ErrorCode::UnknownTransaction) =>
             {

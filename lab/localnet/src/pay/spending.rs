@@ -1,5 +1,5 @@
-//! Spends a wallet's UTXOs: chooses those that no other transaction spends, and others if somebody
-//! was faster.
+//! Spends a wallet's UTXOs: chooses UTXOs that no other transaction spends, and chooses again if
+//! another transaction takes them first.
 
 mod backoff;
 
@@ -36,7 +36,7 @@ pub(crate) struct Spender<'a> {
 /// A transaction that a [`Spender`] has made.
 pub(crate) struct Spending {
     pub(crate) tx: Tx,
-    /// The fees of the transactions that have combined UTXOs for it, if there were any.
+    /// The total fee of the transactions that first combined small UTXOs, if there were any.
     pub(crate) combining_fees: Option<Amount>,
     /// What stays in the wallet, if the transaction is a sweep.
     pub(crate) remainder: Option<Remainder>,
@@ -45,9 +45,9 @@ pub(crate) struct Spending {
 /// Which UTXOs a transaction needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Need {
-    /// All that are not reserved.
+    /// All UTXOs that are not reserved.
     All,
-    /// Any that are worth enough.
+    /// Any UTXOs that cover the amount.
     Enough,
 }
 
@@ -60,21 +60,21 @@ impl From<Quantity> for Need {
     }
 }
 
-/// What follows from a node's refusal.
+/// Why a node refused a transaction, which decides whether to retry.
 enum Refusal {
     /// Too many unconfirmed transactions depend on each other: the UTXOs cannot be spent before the
     /// next block.
     ChainTooLong,
-    /// The transaction itself is refused.
+    /// The transaction itself is unacceptable, so a retry would not help.
     Final,
     /// The UTXOs that the node listed have changed meanwhile.
     Outdated,
 }
 
 impl Spender<'_> {
-    /// Submits the transaction that `build` makes of the wallet's UTXOs, which are sorted,
-    /// largest first. If other transactions are spending the UTXOs, tries again with other UTXOs,
-    /// and waits for change while that keeps coming.
+    /// Submits the transaction that `build` makes from the wallet's UTXOs, sorted largest first. If
+    /// other transactions are spending the UTXOs, retries with other UTXOs, and waits for the
+    /// change of those transactions as long as new change keeps arriving.
     ///
     /// If `interrupt` completes, the error is [`LocalnetError::Interrupted`] if nothing was sent,
     /// and [`LocalnetError::UnknownResult`] before the node answered.
@@ -106,7 +106,8 @@ impl Spender<'_> {
         Ok(Spending { tx, combining_fees: None, remainder })
     }
 
-    /// `sent` is the transaction that the node has not answered yet.
+    /// Builds and submits transactions until the node accepts the requested one. `sent` holds that
+    /// transaction's id while the node's answer is outstanding.
     async fn try_until_accepted(
         self,
         need: Need,
@@ -114,7 +115,7 @@ impl Spender<'_> {
         sent: &Cell<Option<TxId>>,
     ) -> Result<Spending, LocalnetError> {
         let mut backoff = Backoff::new(Instant::now());
-        // Unconfirmed UTXOs at the end of a chain that must not grow.
+        // Unconfirmed UTXOs whose chain of unconfirmed transactions has reached the node's limit.
         let mut chain_ends = BTreeSet::new();
         let mut combining_fees: Option<Amount> = None;
         loop {
@@ -153,8 +154,8 @@ impl Spender<'_> {
                                 combining_fees =
                                     combining_fees.unwrap_or_default().checked_add(self.fee);
                             }
-                            // The UTXOs were combined. Or another program has made the same
-                            // transaction with this key, so this one needs UTXOs of its own.
+                            // Either UTXOs were only combined, or another program has made the same
+                            // transaction with this key, so that ours needs different UTXOs.
                             continue;
                         }
                         Err((Refusal::Final, error)) => return Err(error),
@@ -170,7 +171,7 @@ impl Spender<'_> {
                     }
                 }
                 Err(error) => match self.explain_shortage(error, || build(&unspent)) {
-                    // The change of the other transactions will soon be there.
+                    // The change of the other transactions will arrive soon, so retry.
                     error @ LocalnetError::CoinsInUse { .. } => error,
                     error => return Err(error),
                 },
@@ -180,13 +181,14 @@ impl Spender<'_> {
         }
     }
 
-    /// The transaction that `build` makes and `true`, or one that first combines UTXOs and `false`.
+    /// Returns the transaction that `build` makes, with `true`. If that has too many inputs,
+    /// returns a transaction that combines UTXOs, with `false`.
     fn build_or_combine(
         &self,
         build: &dyn Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         free: &[CoinInfo],
     ) -> Result<(Tx, bool), LocalnetError> {
-        // Stake cannot be combined, so there may be too many inputs and nothing to do about it.
+        // Stake cannot be combined, so combining does not always reduce the number of inputs.
         let can_combine = || free.iter().filter(|coin| is_spendable(coin)).count() > 1;
         match build(free).and_then(|tx| self.fitting(tx)) {
             Err(LocalnetError::Payment(PaymentError::TooManyInputs { .. })) if can_combine() => {
@@ -210,13 +212,14 @@ impl Spender<'_> {
     async fn unspent_coins(&self, need: Need) -> Result<Vec<CoinInfo>, LocalnetError> {
         let limit = if need == Need::All { usize::MAX } else { COINS_MAX as usize };
         let mut coins = self.peer.utxos(self.wallet.secret.address(), limit).await?.utxos;
-        // A UTXO that arrives between two pages moves another to the second, too.
+        // A UTXO that arrives between two page requests shifts the list, so another UTXO may appear
+        // on both pages.
         let mut seen = BTreeSet::new();
         coins.retain(|coin| !coin.spent_by_pending && seen.insert(outpoint(coin)));
         Ok(coins)
     }
 
-    /// What `tx` leaves of the wallet's UTXOs.
+    /// The funds that stay in the wallet after `tx`.
     fn remainder(&self, tx: &Tx, unspent: &[CoinInfo], reserved: &Reserved) -> Remainder {
         let owner = self.wallet.secret.address();
         let spent = spent_coins(tx).collect_set();
@@ -227,14 +230,14 @@ impl Spender<'_> {
         remainder
     }
 
-    /// Those of the wallet's UTXOs that no other command has reserved.
+    /// The UTXOs in `unspent` that no other command has reserved.
     fn free_coins(&self, unspent: &[CoinInfo], reserved: &Reserved) -> Vec<CoinInfo> {
         let owner = self.wallet.secret.address();
         unspent.iter().filter(|coin| reserved.is_free(&owner, coin)).copied().collect()
     }
 
-    /// Replaces a lack of funds by [`LocalnetError::CoinsInUse`] if the reserved UTXOs would make
-    /// up for it.
+    /// Turns an error about insufficient funds into [`LocalnetError::CoinsInUse`] if the reserved
+    /// UTXOs would cover the shortfall.
     fn explain_shortage(
         &self,
         error: LocalnetError,
@@ -256,15 +259,15 @@ impl Spender<'_> {
             Ok(submitted) => Ok(Ok(!submitted.known)),
             Err(error @ LocalnetError::UnknownResult { .. }) => Err(error),
             Err(error) => {
-                // Otherwise the reservation ends by itself.
+                // If the release fails, the reservation expires by itself.
                 let _ = self.reservations.release(&spent_coins(tx)).await;
                 Ok(Err((refusal(&error), error)))
             }
         }
     }
 
-    /// A transaction of the wallet to itself that combines its `count` largest UTXOs, because a
-    /// transaction cannot spend more.
+    /// A transaction from the wallet to itself that combines its `count` largest UTXOs. `count` is
+    /// the most that one transaction can spend.
     fn combine(&self, coins: &[CoinInfo], count: usize) -> Result<Tx, LocalnetError> {
         let owner = self.wallet.secret.address();
         let mut builder = PaymentBuilder::new(self.peer.status.chain.id).fee(self.fee);
@@ -287,7 +290,7 @@ pub(crate) async fn submit(
 ) -> Result<Submitted, LocalnetError> {
     match peer.client.submit(tx).await {
         Ok(submitted) => {
-            // The transaction is accepted, whether or not this can be noted.
+            // The transaction is accepted even if its reservation cannot be extended.
             let _ = reservations.keep(tx).await;
             Ok(submitted)
         }
@@ -298,8 +301,8 @@ pub(crate) async fn submit(
     }
 }
 
-/// The number of inputs with which a wallet's transaction surely fits into a block of the node's
-/// chain.
+/// The maximum number of inputs with which a wallet's transaction is sure to fit into a block of
+/// the node's chain.
 pub(crate) fn inputs_max(peer: &ReachablePeer) -> usize {
     let Some(bytes_max) = peer.status.chain.transaction_bytes_max else { return INPUTS_MAX };
     let fitting = bytes_max.saturating_sub(OTHER_BYTES_MAX) / INPUT_BYTES_MAX;
@@ -308,7 +311,7 @@ pub(crate) fn inputs_max(peer: &ReachablePeer) -> usize {
 
 /// The encoded size of an input: a transaction's id, an index, a key and a signature.
 const INPUT_BYTES_MAX: u64 = 32 + 5 + 32 + 64;
-/// A bound on the rest of a transaction with three outputs.
+/// An upper bound on the size of a transaction with three outputs, not counting its inputs.
 const OTHER_BYTES_MAX: u64 = 128;
 
 /// The error of a command that is interrupted after it has sent transaction `id`.
@@ -321,7 +324,8 @@ pub(crate) fn is_spendable(coin: &CoinInfo) -> bool {
     !coin.spent_by_pending && (coin.mature || (coin.pending && coin.kind == OutputKind::Plain))
 }
 
-/// Takes the first UTXOs that are together worth at least `needed`, or returns the sum of all.
+/// Takes the first UTXOs that are together worth at least `needed`. Fails with the sum of all UTXOs
+/// if that is too little.
 pub(crate) fn take_until<'a>(
     coins: impl Iterator<Item = &'a CoinInfo>,
     needed: Amount,

@@ -33,10 +33,9 @@ pub enum StakeAction {
 pub struct StakeOrder {
     /// Whether to lock or unlock.
     pub action: StakeAction,
-    /// The amount. To lock all leaves one more fee in the wallet, without which it could not
-    /// unlock.
+    /// The amount. Locking everything leaves one extra fee in the wallet, to pay for unlocking.
     pub amount: Quantity,
-    /// The fee, which is paid with UTXOs that are not locked; `None` for the network's lowest.
+    /// The fee, which is paid with UTXOs that are not locked; `None` for the network's minimum fee.
     pub fee: Option<Amount>,
 }
 
@@ -55,7 +54,7 @@ pub struct StakeReceipt {
     pub amount: Amount,
     /// The fee.
     pub fee: Amount,
-    /// The node that accepted the transaction, or the one to which the wait has moved.
+    /// The node that accepted the transaction, or the node that replaced it during the wait.
     pub peer: String,
     /// `accepted` without waiting, or `confirmed` after waiting.
     pub status: &'static str,
@@ -67,7 +66,7 @@ pub struct StakeReceipt {
     /// The height of that block.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub height: Option<Height>,
-    /// The fees of the transactions that have combined small UTXOs first.
+    /// The total fee of the transactions that first combined small UTXOs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub combining_fees: Option<Amount>,
     /// What stays in the wallet after [`Quantity::All`].
@@ -105,7 +104,7 @@ pub async fn change_stake(
 ) -> Result<StakeReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
     if !draws_by_stake(&peer.status.chain.engine) {
-        // Stake stays in the ledger after its era.
+        // Stake stays in the ledger after a proof-of-stake era ends, so check earlier eras too.
         let eras = tokio::select! {
             eras = peer.eras() => eras?,
             () = &mut interrupt => return Err(LocalnetError::Interrupted),
@@ -152,7 +151,7 @@ pub async fn stake_status(
     Ok(StakeStatus { wallet, address, peer: peer.name.clone(), height: peer.status.height, stake })
 }
 
-/// Whether locked coins make the blocks under the engine of this name.
+/// Whether the engine with this name chooses block producers by their stake.
 pub fn draws_by_stake(engine: &str) -> bool {
     Consensus::named(engine).is_ok_and(|it| it.makers() == Makers::Stakers)
 }

@@ -1,4 +1,4 @@
-//! Sweeps: transactions that take all that a wallet can spend, and what they leave behind.
+//! Sweeps: transactions that move a wallet's whole spendable balance, and the funds that remain.
 
 use serde::Serialize;
 use synod_ledger::{Amount, OutputKind};
@@ -15,7 +15,7 @@ pub enum Quantity {
     Exactly(Amount),
 }
 
-/// The coins that stay in a wallet after a sweep, by the reason.
+/// The funds that stay in a wallet after a sweep, split by the reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Remainder {
@@ -30,8 +30,8 @@ pub struct Remainder {
 }
 
 impl Quantity {
-    /// The amount, if there are `available` coins of which `kept` are for fees. It is never zero
-    /// for [`All`](Self::All), so that a wallet with nothing to move lacks funds.
+    /// The amount to move out of `available` coins, of which `kept` are held back for fees.
+    /// [`All`](Self::All) never gives zero, so an empty wallet fails with insufficient funds.
     pub(crate) fn of(self, available: Amount, kept: Amount) -> Amount {
         match self {
             Self::All => Amount(available.0.saturating_sub(kept.0).max(1)),
@@ -45,7 +45,7 @@ impl Remainder {
     pub(crate) fn count(&mut self, coin: &CoinInfo, is_reserved: bool) {
         let part = match coin.kind {
             _ if is_spendable(coin) && is_reserved => &mut self.reserved,
-            // Only a sweep of stake leaves these.
+            // Only a sweep of stake leaves spendable, unreserved UTXOs.
             _ if is_spendable(coin) => return,
             OutputKind::Plain => &mut self.immature,
             OutputKind::Stake => &mut self.staked,

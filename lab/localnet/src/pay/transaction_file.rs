@@ -38,13 +38,14 @@ impl TransactionFile {
             _ => LocalnetError::io(path, error),
         })?;
         writeln!(file, "{json}").map_err(|error| {
-            // Half a file would be in the way of the next attempt.
+            // A partly written file would make the next attempt fail.
             let _ = fs::remove_file(path);
             LocalnetError::io(path, error)
         })
     }
 
-    /// Reads a file in any form that an editor saves, and checks the signatures.
+    /// Reads a file, whatever encoding and line endings an editor has given it, and checks the
+    /// signatures.
     pub fn read(path: &Path) -> Result<Self, LocalnetError> {
         let invalid = |reason| LocalnetError::TransactionFile { path: path.to_owned(), reason };
         let bytes = input::read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
@@ -83,8 +84,8 @@ fn parse(bytes: &[u8]) -> Result<Tx, String> {
     Ok(tx)
 }
 
-/// The maximum size of a file. A byte of the largest transaction takes two digits, and a digit
-/// takes two bytes in UTF-16. The rest is room for the JSON around them.
+/// The maximum size of a file. Each byte of the largest transaction takes two hexadecimal digits,
+/// and each digit takes two bytes in UTF-16. The rest is room for the surrounding JSON.
 const FILE_BYTES_MAX: u64 = 5 * TX_BYTES_MAX as u64;
 
 #[cfg(test)]

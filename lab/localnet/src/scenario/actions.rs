@@ -7,9 +7,10 @@ use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::switch;
 
-/// Executes an action now, whatever its time, and adds it to the episode. Its nodes must be
-/// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a node that is
-/// down, or to start one that runs. A machine that has failed misses the action.
+/// Executes an action now, whatever its scheduled time, and adds it to the fault history. The
+/// action must list its nodes explicitly, as after [`Action::draw`]. As in the simulator, it is not
+/// an error to kill a node that is down, or to start a running node. The action skips a machine
+/// that has failed.
 pub async fn execute(network: &mut Network, action: &Action) -> Result<(), LocalnetError> {
     if let Action::Switch(switch) = action {
         return switch::run(network, &switch.as_ref().into(), &|_| {}).await.map(drop);

@@ -1,5 +1,5 @@
-//! What a node takes from its network when it starts or reloads: the other nodes, and the links of
-//! the scenario or the regions.
+//! The settings that a node reads from its network when it starts or reloads: the other nodes, and
+//! the links that the scenario or the regions define.
 
 use std::path::Path;
 use std::time::Duration;
@@ -16,15 +16,15 @@ use crate::folder::manifest;
 use crate::folder::names::CONFIG;
 use crate::folder::scenario::gossip_of;
 
-/// The number of draws that stand for the distribution of the jitter.
+/// The number of samples that approximate the jitter distribution.
 const JITTER_DRAWS: usize = 4_096;
 
-/// The emulation of the node with this configuration file. A node that is no peer of a local
-/// network has none.
+/// The emulation settings of the node with this configuration file. They are empty if the node is
+/// not part of a local network.
 pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     let config = config.canonicalize().map_err(|error| LocalnetError::io(config, error))?;
     let dir = config.ancestors().nth(2).unwrap_or(&config);
-    // The commands that need a damaged manifest report it.
+    // Ignore a damaged manifest here: the commands that need the manifest report the error.
     let Ok(Some(description)) = manifest::load(dir) else { return Ok(Emulation::default()) };
     let found = description.nodes.iter().find(|(_, it)| dir.join(&it.name).join(CONFIG) == config);
     let mut emulation = Emulation::default();
@@ -39,7 +39,8 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         emulation.gossip = has_own_gossip.then(|| plan.gossip_of(index.peer()));
         emulation.relay = plan.chain.relay();
         emulation.limits = Some(plan.limits.clone());
-        // A draw for more nodes would move the scenario's own, so added ones join those in turn.
+        // Drawing regions for more nodes would move the scenario's own nodes, so added nodes reuse
+        // the drawn regions in turn.
         let drawn = plan.links.regions_of(scenario.peers, plan.seed);
         let regions: Vec<u8> = drawn.into_iter().cycle().take(nodes.index_end()).collect();
         emulation.routes =

@@ -1,4 +1,4 @@
-//! Sums the counters of nodes, which begin anew with each of their processes.
+//! Sums the nodes' counters, which restart from zero with each new process.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use crate::scenario::search_meter::SearchMeter;
 pub(crate) struct Meter {
     /// The counters of the overlays, if the run has searches.
     pub(crate) searches: Option<SearchMeter>,
-    /// By the node's index and the process id, which other machines may use as well.
+    /// The counters, keyed by node index and process id. A process id alone is not unique across
+    /// machines.
     by_process: BTreeMap<(NodeId, u32), Counters>,
     /// The highest memory peak of each node, in bytes.
     memory_peaks: BTreeMap<NodeId, u64>,
@@ -28,7 +29,7 @@ pub(crate) struct Meter {
     pause: Option<Pause>,
 }
 
-/// The network before a switch that is under way.
+/// The state of the network just before the current switch.
 #[derive(Debug)]
 struct Pause {
     since: Time,
@@ -47,7 +48,7 @@ impl Meter {
         }
     }
 
-    /// Reads those of these nodes that answer.
+    /// Reads the counters of the nodes among `indices` that answer.
     pub(crate) async fn read(&mut self, network: &Network, indices: &[NodeId]) {
         let has_searches = self.searches.is_some();
         let readings = indices.iter().map(async |&index| {
@@ -68,7 +69,7 @@ impl Meter {
             metrics_page::add(&page, &mut counters);
             counters.cpu_seconds = usage.cpu_seconds;
             counters.core_wait_seconds = usage.core_wait_seconds;
-            // Where the system keeps no peak, the highest reading stands for it.
+            // If the system does not record a peak, use the highest reading.
             let peak = usage.memory_peak_bytes.unwrap_or(usage.memory_bytes);
             let highest = self.memory_peaks.entry(index).or_default();
             *highest = peak.max(*highest);
@@ -76,13 +77,13 @@ impl Meter {
         }
     }
 
-    /// To be called before a switch.
+    /// Records the counters and the chain. Call it before a switch.
     pub(crate) async fn pause(&mut self, network: &Network, now: Time) {
         let counters = self.total(network).await;
         self.pause = network.chain().ok().map(|chain| Pause { since: now, chain, counters });
     }
 
-    /// To be called after a switch. One that has failed leaves no era.
+    /// Starts measuring the new era. Call it after a switch; a failed switch adds no era.
     pub(crate) async fn resume(&mut self, network: &Network, now: Time) {
         let (Some(pause), Ok(chain)) = (self.pause.take(), network.chain()) else { return };
         if chain.era_id() == pause.chain.era_id() {
@@ -97,13 +98,13 @@ impl Meter {
         self.eras.resume(now, &chain, counters);
     }
 
-    /// Reads all nodes, and returns the sum of what they have done since the network started.
+    /// Reads all nodes, and returns the sum of their counters since the network started.
     pub(crate) async fn total(&mut self, network: &Network) -> Counters {
         self.read(network, &network.indices()).await;
         self.sum()
     }
 
-    /// That sum at the last reading.
+    /// The sum of all nodes' counters at the last reading.
     pub(crate) fn sum(&self) -> Counters {
         let mut total = Counters { memory_peak_bytes: self.memory_peak(), ..Counters::default() };
         self.by_process.values().for_each(|counters| total.add(counters));

@@ -85,7 +85,7 @@ fn parse_counter(line: &str) -> Option<Counter<'_>> {
     Some(Counter { name, labels, value })
 }
 
-/// What nodes have done.
+/// The counters of one node, or the total of several nodes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Counters {
     /// Messages sent, by kind.
@@ -118,7 +118,7 @@ impl Counters {
         }
     }
 
-    /// What was added since an earlier reading.
+    /// The increase of the counters since an earlier reading.
     pub(crate) fn since(mut self, earlier: &Self) -> Self {
         for (kind, count) in &mut self.sent {
             let before = earlier.sent.get(kind).copied().unwrap_or_default();
@@ -133,13 +133,13 @@ impl Counters {
         self.signatures.checked =
             self.signatures.checked.saturating_sub(earlier.signatures.checked);
         self.cpu_seconds -= earlier.cpu_seconds;
-        // A thread that ends takes its waits with it.
+        // The waiting time of a thread is lost when the thread ends, so the counter can decrease.
         let waited = earlier.core_wait_seconds.unwrap_or_default();
         self.core_wait_seconds = self.core_wait_seconds.map(|seconds| (seconds - waited).max(0.0));
         self
     }
 
-    /// The usage of processes that have run for so many seconds together.
+    /// The resource usage of processes whose running times add up to `peer_seconds`.
     pub(crate) fn usage(&self, peer_seconds: f64) -> ProcessUsage {
         let mut usage = ProcessUsage::default();
         usage.peer_seconds = peer_seconds;

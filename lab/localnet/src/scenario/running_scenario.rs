@@ -1,4 +1,4 @@
-//! A scenario that is being played on its network: for a measurement, or by a process of its own.
+//! Runs a scenario on its network, either for a measurement or in a separate process.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -32,23 +32,23 @@ use crate::scenario::schedule_runner::ScheduleRunner;
 use crate::scenario::search_meter::SearchMeter;
 use crate::scenario::searcher::Searcher;
 
-/// What that process reports.
+/// The log file of the process that runs the scenario.
 const PLAYER_LOG: &str = "scenario.log";
-/// The interval at which it looks whether the network is still there.
+/// The interval at which the scenario's process checks that the network still exists.
 const LOOK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The actions, transactions and searches of a plan, under way.
+/// A running plan, with its actions, transactions and searches.
 pub(crate) struct RunningScenario<'a> {
     pub(crate) network: &'a mut Network,
     pub(crate) plan: &'a ScenarioPlan,
     pub(crate) runner: ScheduleRunner,
-    /// They are aborted when this is dropped.
+    /// The tasks that follow nodes and submit transactions. Dropping the set aborts them.
     tasks: JoinSet<()>,
     load: AbortHandle,
 }
 
-/// The indices of the peers that start at the beginning, in a random order. Nodes make blocks
-/// while the others start, so one that an action stops at time 0 is not among them.
+/// The indices of the nodes that start at the beginning, in a random order. A node that an action
+/// stops at time 0 is left out, because it would make blocks while the other nodes start.
 pub fn first_peers(plan: &ScenarioPlan) -> Vec<NodeId> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
     let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect_set();
@@ -67,8 +67,8 @@ pub fn first_peers(plan: &ScenarioPlan) -> Vec<NodeId> {
 }
 
 impl<'a> RunningScenario<'a> {
-    /// Begins on a network whose [`first_peers`] are connected. The simulator's are so after
-    /// [`START_SPREAD`], which is therefore the time of that moment.
+    /// Starts the scenario on a network whose [`first_peers`] are connected. Simulated nodes are
+    /// connected after [`START_SPREAD`], so the moment of connection gets that scenario time.
     pub(crate) fn begin(
         network: &'a mut Network,
         plan: &'a ScenarioPlan,
@@ -104,7 +104,7 @@ impl<'a> RunningScenario<'a> {
         lock(&self.runner.seen)
     }
 
-    /// Goes on until a time.
+    /// Runs the scenario up to the time `until`.
     pub(crate) async fn advance(&mut self, until: Time) -> Result<(), LocalnetError> {
         let runner = &mut self.runner;
         let start = runner.meter.searches.as_ref().and_then(SearchMeter::start_time);
@@ -122,7 +122,7 @@ impl<'a> RunningScenario<'a> {
         self.load.abort();
     }
 
-    /// Fails if a full node has ended without an action.
+    /// Fails if a full node has exited although no action stopped it.
     pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
         let is_silent =
             |index: &NodeId| !self.plan.has_chain() || self.seen().tips.get(index.0) == Some(&None);
@@ -154,11 +154,11 @@ fn users(
     Ok(Users::new(plan, chain, keys, apis, seen, clock))
 }
 
-/// A paused node answers when it goes on.
+/// The timeout of the users' requests. It is long, because a paused node answers once it resumes.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
 
-/// Plays the scenario of a network that was just started, for as long as the network runs and is
-/// not reset. An action that fails, such as for a node whose files are gone, goes to `on_error`.
+/// Runs the scenario of a newly started network, for as long as the network runs and is not reset.
+/// If an action fails, for example because a node's files are gone, calls `on_error`.
 pub async fn play(
     network: &mut Network,
     mut on_error: impl FnMut(LocalnetError),
@@ -177,10 +177,10 @@ pub async fn play(
         if running.load.is_finished() {
             running.tasks.abort_all();
         }
-        // A paused child would be hung up if this process ended before it.
+        // Outlive the nodes: a paused child process would get `SIGHUP` if this process exited.
         let network = &mut *running.network;
         network.refresh();
-        // Another command's switch stops all nodes for a moment.
+        // A switch by another command stops all nodes for a moment, which is not the end.
         let has_ended = network
             .indices()
             .into_iter()
@@ -192,7 +192,7 @@ pub async fn play(
     }
 }
 
-/// Starts a process that runs [`play`]. It ends with the network.
+/// Starts a process that runs [`play`]. The process ends with the network.
 pub fn start_scenario_player(network: &Network, attached: bool) -> Result<(), LocalnetError> {
     let supervisor = attached.then(std::process::id);
     let [scenario, log] = [SCENARIO, PLAYER_LOG].map(|name| network.dir().join(name));

@@ -16,7 +16,7 @@ pub(crate) struct Schedule {
     kept_down: BTreeSet<PeerId>,
 }
 
-/// What is due.
+/// An action that is due, by its origin.
 #[derive(Debug, PartialEq)]
 pub(super) enum Due {
     /// An action of the plan. It may name roles.
@@ -26,7 +26,7 @@ pub(super) enum Due {
 }
 
 impl Schedule {
-    /// `actions` are drawn, and in the order of their times.
+    /// Creates a schedule. `actions` must already be drawn, and sorted by time.
     pub(crate) fn new(actions: Vec<Action>, churn: &[(PeerId, ChurnSchedule)]) -> Self {
         let churn = churn.iter().map(|(peer, events)| (*peer, events.clone().peekable()));
         Self { actions: actions.into(), churn: churn.collect(), kept_down: BTreeSet::new() }
@@ -36,7 +36,7 @@ impl Schedule {
         self.actions.is_empty() && self.next_churn().is_none()
     }
 
-    /// Takes what is due next, unless that is after `until`.
+    /// Removes and returns the next action, unless it is due after `until`.
     pub(super) fn take(&mut self, until: Time) -> Option<Due> {
         loop {
             let churn = self.next_churn().filter(|(at, _)| *at <= until);
@@ -57,7 +57,8 @@ impl Schedule {
         }
     }
 
-    /// Takes note of an action of the plan, whose roles were replaced by nodes.
+    /// Updates the churn for an action of the plan. The action's roles must already be resolved to
+    /// nodes.
     pub(super) fn on_action(&mut self, action: &Action) {
         match action {
             Action::Crash { .. } | Action::Wipe { .. } => self.kept_down.extend(action.peers()),
@@ -69,7 +70,7 @@ impl Schedule {
         }
     }
 
-    /// The time of the next event of churn, and the index of its schedule.
+    /// The time of the next churn event, and the index of its schedule.
     fn next_churn(&mut self) -> Option<(Time, usize)> {
         let schedules = self.churn.iter_mut().enumerate();
         schedules.filter_map(|(index, (_, events))| Some((events.peek()?.0, index))).min()

@@ -26,26 +26,26 @@ use crate::scenario::{actions, switch};
 /// A schedule that is being executed.
 pub(crate) struct ScheduleRunner {
     pub(crate) clock: Clock,
-    /// It is read before nodes are stopped, so that nothing that they have done is missed.
+    /// The nodes' counters. They are read before nodes are stopped, so that no counts are lost.
     pub(crate) meter: Meter,
     /// The nodes whose behaviour an action has changed.
     pub(crate) turned: BTreeSet<NodeId>,
     /// The nodes that were started, and that no action has stopped.
     pub(crate) started: BTreeSet<NodeId>,
-    /// It must know which nodes can search.
+    /// Sends the plan's searches. The runner notifies it of which nodes can search.
     pub(crate) searcher: Option<Searcher>,
     schedule: Schedule,
     roles: Roles,
-    /// What the users know. They submit nothing during a switch.
+    /// The state shared with the users, who submit nothing during a switch.
     pub(super) seen: Arc<Mutex<Sightings>>,
-    /// The number of the plan's switches that were due.
+    /// The number of the plan's switches that have been attempted.
     switches: usize,
-    /// The plan in the era that the last switch has begun.
+    /// The plan as it applies to the era after the last switch.
     era_plan: Option<ScenarioPlan>,
 }
 
 impl ScheduleRunner {
-    /// `started` are the nodes that run.
+    /// Creates a runner. `started` lists the running nodes.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[NodeId]) -> Self {
         let started = started.iter().copied().collect_set();
         Self {
@@ -66,7 +66,7 @@ impl ScheduleRunner {
         self.schedule.is_finished()
     }
 
-    /// Executes all that is due up to a time, and returns then.
+    /// Executes all actions that are due up to `until`, and then waits until that time.
     pub(crate) async fn advance(
         &mut self,
         network: &mut Network,
@@ -143,7 +143,7 @@ impl ScheduleRunner {
     }
 }
 
-/// Takes removed nodes out of an action. Returns whether it still has something to do.
+/// Drops removed nodes from an action. Returns whether the action still has an effect.
 fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
     let is_present = |peer: &PeerId| nodes.contains(NodeId::from(*peer));
     if action.peers().iter().all(is_present) {
@@ -156,7 +156,7 @@ fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
         Action::Link { .. } => action.peers().len() > 1,
         Action::Partition { at, sides } => {
             sides.retain(|side| side.listed().next().is_some());
-            // It still replaces the last partition.
+            // A partition without sides still ends the previous partition.
             if sides.is_empty() {
                 *action = Action::Reconnect { at: *at };
             }
@@ -166,8 +166,7 @@ fn leave_out_removed(action: &mut Action, nodes: &Nodes) -> bool {
     }
 }
 
-/// The plan's full nodes that answer, with their stakes in the genesis and the leaders that they
-/// name.
+/// The plan's full nodes that answer, each with its genesis stake and the leader that it reports.
 async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Standing)> {
     let mut planned = network.indices();
     planned.retain(|index| !network.nodes()[*index].is_added);

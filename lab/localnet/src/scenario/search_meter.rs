@@ -1,4 +1,5 @@
-//! Counts the messages of real searches. The simulator's formulas make figures of them.
+//! Counts the messages of real searches, and computes figures from them with the simulator's
+//! formulas.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,22 +16,22 @@ use crate::scenario::metrics_page;
 use crate::scenario::running_scenario::RunningScenario;
 use crate::scenario::searcher::{Searcher, find_mode};
 
-/// What both backends know of the searches in one overlay. [`SearchResults`] defines the figures.
+/// The search figures of one overlay that both backends measure. [`SearchResults`] defines them.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MeasuredSearches {
     /// The name of the overlay.
     pub overlay: &'static str,
     /// The number of searches.
     pub asked: u64,
-    /// Those that succeeded.
+    /// The number of successful searches.
     pub found: u64,
-    /// Their mean number of hops.
+    /// The mean number of hops of the successful searches.
     pub hops: Option<f64>,
-    /// Their times.
+    /// The latency of the successful searches.
     pub latency: Option<Latency>,
-    /// The messages of a search.
+    /// The mean number of messages per search.
     pub messages: f64,
-    /// Their bytes.
+    /// The mean number of bytes per search.
     pub bytes: f64,
     /// The superpeers at the end, if this overlay has them.
     pub superpeers: Option<Superpeers>,
@@ -78,7 +79,8 @@ impl RealSearches {
         }
         let after = meter.totals(searcher);
         let before = meter.before.as_ref().unwrap_or(&after);
-        // The first searches are under way while the nodes are read.
+        // The first searches were already running at the baseline reading, so add their messages
+        // back.
         let since = |of: fn(&MessageCount) -> u64| {
             (of(&after.sent) + of(&before.searches)).saturating_sub(of(&before.sent))
         };
@@ -97,7 +99,7 @@ impl RealSearches {
     }
 }
 
-/// Replaces the figures that real nodes cannot observe by the reason.
+/// Marks the figures that real nodes cannot observe as unavailable, each with the reason.
 pub(crate) fn mark_unobserved(figures: &mut Figures) {
     let reason = "a real node does not know what the requests of others are for";
     figures.set(SearchMetric::BusiestPerQuestion, Err(reason));
@@ -111,12 +113,12 @@ pub(crate) fn mark_unobserved(figures: &mut Figures) {
 /// The overlays' last counters in each process that was read.
 #[derive(Debug)]
 pub(crate) struct SearchMeter {
-    /// By the node's index and the process id.
+    /// The readings, keyed by node index and process id.
     by_process: BTreeMap<(NodeId, u32), Reading>,
-    /// By the node's index: the number of its leaves, if it is a superpeer.
+    /// The number of leaves of each node; `None` if the node is not a superpeer.
     leaves: BTreeMap<NodeId, Option<u32>>,
     first_search: Option<Time>,
-    /// The totals at that time, once it is reached.
+    /// The baseline: the totals at `first_search`, once that time is reached.
     before: Option<Totals>,
 }
 
@@ -124,7 +126,7 @@ pub(crate) struct SearchMeter {
 struct Reading {
     /// The messages of the overlays, by kind.
     sent: BTreeMap<String, TrafficInfo>,
-    /// Those of searches, by mode.
+    /// The messages of searches, by mode.
     searches: BTreeMap<String, TrafficInfo>,
     /// The number of all received messages, by kind.
     received: BTreeMap<String, u64>,
@@ -135,29 +137,29 @@ struct Reading {
 struct Totals {
     sent: MessageCount,
     searches: MessageCount,
-    /// By the node's index.
+    /// The number of messages that each node has received.
     received: BTreeMap<NodeId, u64>,
     online_time: Duration,
 }
 
 impl SearchMeter {
-    /// The meter of searches that have not begun.
+    /// Creates a meter. The searches must not have begun.
     pub(crate) fn new(searcher: &Searcher) -> Self {
         let first_search = searcher.log().next_time();
         Self { by_process: BTreeMap::new(), leaves: BTreeMap::new(), first_search, before: None }
     }
 
-    /// When the nodes must be read for [`start`](Self::start), unless that is done.
+    /// When the nodes must be read for [`start`](Self::start); `None` once the meter has started.
     pub(crate) fn start_time(&self) -> Option<Time> {
         self.first_search.filter(|_| self.before.is_none())
     }
 
-    /// Load and maintenance traffic count from the last reading on.
+    /// Makes the last reading the baseline from which load and maintenance traffic are counted.
     pub(crate) fn start(&mut self, searcher: &Searcher) {
         self.before = Some(self.totals(searcher));
     }
 
-    /// Takes the overlays and the `/metrics` page of a node's process.
+    /// Records the overlay state and the `/metrics` page of a node's process.
     pub(super) fn on_read(&mut self, index: NodeId, pid: u32, overlays: OverlaysInfo, page: &str) {
         let role = overlays.superpeer.filter(|role| role.superpeer);
         self.leaves.insert(index, role.map(|role| role.leaves.len() as u32));

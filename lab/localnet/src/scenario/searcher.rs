@@ -22,14 +22,14 @@ use crate::description::{NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::network::Network;
 
-/// The items and searches of a plan, under way. They end when this is dropped.
+/// Shares a plan's items and sends its searches. Dropping it aborts both.
 pub(crate) struct Searcher {
     shared: Arc<Shared>,
     clock: Clock,
     tasks: JoinSet<()>,
     /// For each node that was started and not stopped, the task that shares its items.
     sharing: BTreeMap<PeerId, AbortHandle>,
-    /// The time that all nodes together were online until `counted_until`.
+    /// The sum of all nodes' online times, up to `counted_until`.
     online_time: Duration,
     counted_until: Time,
 }
@@ -52,12 +52,12 @@ struct NodeStates {
     byzantine: BTreeSet<PeerId>,
     /// The nodes that have ever answered, with their ids in the overlays.
     known: BTreeSet<Node>,
-    /// A node's reason to refuse an item.
+    /// The error with which a node has refused an item.
     refusal: Option<LocalnetError>,
 }
 
 impl Searcher {
-    /// Lets the `running` nodes share their items, if the plan has searches.
+    /// Has the `running` nodes share their items. Returns `None` if the plan has no searches.
     pub(crate) fn new(
         network: &Network,
         plan: &ScenarioPlan,
@@ -86,13 +86,14 @@ impl Searcher {
         Some(searcher)
     }
 
-    /// Begins to send the searches, each at its time on `clock`. With a `mode`, all take that one.
+    /// Begins to send the searches, each at its time on `clock`. A `mode` overrides the overlay of
+    /// every search.
     pub(crate) fn search(&mut self, clock: Clock, mode: Option<FindMode>) {
         self.tasks.spawn(Arc::clone(&self.shared).search_all(clock, mode));
     }
 
-    /// Takes note of the nodes that are to run from now on. One that starts shares its items again,
-    /// because it may have lost them.
+    /// Sets the nodes that should be running from now on. A node that starts shares its items
+    /// again, because it may have lost them.
     pub(super) fn set_running(&mut self, running: &BTreeSet<NodeId>) {
         self.online_time = self.online_time();
         self.counted_until = self.clock.now();
@@ -112,7 +113,7 @@ impl Searcher {
         }
     }
 
-    /// Takes note of the nodes that an action makes Byzantine or honest.
+    /// Records the nodes that an action makes Byzantine or honest.
     pub(super) fn on_action(&self, action: &Action) {
         let peers = action.peers();
         let byzantine = &mut lock(&self.shared.nodes).byzantine;
@@ -131,7 +132,7 @@ impl Searcher {
         lock(&self.shared.nodes).refusal.take().map_or(Ok(()), Err)
     }
 
-    /// Waits until the items are shared, and the searches have ended if they have begun.
+    /// Waits until the items are shared and, if searching has begun, all searches have ended.
     pub(crate) async fn finish(&mut self) -> Result<(), LocalnetError> {
         while self.tasks.join_next().await.is_some() {}
         self.check()
@@ -141,13 +142,13 @@ impl Searcher {
         lock(&self.shared.log)
     }
 
-    /// The time that all nodes together have been online.
+    /// The sum of all nodes' online times.
     pub(crate) fn online_time(&self) -> Duration {
         self.online_time + self.clock.now().since(self.counted_until) * self.sharing.len() as u32
     }
 }
 
-/// The mode of real nodes that runs the simulator's overlay.
+/// The search mode of real nodes that corresponds to a simulated overlay.
 pub(crate) const fn find_mode(overlay: Overlay) -> FindMode {
     match overlay {
         Overlay::Chord => FindMode::Chord,
@@ -222,7 +223,8 @@ impl Shared {
         }
     }
 
-    /// The search succeeds if the answer names a node that has the item.
+    /// Searches for an item by name. The search succeeds if the answer names a node that has the
+    /// item.
     async fn find(&self, search: &DueSearch, mode: FindMode, name: &Name, clock: Clock) {
         let question = FindQuestion::Name(name.as_str().to_owned());
         let replicas = Some(lock(&self.log).replicas());
@@ -260,6 +262,6 @@ impl NodeStates {
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The HTTP status of a node that is busy or stopping.
 const UNAVAILABLE: u16 = 503;
-/// The searches that wait for an answer at most, each on a connection of its own. Further ones are
-/// late, which counts as their latency.
+/// The maximum number of searches that wait for an answer, each on its own connection. Further
+/// searches are delayed, and the delay counts towards their latency.
 const OPEN_MAX: usize = 512;

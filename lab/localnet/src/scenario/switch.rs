@@ -1,4 +1,4 @@
-//! Turns the action `switch` of a plan into a request for the nodes that a network has now.
+//! Turns a plan's `switch` action into a switch request for the network's current nodes.
 
 use synod_consensus::adversary::Behaviour;
 use synod_machine::PeerId;

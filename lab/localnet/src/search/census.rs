@@ -14,7 +14,7 @@ use crate::network::Network;
 /// The records in synod's own DHTs at one time.
 #[derive(Debug, Default)]
 pub struct Census {
-    /// By DHT and by the index of each node that has answered.
+    /// The records of each node that answered, keyed by DHT and then by node index.
     stores: BTreeMap<FindMode, BTreeMap<NodeId, StoredRecords>>,
     /// The index that the next new node gets.
     index_end: usize,
@@ -26,9 +26,9 @@ pub struct Census {
 pub struct MovedRecords {
     /// The DHT.
     pub overlay: FindMode,
-    /// The number of different records before the change.
+    /// The number of distinct records before the change.
     pub records: usize,
-    /// The number of those that are now on a node that lacked them.
+    /// How many of those records are now on a node that lacked them before.
     pub moved: usize,
 }
 
@@ -53,7 +53,7 @@ pub async fn record_census(network: &Network) -> Census {
 }
 
 impl Census {
-    /// What has moved since an earlier census, in each DHT that both know.
+    /// Counts the records that have moved since an earlier census, for each DHT in both censuses.
     pub fn moved_since(&self, earlier: &Self) -> Vec<MovedRecords> {
         let mut all = Vec::new();
         for (&overlay, stores) in &self.stores {
@@ -64,7 +64,7 @@ impl Census {
                 let old: &[RecordRef] = match before.get(index) {
                     Some(old) => &old.records,
                     None if index.0 >= earlier.index_end => &[],
-                    // Nobody knows what this node had.
+                    // This node is missing from the earlier census, so its old records are unknown.
                     None => continue,
                 };
                 let gained = store.records.iter().filter(|it| old.binary_search(it).is_err());
@@ -75,7 +75,7 @@ impl Census {
         all
     }
 
-    /// Whether a record is only a copy that a search in Kademlia has left on its path.
+    /// Whether a record is only a copy that a Kademlia search has cached along its path.
     fn is_cached(&self, store: &StoredRecords, record: &RecordRef) -> bool {
         let distance = |store: &StoredRecords| Id::from(store.id).xor(record.key.into());
         let closer =
@@ -90,7 +90,7 @@ mod tests {
 
     use super::*;
 
-    /// Nodes with their keys. A node's id is made from its index.
+    /// A census of nodes, each given as its index and its keys. A node's id is made from its index.
     fn census(overlay: FindMode, nodes: &[(u8, &[u8])]) -> Census {
         let record = |key: &u8| RecordRef { key: Bytes([*key; 32]), publisher: Bytes::ZERO };
         let stores = nodes.iter().map(|&(index, keys)| {

@@ -23,10 +23,10 @@ pub struct SearchResult {
     pub mode: FindMode,
     /// Whether the search succeeded.
     pub found: bool,
-    /// Why it failed.
+    /// Why the search failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
-    /// Whether the search suspects Sybils next to its key; `None` if it has not tested that.
+    /// Whether the search suspects Sybils next to its key; `None` if it did not test for them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alarm: Option<bool>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
@@ -34,8 +34,8 @@ pub struct SearchResult {
     /// The number of messages that all nodes sent for the search, requests and answers alike. If
     /// [`search`] was not given all nodes, only the messages that the searching node knows of.
     pub messages: u64,
-    /// The size of these messages; `None` for libp2p's Kademlia, and if [`search`] was not given
-    /// all nodes.
+    /// The total size of the counted messages; `None` for libp2p's Kademlia, and if [`search`] was
+    /// not given all nodes.
     pub bytes: Option<u64>,
     /// The time until the answer, in microseconds.
     pub latency_us: u64,
@@ -47,7 +47,7 @@ pub struct SearchResult {
     pub hits: Vec<HitInfo>,
 }
 
-/// A node and what it shares, sorted by hash.
+/// A node and the items that it shares, sorted by hash.
 pub(super) struct Holdings {
     pub(super) peer: ReachablePeer,
     pub(super) files: Vec<ItemInfo>,
@@ -63,14 +63,14 @@ impl Holdings {
         Ok(Self { peer: peer.clone(), files, ledger })
     }
 
-    /// The file with this content. A node shares each content under one name.
+    /// The file with this content hash. A node shares the same content under only one name.
     pub(super) fn file(&self, hash: &Bytes<32>) -> Option<&ItemInfo> {
         let position = self.files.binary_search_by_key(hash, |file| file.hash).ok()?;
         Some(&self.files[position])
     }
 }
 
-/// Shares a file at each of `peers`. It is an error if there are none.
+/// Shares a file at each of `peers`. Fails if `peers` is empty.
 pub async fn share(
     peers: &[ReachablePeer],
     new: &NewItem,
@@ -84,7 +84,7 @@ pub async fn share(
     shared.ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })
 }
 
-/// Removes a shared file from all of `peers` that have it, and returns their names.
+/// Removes a shared file from all of `peers` that have it, and returns the names of those nodes.
 pub async fn unshare(
     peers: &[ReachablePeer],
     hash: &Bytes<32>,
@@ -148,7 +148,8 @@ pub async fn search(
     let messages = if all.is_empty() {
         cost.messages.into()
     } else if is_libp2p {
-        // libp2p shows no messages, but each request that has not failed has one answer.
+        // libp2p does not expose its messages, so count one answer for each request that did not
+        // time out.
         u64::from(cost.messages) + u64::from(cost.messages.saturating_sub(cost.timeouts))
     } else {
         after.messages.saturating_sub(before.messages)
@@ -168,11 +169,11 @@ pub async fn search(
     })
 }
 
-/// The status of a search that a node has given up.
+/// The HTTP status with which a node reports that a search has timed out.
 pub(super) const GATEWAY_TIMEOUT: u16 = 504;
 
-/// The first of `peers` that shares no item that answers the question. A search from there has a
-/// cost to show.
+/// The first of `peers` that has no item matching the question. A search from that node has to use
+/// the network, so it has a cost to show.
 pub async fn peer_without<'a>(
     peers: &'a [ReachablePeer],
     question: &FindQuestion,

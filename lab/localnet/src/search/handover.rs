@@ -1,6 +1,6 @@
-//! Hands what a leaving node shares to the nodes that stay, its *heirs*.
+//! Copies the shared items of a node that is being removed to remaining nodes, its successors.
 //!
-//! Nothing is taken from the leaver, so a handover that is interrupted can simply be repeated.
+//! Nothing is deleted from the removed node, so an interrupted handover can simply be repeated.
 
 use serde::Serialize;
 use synod_collections::SharedSort;
@@ -14,7 +14,7 @@ use crate::query::reach::{self, ReachablePeer};
 use crate::search::content::Holdings;
 use crate::search::overlays::{self, is_saboteur};
 
-/// A file that only the leaver had.
+/// A file that only the removed node had.
 #[derive(Clone, Debug, Serialize)]
 pub struct HandedFile {
     /// The file.
@@ -23,10 +23,10 @@ pub struct HandedFile {
     pub to: String,
 }
 
-/// Copies the files that only `removed_node` has to nodes among `staying`, and lets these share its
-/// blocks and transactions. Returns an error for each file that would be lost, or its name or a
-/// keyword. Copies on nodes that are down or beyond a partition do not count, because searches
-/// do not find them.
+/// Copies the files that only `removed_node` has to nodes among `staying`, and has those nodes
+/// share its blocks and transactions. Returns an error for each file whose content, name or
+/// keywords would be lost. Copies on nodes that are down or beyond a partition do not count,
+/// because searches do not find them.
 pub async fn hand_on_items(
     network: &Network,
     removed_node: NodeId,
@@ -55,8 +55,8 @@ pub async fn hand_on_items(
     Ok(handed)
 }
 
-/// Without overlays, nodes keep their files but neither serve nor take any. Returns an error
-/// for each file that only `removed_node` has.
+/// Returns an error for each file that only `removed_node` has. Without overlays, nodes keep their
+/// files but neither serve nor accept any.
 async fn unshared_files(
     network: &Network,
     removed_node: NodeId,
@@ -96,8 +96,8 @@ pub async fn index_successor(
     running.or_else(|| staying.iter().copied().min_by_key(is_adversary))
 }
 
-/// The nodes among `staying` that answer and are no saboteurs, on the leaver's side of a
-/// partition. If it has none, they are those of the largest side.
+/// The nodes among `staying` that answer and are not saboteurs, on the removed node's side of a
+/// partition. If that side has no such nodes, uses the largest side that has some.
 async fn overlay_successors(
     network: &Network,
     removed_node: NodeId,
@@ -127,7 +127,8 @@ fn replaces(copy: &ItemInfo, file: &ItemInfo) -> bool {
         && file.keywords.split_whitespace().all(has_word)
 }
 
-/// Gives a file to the heir with the fewest files that takes it, and returns its name.
+/// Copies a file to the first successor that accepts it, and returns that node's name. Tries full
+/// nodes first, and among them the node with the fewest files.
 async fn hand_on_file(
     removed_node: &ReachablePeer,
     file: &ItemInfo,
@@ -152,7 +153,7 @@ async fn hand_on_file(
     Err(LocalnetError::InvalidRequest { message })
 }
 
-/// Stores a file on an heir's disk, and reads it back.
+/// Stores a file on a successor's disk, and reads it back.
 async fn store_copy(
     successor: &mut Holdings,
     file: &ItemInfo,
@@ -180,8 +181,8 @@ async fn store_copy(
     Ok(())
 }
 
-/// Lets heirs share the blocks and transactions that would have too few holders. One that no heir
-/// has in its ledger is on an abandoned branch or pruned, and is left out.
+/// Has successors share the blocks and transactions that would have too few holders. An item that
+/// is in no successor's ledger is pruned or on an abandoned branch, and is skipped.
 async fn hand_on_ledger(mut items: Vec<ItemInfo>, mut successors: Vec<Holdings>) {
     let holds =
         |successor: &Holdings, item: &ItemInfo| successor.ledger.binary_search(item).is_ok();

@@ -22,7 +22,7 @@ use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 use crate::query::witness::{self, connected_groups};
 
-/// Those of these nodes that answer, grouped by who can reach whom.
+/// The nodes among `indices` that answer, grouped by which nodes can reach each other.
 pub(super) async fn overlay_sides(
     network: &Network,
     indices: &[NodeId],
@@ -33,7 +33,7 @@ pub(super) async fn overlay_sides(
     connected_groups(&candidates).await
 }
 
-/// Whether a node gives false answers in the overlays, from its start or by a fault.
+/// Whether a node gives false answers in the overlays, by its configuration or an injected fault.
 pub(super) async fn is_saboteur(peer: &ReachablePeer) -> bool {
     let faults = peer.client.faults().await.unwrap_or_default();
     match faults.behaviour {
@@ -42,23 +42,23 @@ pub(super) async fn is_saboteur(peer: &ReachablePeer) -> bool {
     }
 }
 
-/// The overlays of those nodes that answer.
+/// The overlay state of each node that answers.
 async fn members(peers: &[ReachablePeer]) -> Vec<OverlaysInfo> {
     join_all(peers.iter().map(|peer| peer.client.overlays())).await.into_iter().flatten().collect()
 }
 
-/// Waits before `count` nodes are asked for their tables again. Nodes that answer slowly are busy,
-/// and need the processor to form the overlays.
+/// Waits before `count` nodes are asked for their tables again. The wait is longer after slow
+/// answers, because busy nodes need the processor to form the overlays.
 async fn pause(count: usize, asked_at: Instant) {
     let for_busy_nodes = POLL_MAX.min(4 * asked_at.elapsed());
     Poll::endless().every(POLL.max(for_busy_nodes)).for_nodes(count).again().await;
 }
 
-/// The longest interval between requests that slow answers cause.
+/// The upper limit on the longer wait after slow answers.
 const POLL_MAX: Duration = Duration::from_secs(2);
 
-/// The kinds of the messages that only searches send. Those of Chord also take steps, which their
-/// peers count as [`OverlaysInfo::chord_search_steps`].
+/// The message kinds that only searches send. Chord searches also send routing steps, which nodes
+/// count separately as [`OverlaysInfo::chord_search_steps`].
 pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
     let own: &[&str] = match mode {
         FindMode::Chord => &["chord_fetch", "chord_fetched"],
@@ -73,7 +73,7 @@ pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
         }
         FindMode::Superpeer => &["super_query", "super_hit"],
     };
-    // All but a flood end by asking the holders.
+    // Every search except a flood ends by asking the holders.
     [own, &["content_ask", "content_have"]].concat()
 }
 
@@ -134,8 +134,8 @@ pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
 }
 
 /// The edges of the graph that the nodes' routing tables form, sorted. With `mode`, only that
-/// overlay's edges are returned. `peers` has each node's overlays by its name; `names` has the
-/// nodes' names by peer id.
+/// overlay's edges are returned. `peers` maps node names to their overlays, and `names` maps peer
+/// ids to node names.
 pub fn edges(
     peers: &BTreeMap<String, OverlaysInfo>,
     names: &BTreeMap<String, String>,

@@ -1,5 +1,5 @@
-//! Traces a search: reads the messages that the nodes observe, as the live page does, picks those
-//! of the search, and explains each hop by the routing tables.
+//! Traces a search: reads the messages that the nodes observe, as the live page does, picks the
+//! search's messages, and explains each hop by the routing tables.
 
 mod directory;
 mod hops;
@@ -31,25 +31,26 @@ use crate::network::Network;
 use crate::query::reach::ReachablePeer;
 use crate::search::content::{SearchResult, search, search_traffic};
 
-/// What the nodes have sent for one search. Nodes have their names, or else their peer ids.
+/// The messages that the nodes sent for one search. Nodes are identified by name, or by peer id if
+/// the name is unknown.
 #[derive(Clone, Debug, Serialize)]
 pub struct Trace {
     /// The node that has searched.
     pub searcher: String,
-    /// Its overlay id.
+    /// The searcher's overlay id.
     pub searcher_id: Id,
-    /// The key under which a DHT has the provider records.
+    /// The key under which a DHT stores the provider records.
     pub key: Id,
     /// The messages, each with its reason, and each request together with its answer.
     pub hops: Vec<Hop>,
     /// All messages, in the order in which they were sent.
     pub messages: Vec<TracedMessage>,
-    /// The nodes that the search has sent to, but whose observations could not be read.
+    /// The nodes that were sent messages of the search, but whose observations could not be read.
     pub unobserved: BTreeSet<String>,
 }
 
-/// Searches as [`search`] does, and traces the search at `peer` and at `all` nodes. The `network`
-/// tells their names and the errors of their machines' clocks.
+/// Searches as [`search`] does, and traces the search at `peer` and at `all` nodes. `network`
+/// provides the nodes' names and the offsets of their machines' clocks.
 pub async fn trace(
     network: Option<&Network>,
     peer: &ReachablePeer,
@@ -103,13 +104,13 @@ pub async fn trace(
     }
 }
 
-/// The interval between two checks whether a trace is complete. Nodes gather observations for
-/// 50 ms.
+/// The interval between checks whether a trace is complete. Nodes batch their observations for
+/// 50 ms, so wait longer than that.
 const POLL: Duration = Duration::from_millis(80);
-/// A message counts as lost when the search has been quiet for this long, which is more than the
-/// overlays wait for an answer by default.
+/// A message counts as lost when the search has been quiet for this long. The overlays' default
+/// timeout for an answer is shorter.
 const LOST_AFTER: Duration = Duration::from_secs(3);
-/// The longest wait after a search, for a plugin whose messages never end.
+/// The longest wait after a search, in case a plugin never stops sending messages.
 const WAIT_MAX: Duration = Duration::from_secs(30);
 
 fn key_of(question: &FindQuestion) -> Result<Id, LocalnetError> {
@@ -124,18 +125,19 @@ fn key_of(question: &FindQuestion) -> Result<Id, LocalnetError> {
     }
 }
 
-/// A node's observations. When they break off, the last item is an error with its peer id.
+/// A node's observations. If the stream breaks off, its last item is an error with the node's peer
+/// id.
 type Observations = BoxStream<'static, Result<Detailed<String>, String>>;
 
 /// The observations of several nodes.
 struct Watch {
     streams: SelectAll<Observations>,
-    /// The nodes of which no observation is missing.
+    /// The peer ids of the nodes whose observations are complete so far.
     peer_ids: BTreeSet<String>,
 }
 
 impl Watch {
-    /// Fails only if the searching node cannot be observed.
+    /// Subscribes to the nodes' observations. Fails only if the searching node cannot be observed.
     async fn begin(
         searcher: &ReachablePeer,
         others: &[&ReachablePeer],
@@ -161,7 +163,7 @@ impl Watch {
         Ok(watch)
     }
 
-    /// The observations that come within this time.
+    /// Collects the observations that arrive within `time`.
     async fn read(&mut self, time: Duration) -> Vec<Detailed<String>> {
         let end = Instant::now() + time;
         let mut observations = Vec::new();

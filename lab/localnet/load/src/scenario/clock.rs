@@ -13,17 +13,17 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// A clock that shows this time now.
+    /// Creates a clock that is set to `now`.
     pub fn new(now: Time) -> Self {
         Self { set_at: Instant::now(), set_to: now }
     }
 
-    /// The time that it shows.
+    /// The current scenario time.
     pub fn now(self) -> Time {
         self.set_to + self.set_at.elapsed()
     }
 
-    /// Waits until it shows this time.
+    /// Waits until the clock reaches `time`.
     pub async fn sleep_until(self, time: Time) {
         let wait = Duration::from_nanos(time.0.saturating_sub(self.set_to.0));
         tokio::time::sleep_until(self.set_at + wait).await;

@@ -9,8 +9,8 @@ use synod_scenario::measure::LoggedTx;
 use super::{Payment, Sightings};
 
 impl Sightings {
-    /// Whether all transactions from before a time are committed, also at their own nodes if these
-    /// are up.
+    /// Whether every transaction accepted before `before` is committed by half of the nodes, and by
+    /// the node that accepted it if that node is up.
     pub fn are_committed(&self, before: Time) -> bool {
         let done = self.commits().filter(|commit| {
             let is_waited_for =
@@ -21,8 +21,8 @@ impl Sightings {
             == self.payments.values().filter(|payment| payment.accepted_at < before).count()
     }
 
-    /// The log of the accepted transactions. If the mempools `are_drained`, those that are in no
-    /// block count as dropped.
+    /// The log of the accepted transactions. If `are_drained` says that the mempools are empty, a
+    /// transaction that is in no block counts as dropped.
     pub fn transactions(&self, are_drained: bool) -> Vec<LoggedTx> {
         let commits: HashMap<TxId, Commit> = self.commits().map(|it| (it.id, it)).collect();
         let logged = |(id, payment): (&TxId, &Payment)| {
@@ -54,8 +54,8 @@ impl Sightings {
 struct Commit {
     id: TxId,
     payment: Payment,
-    /// When half of the nodes had committed it.
+    /// When half of the nodes had committed the transaction.
     at_half: Option<Time>,
-    /// When the node that had accepted it had.
+    /// When the node that accepted the transaction committed it.
     at_own_peer: Option<Time>,
 }

@@ -1,4 +1,4 @@
-//! Follows the tips of all full nodes, to know when each has committed which transactions.
+//! Follows the tips of all full nodes, to record when each node commits each transaction.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +17,7 @@ use super::Clock;
 /// The wait before a node that does not answer is asked again.
 const RETRY: Duration = Duration::from_millis(50);
 
-/// What the nodes and the users have shown of a run.
+/// The blocks and transactions that have been observed during a run.
 #[derive(Debug, Default)]
 pub struct Sightings {
     /// [`ScenarioPlan::blocks_above`] for each engine of the plan, by its name.
@@ -26,7 +26,7 @@ pub struct Sightings {
     pub is_switching: bool,
     /// The number of full nodes.
     full_count: usize,
-    /// The tip of each full node by its index, while it answers.
+    /// The tip of each full node, by node index; `None` while the node does not answer.
     pub tips: Vec<Option<BlockId>>,
     /// All blocks that have been on a node's chain.
     pub blocks: HashMap<BlockId, SeenBlock>,
@@ -48,11 +48,11 @@ pub struct SeenBlock {
     pub height: u64,
     /// Its transactions.
     pub payments: Vec<TxId>,
-    /// When the first node had it.
+    /// When the block was first seen at any node.
     pub found_at: Time,
-    /// When each node had it final, or with all its confirmations.
+    /// When each node committed the block: when it was final there, or had enough confirmations.
     pub committed_at: BTreeMap<usize, Time>,
-    /// When half of the full nodes had.
+    /// When half of the full nodes had committed the block.
     pub half_at: Option<Time>,
 }
 
@@ -67,13 +67,13 @@ pub struct Payment {
     pub accepted_at: Time,
 }
 
-/// Locks a mutex, even if a task has panicked while it held it.
+/// Locks a mutex, even if a panicking task has poisoned it.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Sightings {
-    /// Nothing has been seen yet of the full nodes with these indices.
+    /// Creates an empty record for the full nodes with these indices.
     pub fn new(full_peers: &[usize], plan: &ScenarioPlan) -> Self {
         let mut blocks_above = HashMap::new();
         for chain in plan.later_eras().iter().map(|era| &era.chain).chain([&plan.chain]) {
@@ -88,7 +88,8 @@ impl Sightings {
         self.tips.iter().flatten().map(|tip| self.blocks[tip].height).max().unwrap_or(0)
     }
 
-    /// The chain of the highest tip that most nodes have, from there down.
+    /// The main chain, from its tip down. Among the highest tips, picks the tip that most nodes
+    /// have.
     pub fn main_chain(&self) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
         let holders = |tip: &BlockId| self.tips.iter().filter(|it| **it == Some(*tip)).count();
         let tip =
@@ -101,15 +102,15 @@ impl Sightings {
         std::iter::successors(tip.and_then(entry), move |(_, block)| entry(block.parent))
     }
 
-    /// Notes a node's tip, which commits the block that is `above` blocks below it. The blocks up
-    /// to it are known.
+    /// Records a node's tip, which commits the block that is `above` blocks below the tip. The tip
+    /// and its ancestors must already be known.
     fn on_tip(&mut self, peer: usize, tip: BlockId, above: Option<usize>, at: Time) {
         self.tips[peer] = Some(tip);
         let confirmed = above.and_then(|count| self.ancestors(Some(tip)).nth(count));
         self.commit(peer, confirmed.map(|(id, _)| id), at);
     }
 
-    /// Notes that a node has committed a block and its ancestors.
+    /// Records that a node has committed a block and its ancestors.
     fn commit(&mut self, peer: usize, mut next: Option<BlockId>, at: Time) {
         while let Some(block) = next.and_then(|id| self.blocks.get_mut(&id)) {
             if block.committed_at.contains_key(&peer) {
@@ -118,7 +119,7 @@ impl Sightings {
             block.committed_at.insert(peer, at);
             if block.half_at.is_none() && 2 * block.committed_at.len() >= self.full_count {
                 block.half_at = Some(at);
-                // A client goes on when its sender is dropped.
+                // Dropping a client's sender wakes that client.
                 block.payments.iter().for_each(|id| drop(self.waiting.remove(id)));
             }
             next = Some(block.parent);
@@ -174,7 +175,8 @@ impl Follower {
         Ok(())
     }
 
-    /// Reads what is unknown of a tip, or of the present one.
+    /// Fetches the unknown blocks up to `tip`, and records the tip. With `None`, uses the node's
+    /// current tip.
     async fn on_tip(&self, tip: Option<BlockId>, above: Option<usize>) -> Result<(), ClientError> {
         let at = self.clock.now();
         let has_checkpoints = above.is_none();

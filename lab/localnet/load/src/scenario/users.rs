@@ -18,8 +18,8 @@ use tokio::task::JoinSet;
 use super::Clock;
 use super::sightings::{Payment, Sightings, lock};
 
-/// The transactions that wait for an answer at most, each on a connection of its own. Further ones
-/// are late, which counts as their latency.
+/// The maximum number of transactions that wait for an answer, each on its own connection. Further
+/// transactions are delayed, and the delay counts towards their latency.
 const UNANSWERED_MAX: usize = 4_096;
 
 /// The users of a scenario, who make its transactions.
@@ -36,7 +36,7 @@ pub struct Users {
 }
 
 impl Users {
-    /// The users with these keys. `apis` has a client of each node.
+    /// Creates the users with these keys. `apis` has a client for each node.
     pub fn new(
         plan: &ScenarioPlan,
         chain: Arc<Chain>,
@@ -58,7 +58,7 @@ impl Users {
         }
     }
 
-    /// Pays until the load ends or the task is aborted.
+    /// Submits transactions until the load ends or the task is aborted.
     #[inline(never)]
     pub fn pay(self) -> BoxFuture<'static, ()> {
         Arc::new(self).pay_all().boxed()
@@ -94,7 +94,7 @@ impl Users {
         tasks.join_all().await;
     }
 
-    /// A client of the closed loop.
+    /// Runs a closed-loop client, which waits for each commit before its next transaction.
     async fn pay_in_turn(self: Arc<Self>, clients: Clients, mut due_at: Time) {
         while due_at <= self.load.until {
             self.clock.sleep_until(due_at).await;
@@ -138,7 +138,7 @@ impl Users {
                 lock(&self.seen).payments.entry(tx.id()).or_insert(payment);
                 lock(&self.payer).on_accepted(&tx);
             }
-            // It may be confirmed, so its UTXOs stay reserved.
+            // The transaction may still be confirmed, so its UTXOs stay reserved.
             Err(error) if error.leaves_result_unknown() => {}
             Err(_) => {
                 lock(&self.payer).on_refused(&tx.id());

@@ -1,17 +1,17 @@
 //! How long a transaction waits for UTXOs that other transactions are spending.
 //!
-//! Transactions from one UTXO take turns, because each needs the change of the one before. The last
-//! waits long, above all on a busy machine or with slow links. So it gives up only when the queue
-//! has stopped moving.
+//! Transactions that draw on one UTXO form a queue, because each needs the change of the previous
+//! one. The last in the queue waits a long time, especially on a busy machine or with slow links.
+//! So a transaction keeps retrying while the queue moves, up to an overall limit.
 
 use std::time::Duration;
 
 use synod_ledger::OutPoint;
 use tokio::time::Instant;
 
-/// How long the UTXOs may stay the same: several blocks of a usual devnet.
+/// The longest wait while the wallet's UTXOs stay the same: several blocks of a typical devnet.
 const STANDSTILL_MAX: Duration = Duration::from_secs(10);
-/// How long other transactions may keep taking the change.
+/// The longest total wait, even if other transactions keep taking the change.
 const WAIT_MAX: Duration = Duration::from_secs(120);
 /// The first pause before the UTXOs are requested again. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
@@ -31,7 +31,7 @@ impl Backoff {
         Self { began: now, coins: Vec::new(), changed: now, pause: PAUSE_MIN }
     }
 
-    /// The pause after an attempt with these UTXOs, or `None` if it was the last.
+    /// The pause after an attempt with these UTXOs, or `None` to give up.
     pub(super) fn next_pause(&mut self, coins: Vec<OutPoint>, now: Instant) -> Option<Duration> {
         if coins != self.coins {
             (self.coins, self.changed) = (coins, now);
@@ -48,7 +48,8 @@ mod tests {
 
     use super::*;
 
-    /// The second of the last attempt, if the wallet gets new change in each of the first seconds.
+    /// The second at which the backoff gives up, if the wallet gets new change in each of the first
+    /// `moving_secs` seconds.
     fn gives_up_at(moving_secs: u32) -> Option<u32> {
         let start = Instant::now();
         let mut backoff = Backoff::new(start);

@@ -1,5 +1,5 @@
-//! Waits until the overlays of peers that have just started have formed. Until then, a search can
-//! miss an item, and a record may go to a node at which nobody will look.
+//! Waits until the overlays of newly started nodes have formed. Until then, a search can miss an
+//! item, and a record may be stored on a node that no lookup will ask.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -17,15 +17,16 @@ use crate::query::partition;
 use crate::query::reach::ReachablePeer;
 use crate::search::content::search_modes;
 
-/// Waits until the nodes that run have formed their overlays and published their records, on
-/// each side of a partition. Gives up after `limit`, or when no node is new any more, because
-/// faults may keep nodes apart for good. Returns the names of the overlays that it gave up on.
+/// Waits until the running nodes have formed their overlays and published their records, on each
+/// side of a partition. Faults may keep nodes apart for good, so it gives up after `limit`, or once
+/// the youngest node has had enough time to join. Returns the names of the overlays that were not
+/// ready.
 pub async fn wait_formed(network: &Network, limit: Duration) -> BTreeSet<&'static str> {
     wait_rejoined(network, &network.indices(), limit).await
 }
 
-/// Like [`wait_formed`], if only these nodes have started. The ledger's
-/// records are not waited for where the earlier ones are still at other nodes.
+/// Like [`wait_formed`], when only the nodes in `indices` have just started. Does not wait for the
+/// records of blocks and transactions if other nodes still store the earlier records.
 pub async fn wait_rejoined(
     network: &Network,
     indices: &[NodeId],
@@ -54,16 +55,17 @@ pub async fn wait_rejoined(
     join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
 }
 
-/// The records whose publication is waited for.
+/// Which records must be published before the wait ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Awaited {
     All,
-    /// Those of the nodes that share files. A node does not tell which of its records are left.
+    /// All records of the nodes that share files. A node reports only how many of its records are
+    /// unpublished, not which.
     OfFiles,
 }
 
 impl Awaited {
-    /// After some of a side's nodes have started with empty stores.
+    /// The records to wait for after `started` of a side's `nodes` have started with empty stores.
     fn after(started: usize, nodes: usize, replicas: u8) -> Self {
         let queried = usize::from(replicas.min(QUORUM.replicas()));
         if started < queried && started + queried <= nodes { Self::OfFiles } else { Self::All }
@@ -87,12 +89,12 @@ fn forming_time(round: Duration, nodes: usize) -> Duration {
     round * 20 + round.min(Duration::from_secs(1)) * merging_rounds
 }
 
-/// An added overlay that has shown no routing table after this time is taken to tell none. CAN's
-/// first nodes get their neighbours after five seconds.
+/// A plugin overlay that has reported no routing table after this time is assumed never to report
+/// one. CAN's first nodes get their neighbours after five seconds.
 const FIRST_TABLE_TIME: Duration = Duration::from_secs(8);
 
-/// Waits for the routing tables of one side, and for the records that its nodes are publishing.
-/// `age` is the time that the overlays have had already.
+/// Waits for the routing tables of one side of a partition, and for the records that its nodes are
+/// publishing. `age` is how long the overlays have been forming. Returns the unformed overlays.
 pub(super) async fn wait_tables(
     peers: &[ReachablePeer],
     awaited: Awaited,
@@ -103,14 +105,14 @@ pub(super) async fn wait_tables(
     let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
     let spared = not_awaited(peers, awaited).await;
-    // New blocks bring new records, so the nodes need not be done at the same moment.
+    // New blocks bring new records, so it is enough that each node has been seen done once.
     let mut published = BTreeSet::new();
     while Instant::now() < deadline {
         let asked_at = Instant::now();
         let members = members(peers).await;
         lacking = unformed(&members, Instant::now() < tables_due);
         if lacking.is_empty() {
-            // A lone node has nobody to store its records.
+            // A lone node has no other node to store its records.
             let done = members.iter().filter(|it| it.unpublished == 0 || members.len() == 1);
             published.extend(done.map(|member| member.own.id));
             let is_done =
@@ -124,7 +126,7 @@ pub(super) async fn wait_tables(
     lacking
 }
 
-/// The overlays in which a search from one of these nodes could miss another.
+/// The overlays in which a search from one of `members` could miss another member.
 fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
     let mut modes = FindMode::all();
     modes.retain(|mode| {
@@ -160,7 +162,7 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
                 && is_connected(mode, &members)
         }
         FindMode::Other(name) => {
-            // An added overlay need not tell its routing table.
+            // A plugin overlay need not report its routing table.
             let told = members.iter().filter(|it| it.added_tables.contains_key(name)).count();
             if told == 0 {
                 return !expects_tables;
@@ -174,19 +176,19 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
     }
 }
 
-/// Whether a node is a superpeer, or the leaf of one that knows so.
+/// Whether a node is a superpeer, or a leaf that one of its superpeers lists as a leaf.
 fn has_superpeer(peer: &OverlaysInfo, members: &[&OverlaysInfo]) -> bool {
     let Some(role) = &peer.superpeer else { return false };
     role.superpeer
         || role.superpeers.iter().any(|node| {
-            // It may be a node that has joined on its own.
+            // The superpeer may be an external node, whose leaves are unknown.
             let known = members.iter().find(|member| member.own == *node);
             let role = known.and_then(|member| member.superpeer.as_ref());
             role.is_none_or(|role| role.leaves.contains(&peer.own))
         })
 }
 
-/// Whether the routing tables of an overlay connect all of these nodes that forward queries.
+/// Whether the routing tables of an overlay connect all `members` that forward queries.
 fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
     let is_leaf = |member: &OverlaysInfo| {
         mode == FindMode::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
@@ -231,7 +233,7 @@ mod tests {
         numbers.iter().copied().map(node).collect()
     }
 
-    /// What has not formed among the nodes 1, 2 and 3, with these states of an overlay.
+    /// The unformed overlays of the nodes 1, 2 and 3, if the overlay in `field` has these states.
     fn lacking(field: &str, states: [Value; 3]) -> Vec<&'static str> {
         let member = |(number, state): (u8, Value)| {
             let mut member = json!({

@@ -1,4 +1,5 @@
-//! Checks by searches that records are where lookups go, and has the missing ones published again.
+//! Runs searches to check that lookups find the provider records, and has the holders republish the
+//! missing records.
 //!
 //! Holders publish their records again on their own, but only after many minutes.
 
@@ -15,7 +16,7 @@ use super::{POLL, is_saboteur, members};
 use crate::query::reach::ReachablePeer;
 use crate::search::content::{GATEWAY_TIMEOUT, Holdings, search_modes};
 
-/// What is searched for.
+/// Which items to search for, and in which overlays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     /// After nodes were added or removed: files in all overlays, and the ledger in the DHTs.
@@ -24,8 +25,8 @@ pub(super) enum Scope {
     Start,
 }
 
-/// Waits until searches among `peers` find their items. Returns the `unformed` overlays, which it
-/// leaves alone, and those that still miss an item at the deadline.
+/// Waits until searches among `peers` find their items. Returns the `unformed` overlays, which are
+/// not checked, and the overlays that still miss an item at the deadline.
 pub(super) async fn wait_found(
     peers: &[ReachablePeer],
     scope: Scope,
@@ -42,7 +43,8 @@ pub(super) async fn wait_found(
         modes.retain(|mode| !unformed.contains(mode));
         let side = Side::survey(peers).await;
         if scope == Scope::Change {
-            // A search may succeed by the last replica, or by a copy on its own path.
+            // Republish all files, because a search may succeed with only one replica left, or with
+            // a copy cached on its own path.
             side.publish(&side.files.iter().collect::<Vec<_>>()).await;
         }
         side.repeat_until_found(side.file_probes(&modes), &mut missing).await;
@@ -61,14 +63,14 @@ fn checked_modes(members: &[OverlaysInfo], scope: Scope) -> Vec<FindMode> {
     let mut modes = members.first().map(search_modes).unwrap_or_default();
     modes.retain(|mode| match scope {
         Scope::Change => *mode != FindMode::Index || has_server,
-        // That one publishes again as its table grows. And its searches leave copies of records,
-        // which would change what the user's first search costs.
+        // `KademliaLab` republishes as its routing table grows. Its searches also cache records,
+        // which would change the cost of the user's first search.
         Scope::Start => is_dht(*mode, members) && *mode != FindMode::KademliaLab,
     });
     modes
 }
 
-/// An added overlay is taken for a DHT if it tells its routing table.
+/// Whether an overlay is a DHT. A plugin overlay counts as a DHT if it reports a routing table.
 fn is_dht(mode: FindMode, members: &[OverlaysInfo]) -> bool {
     match mode {
         FindMode::Chord | FindMode::Kademlia | FindMode::KademliaLab => true,
@@ -77,7 +79,7 @@ fn is_dht(mode: FindMode, members: &[OverlaysInfo]) -> bool {
     }
 }
 
-/// Nodes that reach each other and are no saboteurs, and what they share.
+/// Nodes that reach each other and are not saboteurs, and the items that they share.
 struct Side {
     peers: Vec<ReachablePeer>,
     files: Vec<Shared>,
@@ -120,13 +122,14 @@ impl Side {
         Self { peers, files, ledger }
     }
 
-    /// The nodes that lack an item. The newest comes first, because it has the fewest old records.
+    /// The nodes that lack an item. The newest node comes first, because it has the fewest old
+    /// records.
     fn askers(&self, shared: &Shared) -> impl Iterator<Item = &ReachablePeer> {
         let peers = self.peers.iter().enumerate().rev();
         peers.filter(|(position, _)| !shared.holders.contains(position)).map(|(_, peer)| peer)
     }
 
-    /// Searches for each file by each of its keys.
+    /// The probes that search for each file by its hash, its name and each of its keywords.
     fn file_probes(&self, modes: &[FindMode]) -> Vec<Probe<'_>> {
         let mut probes = Vec::new();
         for shared in &self.files {
@@ -134,7 +137,8 @@ impl Side {
             let mut questions = vec![FindQuestion::Hash(*hash), FindQuestion::Name(name.clone())];
             questions.extend(keywords.split_whitespace().map(|it| FindQuestion::Words(it.into())));
             for &mode in modes {
-                // Only searches show whether an added overlay leads all nodes to the same records.
+                // Only searches show whether a plugin overlay leads all nodes to the same records,
+                // so search from several nodes.
                 let is_added = matches!(mode, FindMode::Other(_));
                 let share = ADDED_SEARCHES / (self.files.len() * questions.len());
                 let askers = if is_added { share.max(1) } else { 1 };
@@ -147,7 +151,7 @@ impl Side {
         probes
     }
 
-    /// Searches for each block and transaction by its id, as light clients do.
+    /// The probes that search for each block and transaction by its id, as light clients do.
     fn ledger_probes(&self, modes: &[FindMode]) -> Vec<Probe<'_>> {
         let mut probes = Vec::new();
         for shared in &self.ledger {
@@ -160,7 +164,8 @@ impl Side {
         probes
     }
 
-    /// `missing` has the overlays of the searches that have failed and not succeeded since.
+    /// Runs the probes and republishes the missed items until all probes succeed. Meanwhile,
+    /// `missing` holds the overlays whose probes are still failing.
     async fn repeat_until_found(
         &self,
         mut probes: Vec<Probe<'_>>,
@@ -170,7 +175,7 @@ impl Side {
         loop {
             probes = failures(probes, missing).await;
             let published = self.publish(&Vec::from_iter(probes.iter().map(|it| it.shared))).await;
-            // The others are no longer shared.
+            // An item that no node has republished is no longer shared, so stop searching for it.
             probes.retain(|probe| published.contains(&probe.shared.item));
             missing.retain(|mode| probes.iter().any(|probe| probe.mode == *mode));
             if probes.is_empty() {
@@ -181,7 +186,7 @@ impl Side {
         }
     }
 
-    /// Asks the holders to publish these items again, and returns those that some node does.
+    /// Asks the holders to republish these items, and returns the items that some node republished.
     async fn publish(&self, shared: &[&Shared]) -> BTreeSet<ItemInfo> {
         let requests = self.peers.iter().enumerate().map(|(position, peer)| {
             let held = shared.iter().filter(|shared| shared.holders.contains(&position));
@@ -192,9 +197,10 @@ impl Side {
     }
 }
 
-/// In an added overlay, more than one node searches for a key while this many searches suffice.
+/// The budget of searches in a plugin overlay. Several nodes search for each key as long as the
+/// total stays within it.
 const ADDED_SEARCHES: usize = 256;
-/// The longest wait for records that were published again.
+/// The longest pause between republishing records and searching again.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Runs the searches, returns those that fail, and adds their overlays to `missing`.
@@ -218,7 +224,8 @@ async fn failures<'a>(
     }
 }
 
-/// Well below what a node takes, so that users can search meanwhile.
+/// The maximum number of concurrent probes. It is well below a node's limit, so that users can
+/// search meanwhile.
 const OPEN_SEARCHES_MAX: usize = 16;
 
 impl Probe<'_> {
@@ -232,10 +239,10 @@ impl Probe<'_> {
             read: None,
         };
         match self.asker.client.find(&request).await {
-            // The asker's own files may have the same name or keyword.
+            // Ignore hits at the asker, whose own files may have the same name or keyword.
             Ok(answer) => answer.hits.iter().all(|hit| hit.holder == self.asker.status.peer_id),
             Err(ClientError::Api(error)) => error.status == GATEWAY_TIMEOUT,
-            // A node that has stopped tells nothing about the records.
+            // Other errors, such as from a stopped node, are no evidence that a record is missing.
             Err(_) => false,
         }
     }

@@ -25,13 +25,14 @@ pub async fn settle_overlays(network: &Network, limit: Duration) -> BTreeSet<&'s
     join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
 }
 
-/// A longer limit could overflow the clock.
+/// The upper bound on a time limit. A longer limit could overflow the clock.
 const LIMIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> {
     let started_at = Instant::now();
     let oldest_ms = peers.iter().map(|peer| peer.status.uptime_ms).max().unwrap_or(0);
-    // An overlay that is slow to form gets the rest of the time after the others' records.
+    // Wait only half the time for routing tables. A slow overlay gets the remaining time after the
+    // records of the other overlays have been checked.
     let forming_time = limit / 2;
     let lacking =
         wait_tables(peers, Awaited::All, Duration::from_millis(oldest_ms), forming_time).await;
@@ -53,8 +54,8 @@ async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> 
     wait_found(peers, Scope::Change, lacking, deadline).await
 }
 
-/// Whether an overlay divides the keys into zones, and nobody has taken over that of a node that
-/// has left. Records that are published before then would have to move again.
+/// Whether an overlay divides the keys into zones, and the zone of a departed node has no new owner
+/// yet. Records that are published before the takeover would have to move again.
 fn has_ownerless_zone(members: &[OverlaysInfo]) -> bool {
     let mut known = members.iter().flat_map(|member| member.added_tables.values().flatten());
     let has_external_nodes = known.any(|node| members.iter().all(|member| member.own != *node));
@@ -69,7 +70,8 @@ fn has_ownerless_zone(members: &[OverlaysInfo]) -> bool {
 /// The size of the zone with an empty prefix. A prefix has at most 64 bits.
 const ALL_KEYS: u128 = 1 << 64;
 
-/// Whether no other node sends its floods to some node. Full views take in a newcomer by chance.
+/// Whether some node is in no other node's view, so that no flood reaches it. A full view admits a
+/// new node only by chance.
 fn has_unflooded_node(members: &[OverlaysInfo]) -> bool {
     let views = || members.iter().filter_map(|member| member.flood.as_ref());
     let is_unflooded = |member: &OverlaysInfo| !views().any(|view| view.contains(&member.own));

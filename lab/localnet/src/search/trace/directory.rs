@@ -10,12 +10,12 @@ use crate::network::Network;
 use crate::query::machines;
 use crate::search::overlays::table_entries;
 
-/// The nodes just before a search.
+/// The state of the nodes just before a search.
 #[derive(Default)]
 pub(super) struct Directory {
-    /// By peer id.
+    /// Node names by peer id.
     names: BTreeMap<String, String>,
-    /// By name, as are the other maps.
+    /// Overlay ids by node name. The maps below are keyed by name too.
     ids: BTreeMap<String, Id>,
     clocks_ahead_ms: BTreeMap<String, f64>,
     tables: BTreeMap<String, OverlaysInfo>,
@@ -44,12 +44,12 @@ impl Directory {
         directory
     }
 
-    /// The name of a node, or else its peer id.
+    /// The name of a node, or its peer id if the name is unknown.
     pub(super) fn name(&self, peer_id: &str) -> String {
         self.names.get(peer_id).map_or(peer_id, String::as_str).to_owned()
     }
 
-    /// The name of the node with this overlay id, or else the id.
+    /// The name of the node with this overlay id, or the id itself if the node is unknown.
     pub(super) fn name_of_id(&self, id: ShortId) -> String {
         let known = self.ids.iter().find(|(_, known)| short_id(**known) == id);
         known.map_or_else(|| id.to_string(), |(name, _)| name.clone())
@@ -67,7 +67,7 @@ impl Directory {
         self.tables.get(name)
     }
 
-    /// The place of a node in a part of a routing table.
+    /// The position of the named node in `nodes`, a part of a routing table.
     pub(super) fn position(&self, nodes: &[NodeRef], name: &str) -> Option<usize> {
         let id = self.id(name)?;
         nodes.iter().position(|node| Id::from(node.id) == id)

@@ -9,24 +9,24 @@ use synod_peer::observation::short_id;
 use super::directory::Directory;
 use super::messages::{TracedMessage, span_ms};
 
-/// A request with its answer, or a message that needs none.
+/// A request with its answer, or a message that needs no answer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Hop {
-    /// The number of messages in a row that have taken the query to the receiver; in a flood, the
-    /// wave. `None` for a message that does not take it further.
+    /// The length of the chain of messages that took the query to the receiver; in a flood, the
+    /// number of the wave. `None` for a message that does not take the query further.
     pub hop: Option<u32>,
     /// The sender.
     pub from: String,
     /// The receiver.
     pub to: String,
-    /// When it was sent, in milliseconds since the search's first message.
+    /// When the message was sent, in milliseconds since the search's first message.
     pub at_ms: f64,
-    /// The time until the answer came, or until the arrival if it needs none.
+    /// The time until the answer arrived, or until the message arrived if it needs no answer.
     pub took_ms: Option<f64>,
-    /// Why it went to this receiver.
+    /// Why the message went to this receiver.
     #[serde(flatten)]
     pub reason: Reason,
-    /// What came of it.
+    /// The result of the message.
     #[serde(flatten)]
     pub outcome: Outcome,
 }
@@ -36,33 +36,33 @@ pub struct Hop {
 #[serde(tag = "reason", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Reason {
-    /// Kademlia: it is a contact of `via`, in the bucket of those that share `bucket` bits with
-    /// `via`. It shares `common_prefix` bits with the key.
+    /// Kademlia: the receiver is a contact of `via`, in the bucket of nodes whose ids share a
+    /// prefix of `bucket` bits with `via`. The receiver shares `common_prefix` bits with the key.
     Bucket { via: String, bucket: Option<u32>, common_prefix: Option<u32> },
-    /// Kademlia: it has lacked a record, and gets a copy.
+    /// Kademlia: the receiver lacked a record, and gets a copy to cache.
     Cache,
     /// A walker asks the searcher whether to go on.
     Check,
-    /// Hits of these holders are on their way to the searcher. A superpeer also tells its leaf that
-    /// it has none.
+    /// The message carries hits at these `holders` back towards the searcher. A superpeer also
+    /// answers its leaf when there are no hits.
     Hit { holders: Vec<String> },
-    /// It is said to have the item.
+    /// The receiver was reported to have the item.
     Holder,
-    /// It is a server of the index.
+    /// The receiver is an index server.
     Index,
-    /// It is a neighbour in a flood, or among the superpeers.
+    /// The receiver is the sender's neighbour in a flood, or among the superpeers.
     Neighbour,
     /// A plugin has sent a message of this kind.
     Plugin { kind: String },
-    /// Chord: it follows the key, as `via` has said.
+    /// Chord: according to `via`, the receiver follows the key on the ring.
     Replica { via: String },
-    /// Chord: it is the `entry` of the routing table of `via` that most closely precedes the key,
-    /// and the share `left` of the ring lies between it and the key. The entry is unknown if the
-    /// table was not read, or has changed since.
+    /// Chord: the receiver is the `entry` in the routing table of `via` that most closely precedes
+    /// the key. `left` is the fraction of the ring between the receiver and the key. The entry is
+    /// unknown if the table was not read, or has changed since.
     Ring { via: String, entry: Option<ChordEntry>, left: Option<f64> },
-    /// It is a superpeer of the leaf that searches.
+    /// The receiver is a superpeer of the searching leaf.
     Superpeer,
-    /// A walker has chosen it at random.
+    /// A walker has chosen the receiver at random.
     Walk,
 }
 
@@ -70,13 +70,13 @@ pub enum Reason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ChordEntry {
-    /// Finger i is the first node that is at least 2^(i − 1) ahead. This is the highest such i.
+    /// The highest i for which the node is finger i: the first node at least 2^(i − 1) ahead.
     Finger(u32),
-    /// The place in the list of successors.
+    /// The position in the successor list.
     Successor(usize),
 }
 
-/// What came of a message.
+/// The result of a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "outcome", rename_all = "snake_case")]
 #[expect(missing_docs, reason = "each variant describes its fields")]
@@ -84,23 +84,23 @@ pub enum Outcome {
     /// The answer names these `nodes`, and has this many `results`: records, items, or in Chord's
     /// routing the key's replicas.
     Answered { nodes: Vec<String>, results: usize },
-    /// It has arrived, and needs no answer.
+    /// The message arrived, and needs no answer.
     Arrived,
-    /// The receiver has had the query before.
+    /// The receiver had already seen the query.
     Duplicate,
     /// No answer was seen to arrive.
     Unanswered,
-    /// It was not seen to arrive.
+    /// The message was not seen to arrive.
     Unseen,
 }
 
-/// The share of Chord's ring that lies clockwise from one id to another.
+/// The fraction of Chord's ring that lies clockwise from one id to another.
 pub fn ring_share(from: Id, to: Id) -> f64 {
     let leading = |id| u64::from_be_bytes(short_id(id).0);
     leading(to).wrapping_sub(leading(from)) as f64 / u64::MAX as f64
 }
 
-/// The hops of a search whose messages are in the order of their times.
+/// Turns the messages of a search, sorted by time, into hops.
 pub(super) fn explain(
     mode: FindMode,
     directory: &Directory,
@@ -135,7 +135,7 @@ struct Story<'a> {
 }
 
 impl Story<'_> {
-    /// The number of a message's hop, and its reason.
+    /// A message's hop number and reason.
     fn reason(&self, message: &TracedMessage) -> (Option<u32>, Reason) {
         match message.facts.step {
             SearchStep::Check => (None, Reason::Check),
@@ -155,7 +155,8 @@ impl Story<'_> {
 
     fn in_chord(&self, message: &TracedMessage) -> (Option<u32>, Reason) {
         let is_read = message.facts.step == SearchStep::Read;
-        // A read follows an answer with replicas, and a further step one without.
+        // A read follows an answer that names replicas. A further routing step follows an answer
+        // that names none.
         let has_replicas =
             |hop: &Hop| matches!(hop.outcome, Outcome::Answered { results: 1.., .. });
         let referral = self.referrals(message).rfind(|hop| has_replicas(hop) == is_read);
@@ -192,7 +193,7 @@ impl Story<'_> {
         Some(buckets.find(|it| self.directory.position(&it.nodes, node).is_some())?.prefix)
     }
 
-    /// The requests whose answers have named a message's receiver before it was sent.
+    /// The requests whose answers named the receiver of `message` before `message` was sent.
     fn referrals(&self, message: &TracedMessage) -> impl DoubleEndedIterator<Item = &Hop> {
         self.hops.iter().filter(|hop| {
             matches!(&hop.outcome, Outcome::Answered { nodes, .. } if nodes.contains(&message.to))
@@ -208,8 +209,8 @@ impl Story<'_> {
         (Some(wave), if is_leaf { Reason::Superpeer } else { Reason::Neighbour })
     }
 
-    /// The copy from which a node has learnt of a query. The searcher has none, because it has sent
-    /// the query before any came. Only the node's own clock decides this.
+    /// The message from which `node` first learnt of a query. `None` for the searcher, which sent
+    /// the query before receiving any copy. Only times from the node's own clock are compared.
     fn first_copy(&self, query: &TracedMessage, node: &str) -> Option<&TracedMessage> {
         let copies = self
             .messages
@@ -250,8 +251,8 @@ impl Story<'_> {
     }
 }
 
-/// The number of a request's hop, and the node whose routing table has its receiver: the one that
-/// has referred to it, or else the sender.
+/// A request's hop number, and the node whose routing table supplied the receiver: the node that
+/// gave the referral, or the sender if there was no referral.
 fn after(referral: Option<&Hop>, request: &TracedMessage) -> (Option<u32>, String) {
     match referral {
         Some(referral) => (referral.hop.map(|hop| hop + 1), referral.to.clone()),

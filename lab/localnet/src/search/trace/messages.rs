@@ -1,5 +1,5 @@
-//! Picks the messages of one search out of the nodes' observations, and joins the sending of each
-//! with its arrival.
+//! Picks the messages of one search out of the nodes' observations, and matches each message's
+//! sending with its arrival.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,14 +14,14 @@ use synod_peer::observation::Observation;
 use super::directory::Directory;
 use crate::search::overlays::search_message_kinds;
 
-/// A message of a search. Times are in milliseconds since its first message.
+/// A message of a search. Times are in milliseconds since the search's first message.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TracedMessage {
     /// The sender.
     pub from: String,
     /// The receiver.
     pub to: String,
-    /// Its kind, as in metrics.
+    /// The message's kind, as named in the metrics.
     pub kind: String,
     /// When it was sent, if the sender was observed.
     pub sent_ms: Option<f64>,
@@ -51,14 +51,14 @@ pub(super) struct Log {
     kinds: Vec<&'static str>,
     searcher: String,
     key: Id,
-    /// By sender and receiver, in the order of the connection.
+    /// The messages from each sender to each receiver, in their order on the connection.
     links: BTreeMap<(String, String), Vec<TracedMessage>>,
 }
 
 impl Log {
     pub(super) fn new(mode: FindMode, searcher: String, key: Id) -> Self {
         let mut kinds = search_message_kinds(mode);
-        // Maintenance sends these kinds too, but for other keys.
+        // Maintenance traffic has these kinds too, but for other keys.
         if mode == FindMode::Chord {
             kinds.extend(["chord_step", "chord_next", "chord_owner", "chord_helpless"]);
         } else if mode == FindMode::KademliaLab {
@@ -67,7 +67,7 @@ impl Log {
         Self { kinds, searcher, key, links: BTreeMap::new() }
     }
 
-    /// Adds an observation. Those of one node must come in their order.
+    /// Adds an observation. Each node's observations must be added in order.
     pub(super) fn add(&mut self, directory: &Directory, observed: Detailed<String>) {
         let Detail::Observation { what, search: Some(facts), .. } = observed.what else {
             return;
@@ -99,7 +99,8 @@ impl Log {
         }
     }
 
-    /// Adds what one end has seen of a message to what the other has, if that came first.
+    /// Adds the sender's or the receiver's observation of a message, and merges it with the other
+    /// end's observation if that is already logged.
     fn join(&mut self, half: TracedMessage) {
         if !self.kinds.contains(&half.kind.as_str()) {
             return;
@@ -119,8 +120,8 @@ impl Log {
         }
     }
 
-    /// The messages of the search so far: what the searcher has sent for its key, and all that has
-    /// followed from it.
+    /// The messages of the search so far: the searcher's messages for the key, and all messages
+    /// that they caused.
     pub(super) fn messages(&self) -> Vec<TracedMessage> {
         let all = || self.links.values().flatten();
         let own = Vec::from_iter(all().filter(|message| self.is_own(message)));
@@ -156,7 +157,7 @@ impl Log {
     }
 }
 
-/// The time between two observations, which are exact to a microsecond.
+/// The time between two observations, rounded to their precision of one microsecond.
 pub(super) fn span_ms(begin_ms: f64, end_ms: f64) -> f64 {
     ((end_ms - begin_ms) * 1_000.0).round() / 1_000.0
 }

@@ -1,4 +1,4 @@
-//! Traces of made-up observations, with the losses and strangers that a real run seldom has.
+//! Traces of made-up observations, with lost and unrelated messages, which are rare in a real run.
 
 use synod_dht::chord;
 use synod_dht::content_routing::Message;
@@ -17,7 +17,7 @@ fn song() -> Question {
     Question::words("song").expect("a word")
 }
 
-/// The hops of a search of the node `a`. Each arrival is reported before its sending.
+/// The hops of a search by the node `a`. Each arrival is reported before its sending.
 fn hops_of(mode: FindMode, script: Vec<Line>) -> Vec<Hop> {
     let directory = Directory::default();
     let mut log = Log::new(mode, "a".to_owned(), search_key(&song()));
