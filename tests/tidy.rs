@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-/// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
+/// The crates of the workspace and those that each may depend on.
 /// Every crate may depend on `collections`.
 const EDGES: [(&str, &[&str]); 45] = [
     ("engines/subprocess", &["consensus", "ordering"]),
