@@ -76,12 +76,6 @@ pub enum CommandError {
     },
 }
 
-/// Whether a scenario's field has the regions, or names one of them.
-fn is_about_regions(field: &str) -> bool {
-    let path = Vec::from_iter(field.split('.'));
-    matches!(path[..], ["links", "regions", ..] | [.., "region"])
-}
-
 impl From<ViewError> for CommandError {
     fn from(source: ViewError) -> Self {
         Self::View { path: None, source }
@@ -174,7 +168,7 @@ impl CommandError {
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { source: ScenarioError::Field { field, .. }, .. }
-                if is_about_regions(field) =>
+                if field.starts_with("links.regions") =>
             {
                 "docs/reference/tables.md has the formats of latencies, \
                  under \"Your own measurements\""

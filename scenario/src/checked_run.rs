@@ -85,8 +85,8 @@ pub fn examine_observed(
     examine_plan(plan.into(), options, prepare, watch).0
 }
 
-/// Like [`examine`], and also returns the kind of the check that has failed. A panic and
-/// conflicting commits have no kind.
+/// Like [`examine`], and also returns the kind of the check that has failed. A panic,
+/// conflicting commits and tips that differ at the end have no kind.
 #[doc(hidden)]
 pub fn examine_with_kind(
     plan: ScenarioPlan,
@@ -263,12 +263,10 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Failur
                     );
                 }
                 if expected != u64::MAX && !trial.observed().is_agreed() {
-                    return failure(
-                        VerdictKind::Diverged,
-                        format!(
-                            "no agreement: nodes have several tips, the highest at height {height}"
-                        ),
+                    let reason = format!(
+                        "no agreement: nodes have several tips, the highest at height {height}"
                     );
+                    return Some(broken(reason).into());
                 }
             }
             // The oracles check during the run.

@@ -178,8 +178,13 @@ pub(super) fn run_with_limit(plan: ScenarioPlan, budget: u64, events_max: u64) -
 pub(crate) fn run_to_fork(plan: ScenarioPlan) -> (Verdict, bool) {
     let mut world = world(plan);
     let verdict = judge(&mut world, u64::MAX, EVENTS_MAX).verdict;
-    let finality = &world.experiment().observed().finality;
-    let has_fork = finality.violation.is_some() || finality.fork.is_some();
+    let trial = world.experiment();
+    let observed = trial.observed();
+    // If every block is final, a second one of a height is a fork, whichever node has it.
+    let has_siblings = observed.found().len() as u64 > observed.height() + 1;
+    let has_fork = observed.finality.has_conflicting_blocks
+        || observed.finality.fork.is_some()
+        || has_siblings && trial.chain().about().is_final();
     let is_fork = has_fork && matches!(verdict, Verdict::Unsafe(Oracle::Agreement, _));
     (verdict, is_fork)
 }

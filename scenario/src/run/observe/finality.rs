@@ -34,6 +34,8 @@ pub(crate) struct Finality {
     committed: Vec<BlockId>,
     /// The first case of two conflicting final blocks, or of a node that has left one.
     pub(crate) violation: Option<String>,
+    /// Whether that violation consists of two final blocks of one height.
+    pub(crate) has_conflicting_blocks: bool,
     /// Whether that violation is a fork which the engine allows, because its branches were apart
     /// for [long enough](synod_consensus::engine::Engine::partition_time_max).
     pub(crate) is_fork_expected: bool,
@@ -74,6 +76,7 @@ impl Finality {
             times: plan.blocks_above().is_none().then(HashMap::new),
             committed: Vec::new(),
             violation: None,
+            has_conflicting_blocks: false,
             is_fork_expected: false,
             dropped: None,
             decisions: HashMap::new(),
@@ -239,6 +242,7 @@ impl Finality {
             }
             Some((first, by)) if first.id() != header.id() && self.violation.is_none() => {
                 let (first, second) = (describe(first, *by), describe(header, peer));
+                self.has_conflicting_blocks = true;
                 self.is_fork_expected = has_outlasted_partition(now, replica, header);
                 let cause = if self.is_fork_expected { LONG_PARTITION } else { "" };
                 self.violation =
