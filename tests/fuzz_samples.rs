@@ -178,7 +178,7 @@ fn with_seal_of_work(message: &Message) -> Option<Message> {
 
 /// The texts of the files in a folder of `fuzz`, if it exists.
 fn files_in(folder: &str) -> Vec<String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fuzz").join(folder);
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz").join(folder);
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     entries.map(|entry| fs::read_to_string(entry.path()).expect("a readable text")).collect()
 }

@@ -73,7 +73,7 @@ impl Export {
 /// Exports the network as a scenario, with all faults, switches and node changes since its last
 /// start, each at its original time. Under proof of stake, asks a running node for the stakes.
 pub async fn run(network: &Network) -> Result<Export, LocalnetError> {
-    let history = self::history(network)?;
+    let history = history(network)?;
     let mut locked = BTreeMap::new();
     if history.eras.states.iter().any(switches::has_stakers) {
         locked = makers::locked_stakes(network, &history.rosters()).await;

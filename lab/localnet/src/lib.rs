@@ -8,7 +8,7 @@
 //! 3. [`folder`]: the files in its directory.
 //! 4. [`process`]: its nodes' processes, here or on other machines.
 //! 5. [`network`]: a folder together with its processes.
-//! 6. [`query`]: reads the nodes' state, and changes nothing.
+//! 6. [`query`]: asks the nodes for their state, and opens the stores of stopped nodes.
 //! 7. [`control`]: the steps that operations share.
 //! 8. The operations, each for a family of commands: [`pay`], [`search`], [`mine`], [`explorer`],
 //!    [`load`], [`switch`], [`membership`], [`snapshot`], [`reset`] and [`join`].

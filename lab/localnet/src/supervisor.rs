@@ -18,8 +18,7 @@ use tokio::sync::{Notify, Semaphore};
 
 use self::share::Share;
 use crate::error::LocalnetError;
-use crate::poll::POLL;
-use crate::poll::Poll;
+use crate::poll::{POLL, Poll};
 use crate::process::machines::{self, Assignment, Channel, Greeting, Key, MARK, Request};
 use crate::process::system;
 

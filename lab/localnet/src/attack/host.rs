@@ -51,7 +51,7 @@ pub enum AttackProgress<'a> {
     Step(&'a str),
 }
 
-/// Carries out one try.
+/// Runs one attempt of an attack on real nodes, by answering its script's requests.
 pub(super) struct Host<'a> {
     network: &'a mut AttackedNetwork,
     attack: &'a Attack,
@@ -59,7 +59,7 @@ pub(super) struct Host<'a> {
     far_side: &'a mut FarSide,
     journal: Option<&'a mut Journal>,
     pair: Option<ConflictingPayments>,
-    /// The blocks that the attacker's node has seen on any branch; `true` for the attacker's own.
+    /// Maps each block that the attacker's node has seen to whether the attacker made it.
     found: BTreeMap<BlockId, bool>,
     /// The attacker's resources when its steps began.
     before: AttackerResources,
@@ -159,8 +159,8 @@ impl<'a> Host<'a> {
         Ok(run)
     }
 
-    /// The attacker's costs, except blocks and joules. Stake and messages are read now, because a
-    /// stake is slashed, and a branch is sent, only after the attacker's steps have ended.
+    /// The attacker's costs, without blocks and energy. Slashing and sending the branch come after
+    /// the attack's steps, so stake and messages are measured here, at the end.
     async fn costs(&self) -> Result<AttackCosts, LocalnetError> {
         let after = self.resources().await?;
         Ok(AttackCosts {

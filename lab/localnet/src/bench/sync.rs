@@ -42,8 +42,8 @@ impl Default for SyncSize {
 
 /// The maximum time to synchronise the chain.
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// The minimum ratio. It is low because the disk and the second process slow the measurement but
-/// not the reference.
+/// Syncing must reach this fraction of the speed of connecting blocks in memory. It is low because
+/// only syncing uses the disk and a second process.
 const RATIO_MIN: f64 = 0.3;
 
 /// Measures how many transactions per second a new node synchronises, relative to connecting the

@@ -25,6 +25,7 @@ use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::fault_files::{self, read, write};
 use crate::network::Network;
+use crate::poll;
 use crate::poll::Poll;
 use crate::process::PeerState;
 use crate::process::machines::Request;
@@ -194,7 +195,7 @@ pub(crate) async fn lock_faults(network: &Network) -> Result<File, LocalnetError
     let path = network.dir().join(".faults.lock");
     let failed = |error| LocalnetError::io(&path, error);
     let file = File::create(&path).map_err(failed)?;
-    crate::poll::lock(&file).await.map_err(failed)?;
+    poll::lock(&file).await.map_err(failed)?;
     Ok(file)
 }
 /// How long a fault waits for a node that is starting.

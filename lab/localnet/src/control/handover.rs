@@ -4,14 +4,16 @@
 //! the mempool to disk. The calling operations decide when to copy, and to which node.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
 use synod_collections::Collect;
 use synod_ledger::{BlockId, Tx, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
-use synod_node::api::types::{BlockRef, MempoolEntry, MempoolPage, TransactionStatus};
+use synod_node::api::types::{BlockRef, MempoolEntry, MempoolPage};
 
 use crate::error::LocalnetError;
+use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 use crate::query::side::Side;
 
@@ -27,7 +29,8 @@ impl Mempool {
         let mut entries = Vec::new();
         let mut sizes = BTreeSet::new();
         loop {
-            let skip = Some(entries.len() as u32);
+            // Nodes of earlier releases refuse the field.
+            let skip = (!entries.is_empty()).then_some(entries.len() as u32);
             let query = MempoolPage { limit: Some(u32::MAX), skip, ..MempoolPage::default() };
             let page = peer.client.mempool_page(query).await.map_err(|error| peer.error(error))?;
             sizes.insert(page.payments);
@@ -35,6 +38,21 @@ impl Mempool {
             entries.extend(page.entries);
             if is_empty || entries.len() as u64 >= page.payments {
                 return Ok(Self { entries, has_shifted: sizes.len() > 1 });
+            }
+        }
+    }
+
+    /// Like [`of`](Self::of), but lists the mempool again while it changes between two pages.
+    async fn whole(peer: &ReachablePeer) -> Result<Self, LocalnetError> {
+        let poll = Poll::within(LISTING_TIME_MAX);
+        loop {
+            let mempool = Self::of(peer).await?;
+            if !mempool.has_shifted {
+                return Ok(mempool);
+            }
+            if !poll.again().await {
+                let what = format!("listing the mempool of {}, which keeps changing", peer.name);
+                return Err(poll.timed_out(what, Vec::new()));
             }
         }
     }
@@ -49,15 +67,17 @@ impl Mempool {
     }
 }
 
+const LISTING_TIME_MAX: Duration = Duration::from_secs(30);
+
 /// Submits to `target` the transactions that it lacks: those pending at other nodes on its side of
 /// a partition, and those in blocks that tie with its chain. If two transactions conflict, `target`
 /// keeps the one that it already has.
 pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), LocalnetError> {
-    let mut known = Mempool::of(target).await?.ids().collect_set();
+    let mut known = Mempool::whole(target).await?.ids().collect_set();
     let mut seen_blocks = [target.status_now().await?.tip].collect_set();
     let mut missing = Vec::new();
     for peer in side.peers().iter().filter(|peer| peer.name != target.name) {
-        let ids = Vec::from_iter(Mempool::of(peer).await?.ids().filter(|id| known.insert(*id)));
+        let ids = Vec::from_iter(Mempool::whole(peer).await?.ids().filter(|id| known.insert(*id)));
         fetch(peer, &ids, &mut missing).await?;
         missing.extend(branch_payments(peer, target, &mut seen_blocks).await?);
     }
@@ -67,7 +87,7 @@ pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), Lo
 /// Ensures that each pending transaction is on the disk of at least one node of `side`. The node
 /// that acknowledged and stored a transaction may no longer be on this side.
 pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
-    let mempools = try_join_all(side.peers().iter().map(Mempool::of)).await?;
+    let mempools = try_join_all(side.peers().iter().map(Mempool::whole)).await?;
     let mut stored = mempools.iter().flat_map(Mempool::stored_ids).collect_set();
     for (peer, mempool) in side.peers().iter().zip(&mempools) {
         let ids = Vec::from_iter(mempool.ids().filter(|id| stored.insert(*id)));
@@ -78,8 +98,8 @@ pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
     Ok(())
 }
 
-/// Appends the transactions with these ids to `fetched`, skipping any that the node can no longer
-/// confirm. After an error, `fetched` keeps the transactions that were already read.
+/// Appends the transactions with these ids to `fetched`, as far as the node still has them.
+/// After an error, `fetched` keeps the transactions that were already read.
 pub(crate) async fn fetch(
     peer: &ReachablePeer,
     ids: &[TxId],
@@ -88,7 +108,6 @@ pub(crate) async fn fetch(
     for ids in ids.chunks(OPEN_REQUESTS_MAX) {
         for answer in join_all(ids.iter().map(|id| peer.client.transaction(*id))).await {
             match answer {
-                Ok(info) if info.status == TransactionStatus::Conflicted => {}
                 Ok(info) => fetched.extend(info.payment.map(|it| it.to_tx(peer.status.chain.id))),
                 // The transaction has left the mempool meanwhile.
                 Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => {}

@@ -142,7 +142,7 @@ pub(crate) fn note_connected(network: &Network, indices: &[NodeId]) -> Result<()
     let mut absent = network.indices();
     absent.retain(|index| !indices.contains(index));
     append(network, &Entry::Connected { time_unix_ms: now_unix_ms(), absent })?;
-    self::append(network, &Entry::Running { is_running: true })
+    append(network, &Entry::Running { is_running: true })
 }
 
 /// Records that the whole network is being stopped.
@@ -250,8 +250,8 @@ mod tests {
         begin(&network).expect("written");
         append(&network, &Entry::Connected { time_unix_ms: 50_000, absent: vec![NodeId(4)] })
             .expect("written");
-        self::note(&network, 62_500, &pause).expect("written");
-        self::note(&network, 40_000, &Action::Heal { at: Span::ZERO }).expect("written");
+        note(&network, 62_500, &pause).expect("written");
+        note(&network, 40_000, &Action::Heal { at: Span::ZERO }).expect("written");
         let mut file = File::options().append(true).open(journal_file(&network)).expect("a file");
         file.write_all(b"{\"time_unix").expect("written");
         let scenario = export::run(&network).await.expect("a scenario").scenario;

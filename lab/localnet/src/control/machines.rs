@@ -156,7 +156,7 @@ pub(crate) fn write_data_file(
 /// The machines that may receive a new node. Empty unless the network spans machines.
 fn open_places(network: &Network, wanted: Option<&str>) -> Result<Vec<Place>, LocalnetError> {
     let roster = if network.spans_machines() { Roster::load(network.dir())? } else { None };
-    let mut places = self::places(network, roster.as_ref());
+    let mut places = places(network, roster.as_ref());
     let is_running = places.iter().any(|place| network.machines().answers(&place.machine));
     let Some(name) = wanted else {
         places.retain(|place| !is_running || network.machines().answers(&place.machine));

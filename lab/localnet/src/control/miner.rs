@@ -295,6 +295,6 @@ mod tests {
         assert!(error.to_string().starts_with("peer1 has the key of a wallet"), "{error}");
         remove_other_keys(&data, &alice.address());
         assert_eq!(keys_in(&data).count(), 1);
-        self::check_keys_may_travel(&network).expect("alice is a test wallet");
+        check_keys_may_travel(&network).expect("alice is a test wallet");
     }
 }

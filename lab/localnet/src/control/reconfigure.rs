@@ -231,7 +231,7 @@ mod tests {
         assert_eq!(config(&network, NodeId(1)).mining.map(|mining| mining.hash_rate), Some(9));
         let mut faster = network.description.clone();
         faster.deployment.hash_rate = 7_000;
-        self::reconfigure(&mut network, faster).expect("the hash rate can change");
+        reconfigure(&mut network, faster).expect("the hash rate can change");
         assert_eq!(config(&network, NodeId(1)).mining.map(|mining| mining.hash_rate), Some(7_000));
         let reopened =
             Network::open(network.dir(), Path::new("unused")).expect("the network exists");

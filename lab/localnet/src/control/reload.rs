@@ -36,7 +36,7 @@ pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
     let server = network.description().index_server();
     let first = reload_node(network, server).await;
     let others = network.indices().into_iter().filter(|index| *index != server);
-    let others = join_all(others.map(|index| self::reload_node(network, index))).await;
+    let others = join_all(others.map(|index| reload_node(network, index))).await;
     first.into_iter().chain(others.into_iter().flatten()).collect()
 }
 

@@ -97,7 +97,7 @@ pub async fn prepare(
     if running > 0 {
         return Err(LocalnetError::AlreadyRunning { running, total: network.nodes().count() });
     }
-    // No node is running, but a scenario may still be in progress, and faults may remain.
+    // Although no node runs, this ends any scenario and clears leftover faults.
     down::stop_all(&mut network).await?;
     down::stop_unrecorded(&network).await?;
     change::complete_change(&mut network)?;
@@ -259,7 +259,7 @@ pub(crate) async fn wait_any_stopped(network: &Network, indices: &[NodeId]) -> N
     }
 }
 
-/// How long to wait for a command that has stopped all nodes to release the lock.
+/// How long to wait for the lock while another command is exiting.
 const LOCK_GRACE: Duration = Duration::from_secs(3);
 /// The interval at which the nodes' processes are checked while the nodes connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -13,8 +13,7 @@ use crate::error::LocalnetError;
 use crate::folder::files;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::STAGING;
-use crate::poll::POLL;
-use crate::poll::Poll;
+use crate::poll::{POLL, Poll};
 
 /// The file that a running attack locks, so that no other attack or change begins.
 pub(crate) const ATTACK_LOCK: &str = "attack.lock";

@@ -105,7 +105,7 @@ mod tests {
         discard_old_store(&network, NodeId(0)).expect("nothing is done");
         assert!(data.join(STORE).exists() && !data.join(STAMP).exists());
         stamp(&data, "another").expect("a writable folder");
-        self::discard_old_store(&network, NodeId(0)).expect("a writable folder");
+        discard_old_store(&network, NodeId(0)).expect("a writable folder");
         assert!(!data.join(STORE).exists());
     }
 }

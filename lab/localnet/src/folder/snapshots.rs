@@ -26,6 +26,7 @@ use crate::description::{GENESIS, Node};
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::files::{self, remove, sync};
+use crate::poll;
 
 /// The name of the file that describes a snapshot.
 pub(crate) const ABOUT: &str = "snapshot.json";
@@ -256,6 +257,6 @@ pub async fn lock_play(folder: &Folder) -> Result<File, LocalnetError> {
         .write(true)
         .open(dir.join(".lock"))
         .map_err(failed)?;
-    crate::poll::lock(&file).await.map_err(failed)?;
+    poll::lock(&file).await.map_err(failed)?;
     Ok(file)
 }

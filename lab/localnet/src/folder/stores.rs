@@ -63,7 +63,7 @@ pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, Loc
     for index in folder.indices() {
         // A damaged store must not prevent the revert that replaces it.
         let Ok(store) =
-            self::open_store(folder, index, folder.data_path(index).join(STORE), Store::preview)
+            open_store(folder, index, folder.data_path(index).join(STORE), Store::preview)
         else {
             continue;
         };

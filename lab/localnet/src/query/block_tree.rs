@@ -54,7 +54,8 @@ impl BlockTree {
         Ok(tree)
     }
 
-    /// Adds the blocks of a deeper tree, without counting them among [`blocks`](Self::blocks).
+    /// Adds the older blocks from a deeper request. `all_blocks` returns them, but `blocks` does
+    /// not.
     pub fn add_lower(&mut self, deeper: Self) {
         self.lower_blocks
             .extend(deeper.blocks.into_iter().filter(|(id, _)| !self.blocks.contains_key(id)));

@@ -37,7 +37,7 @@ pub async fn wait_connected(
     mut on_change: impl FnMut(Connectivity),
 ) -> Result<(), LocalnetError> {
     let poll = Poll::within(limit).every(POLL).for_nodes(indices.len());
-    let cuts = self::cuts(network, indices).await;
+    let cuts = cuts(network, indices).await;
     let sides = partition::sides(network.nodes(), &cuts);
     let needed = |index: NodeId| match network.nodes()[index].neighbours {
         Some(_) => usize::MAX,
@@ -117,7 +117,7 @@ pub async fn wait_reconnected(
 ) -> Vec<NodeId> {
     let poll = Poll::within(limit.min(RECONNECT_TIME_MAX)).every(POLL);
     loop {
-        let mut cuts = self::cuts(network, &network.ready(&network.indices())).await;
+        let mut cuts = cuts(network, &network.ready(&network.indices())).await;
         cuts.retain(|_, faults| !fault_files::are_more_than_cuts(faults));
         let restarted = indices.iter().filter(|index| cuts.contains_key(index));
         let mut isolated = Vec::new();

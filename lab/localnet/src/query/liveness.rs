@@ -202,11 +202,11 @@ pub(crate) async fn stall_without(
     } else {
         vec![staying.clone()]
     };
-    let statuses = self::statuses(network, &network.ready(&description.nodes.full())).await;
+    let statuses = statuses(network, &network.ready(&description.nodes.full())).await;
     if let Some(wait) = wait_for_clocks(&statuses) {
         return Ok(Some(Stall::TipAhead(wait)));
     }
-    let mut makers = self::makers(network, &chain, &statuses).await?;
+    let mut makers = makers(network, &chain, &statuses).await?;
     makers.retain(|index| staying.contains(index));
     let height = statuses.values().map(|status| status.height).max();
     let next_block = NextBlock::Within(height.map_or(Height(u64::MAX), Height::next));

@@ -41,8 +41,8 @@ impl NodeState {
         self.folder.has_lost_store
     }
 
-    /// Whether the node has faults other than cut links. Such faults may keep it from connecting
-    /// indefinitely.
+    /// Whether the node has faults other than cut links and suspended block production. Such faults
+    /// may keep it from connecting indefinitely.
     pub(crate) fn is_impaired(&self) -> bool {
         fault_files::are_more_than_cuts(&self.folder.faults)
     }

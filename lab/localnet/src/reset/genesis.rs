@@ -175,7 +175,7 @@ mod tests {
             let old = intact_genesis(&network).expect("a new network");
             let new = successor(&old, &changed).expect("a valid genesis");
             let (_base, pair) = create(consensus, 2);
-            assert_eq!(new.engine, self::intact_genesis(&pair).expect("a new network").engine);
+            assert_eq!(new.engine, intact_genesis(&pair).expect("a new network").engine);
         }
     }
 }

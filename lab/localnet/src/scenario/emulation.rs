@@ -34,7 +34,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         nodes.ever().map(|(_, it)| (it.peer_id.clone(), it.name.clone())).collect_map();
     emulation.removed = nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
     if description.has_scenario {
-        let (scenario, plan) = crate::scenario::stored_plan(dir)?;
+        let (scenario, plan) = super::stored_plan(dir)?;
         let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);
         emulation.gossip = has_own_gossip.then(|| plan.gossip_of(index.peer()));
         emulation.relay = plan.chain.relay();

@@ -163,7 +163,7 @@ pub async fn play(
     network: &mut Network,
     mut on_error: impl FnMut(LocalnetError),
 ) -> Result<(), LocalnetError> {
-    let (_, plan) = crate::scenario::stored_plan(network.dir())?;
+    let (_, plan) = super::stored_plan(network.dir())?;
     let mut reset = std::pin::pin!(network.watch().until_reset());
     let mut running = RunningScenario::begin(network, &plan)?;
     loop {

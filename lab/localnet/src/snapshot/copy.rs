@@ -52,7 +52,7 @@ pub async fn create(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLo
     let era = if is_snapshot {
         snapshots::copy_checked(&origin, from, state.path())?.1
     } else {
-        crate::snapshot::copy_state(&origin, state.path()).await?;
+        super::copy_state(&origin, state.path()).await?;
         stores::verify_stores(&origin, state.path())?;
         None
     };
@@ -72,17 +72,15 @@ pub(crate) async fn copy_running(
     let gathered = Draft::create(scratch.with_extension("gathered"))?;
     let origin =
         if network.spans_machines() { &gather(network, gathered.path()).await? } else { network };
-    crate::snapshot::copy_state(origin, state.path()).await?;
+    super::copy_state(origin, state.path()).await?;
     create::create_with(dir, |draft| fill_copy(origin, state.path(), None, draft)).map(drop)
 }
 
 /// Copies a network that spans machines into `dir`, as a stopped network on this machine.
 async fn gather(network: &Network, dir: &Path) -> Result<Network, LocalnetError> {
     Placement::Here.check(network.description())?;
-    crate::snapshot::while_suspended(network, &network.indices(), || {
-        collect::download_peers(network, dir)
-    })
-    .await?;
+    super::while_suspended(network, &network.indices(), || collect::download_peers(network, dir))
+        .await?;
     copy_common_files(network, dir)?;
     let mut description = network.description().clone();
     description.nodes.values_mut().for_each(|entry| entry.place = None);
@@ -103,7 +101,7 @@ pub(crate) async fn copy_peer(
         log_paths(&store).into_iter().chain([store, data.join(IDENTITY_FILE)])
     });
     let mut files = from.zip(to).filter(|(from, _)| from.exists());
-    crate::snapshot::while_suspended(network, &[index], || {
+    super::while_suspended(network, &[index], || {
         files.try_for_each(|(from, to)| copy_tree(&from, &to))
     })
     .await

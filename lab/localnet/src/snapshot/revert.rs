@@ -65,7 +65,7 @@ pub async fn revert(
 ) -> Result<Returned, LocalnetError> {
     snapshots::check_play(network)?;
     let lock = change::lock_changes(network).await?;
-    let folder = crate::snapshot::find_snapshot(network, name)?;
+    let folder = super::find_snapshot(network, name)?;
     configs::check_files(network, &network.indices())?;
     let draft = snapshots::draft(network)?;
     let (about, era) = snapshots::copy_checked(network, &folder, draft.path())?;
@@ -103,7 +103,7 @@ pub async fn revert(
         entered_era,
     };
     if running.is_empty() {
-        // A network in the foreground is still up even if all its nodes were killed.
+        // If the nodes were killed but a `synod up` in the foreground still runs, restart them.
         if !processes::awaits_restart(network) || lock::supervisor(network.dir()).is_none() {
             return Ok(returned);
         }
@@ -117,13 +117,13 @@ pub async fn revert(
         running.retain(|index| !is_among(&contents.stopped, *index));
         (paused, running) = running.iter().partition(|index| is_among(&contents.paused, **index));
     }
-    self::start_again(network, &running, &paused, limit).await?;
+    start_again(network, &running, &paused, limit).await?;
     if running.is_empty() {
-        // All nodes that were running when the snapshot was saved have been removed.
+        // No running node is left to ask for the tip.
         return Ok(returned);
     }
-    // Ask a node for the tip: snapshots of earlier releases have no faults, so the nodes may have
-    // switched to a better branch.
+    // Ask a node for the tip. Earlier releases did not save partitions in snapshots, so the nodes
+    // may have reconnected and moved to a better branch.
     let side = side::acting(network).await?;
     let status = side.first().status_now().await?;
     returned.snapshot.height = status.height;

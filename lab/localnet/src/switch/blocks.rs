@@ -22,7 +22,7 @@ use crate::switch::terminal::Stores;
 pub(super) struct Copies {
     /// The nodes that need a store.
     new_stores: Vec<NodeId>,
-    /// Maps parts of the chain, lowest first, to the nodes that lack exactly those parts.
+    /// Groups nodes by the blocks that they lack. Each key lists the missing ranges, lowest first.
     receivers: BTreeMap<Vec<Part>, Vec<NodeId>>,
 }
 
@@ -154,8 +154,8 @@ impl Sources<'_> {
         Ok(Some(parts))
     }
 
-    /// Finds the longest prefix of `blocks` in a single store. Blocks are pruned in order, so it is
-    /// enough to check that the first has its body.
+    /// Finds the store that has the longest prefix of `blocks`. Pruning removes the oldest bodies
+    /// first, so if the first block has its body, the rest do too.
     fn longest_part(&mut self, blocks: &[BlockId]) -> Result<Option<Part>, LocalnetError> {
         let mut longest: Option<Part> = None;
         for (source, store) in self.stores.iter().filter(|(_, store)| !store.is_light()) {

@@ -51,8 +51,8 @@ impl Stores {
                     StoreSummary::read(&plan.old, node.light, std::iter::empty())
                         .expect("an empty store names no era")
                 }
-                // A node with an unreadable store is removed only with `--force`, which accepts the
-                // loss of its data.
+                // This node is being removed, so skip its unreadable store. The user has accepted
+                // the loss with `--force`.
                 Err(_) if !plan.new.nodes.contains(index) => continue,
                 Err(error) => {
                     let name = &node.name;
@@ -96,7 +96,8 @@ impl Stores {
         let has_honest_store = (self.iter().take(self.honest_count))
             .any(|(index, store)| !store.is_light() && !self.missing.contains(&index));
         let is_untrusted = !has_honest_store && byzantine.iter().any(has_blocks);
-        // A scenario cannot name a block with `--at`, so it continues as the simulator does.
+        // A scenario's switch skips this check, as the simulator does, because it cannot answer a
+        // refusal with `--at`.
         let may_be_lost = !plan.is_scheduled && self.may_have_lost_chain(network, plan);
         let stores = if is_untrusted || may_be_lost { &self.summaries } else { honest };
         let best = eras::choose_terminal(&plan.old, stores, None);
@@ -159,8 +160,9 @@ impl Stores {
         Ok(stakes.expect("a terminal block without holders follows from the genesis"))
     }
 
-    /// Whether wipes may have lost confirmed blocks: either a quorum of the old era has no intact,
-    /// honest store, or no full node has kept its store.
+    /// Whether a final block may be missing from all stores. That is so if the validators without
+    /// an intact, honest store could form a quorum of the old era, or if every full node has lost
+    /// its store.
     fn may_have_lost_chain(&self, network: &Network, plan: &Plan) -> bool {
         let has_no_past = |index| self.wiped.contains(&index) || self.missing.contains(&index);
         let are_all = self.iter().all(|(index, store)| store.is_light() || has_no_past(index));
@@ -200,8 +202,8 @@ impl Stores {
     }
 }
 
-/// Checks that the user's chosen block drops no final blocks, except for conflicting or lost ones.
-/// `doubt` is the error of the automatic choice, if it failed.
+/// Refuses the user's block if it would drop a final block, unless that block is already lost or
+/// conflicts with another final block. `doubt` is why the automatic choice has failed, if it has.
 fn check_choice(
     stores: &[StoreSummary],
     chosen: &Terminal,

@@ -29,7 +29,7 @@ pub struct CensorReport {
     pub replicas: u8,
     /// The defences of Kademlia.
     pub defences: Vec<Defence>,
-    /// The number of keys that were drawn for the Sybils' ids; 0 if grinding has not ended.
+    /// How many random keys were tried to find Sybil ids close to `key`; 0 until that search ends.
     pub tries: u64,
     /// The time that grinding took on one core, in milliseconds.
     pub grinding_ms: f64,

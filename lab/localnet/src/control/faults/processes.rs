@@ -13,8 +13,7 @@ use crate::error::LocalnetError;
 use crate::folder::configs;
 use crate::folder::names::STORE;
 use crate::network::Network;
-use crate::poll::POLL;
-use crate::poll::Poll;
+use crate::poll::{POLL, Poll};
 use crate::process::PeerState;
 
 /// Suspends these nodes' processes, skipping nodes that are not running.

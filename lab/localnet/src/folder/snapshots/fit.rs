@@ -67,7 +67,7 @@ pub(super) fn fit_to_nodes(
     }
     for &index in &added {
         let path = store_in(folder, dir, index);
-        copy_file(&self::store_in(folder, dir, model), &path)?;
+        copy_file(&store_in(folder, dir, model), &path)?;
         stores::open_store(folder, model, path, Store::open)?
             .give_to(&stores::public_key(folder, index)?)?;
         copy_cuts(folder, &mut faults, model, index);
@@ -80,9 +80,9 @@ pub(super) fn fit_to_nodes(
         let successor =
             successors.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
         let successor = *successor.expect("a network has a node");
-        let path = self::store_in(folder, dir, index);
+        let path = store_in(folder, dir, index);
         let own = stores::open_store(folder, index, path.clone(), Store::preview)?;
-        stores::open_store(folder, successor, self::store_in(folder, dir, successor), Store::open)?
+        stores::open_store(folder, successor, store_in(folder, dir, successor), Store::open)?
             .inherit(&own)?;
         remove(&path)?;
     }

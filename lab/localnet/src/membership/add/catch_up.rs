@@ -41,7 +41,7 @@ pub async fn wait_caught_up(
         if let Some(status) = status_of(network, goal.node).await.filter(|it| it.settled) {
             goal.height = goal.height.min(status.height);
         }
-        let statuses = join_all(indices.iter().map(|index| self::status_of(network, *index))).await;
+        let statuses = join_all(indices.iter().map(|index| status_of(network, *index))).await;
         let height =
             |status: &Option<Status>| status.as_ref().map_or(Height::GENESIS, |it| it.height);
         let heights = Vec::from_iter(statuses.iter().map(height));
@@ -59,12 +59,12 @@ pub async fn wait_caught_up(
         if fetched > progress {
             progress = fetched;
             poll = renewed();
-        }
-        if !poll.again().await {
+        } else if poll.is_overdue() {
             let name = &network.nodes()[late].name;
             let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
             return Err(poll.timed_out(what, processes::log_tail(network, late)));
         }
+        poll.again().await;
     }
 }
 

@@ -364,7 +364,7 @@ pub(crate) fn holder_of(folder: &Folder, index: NodeId) -> Option<&str> {
 /// Unpacks a node's files, if its supervisor has returned them at the end of its job.
 pub(crate) fn unpack_returned(folder: &Folder, index: NodeId) -> Result<(), LocalnetError> {
     let dir = folder.dir().join(&folder.nodes()[index].name);
-    let has_returned = |machine: &&str| self::has_returned(&dir, machine);
+    let has_returned = |machine: &&str| has_returned(&dir, machine);
     let Some(machine) = holder_of(folder, index).filter(has_returned) else {
         return Ok(());
     };

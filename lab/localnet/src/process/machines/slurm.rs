@@ -18,8 +18,7 @@ use super::request::Session;
 use super::roster::{self, Roster};
 use crate::error::LocalnetError;
 use crate::folder::files;
-use crate::poll::POLL;
-use crate::poll::Poll;
+use crate::poll::{POLL, Poll};
 use crate::process::logs;
 
 /// Submits a job, records it in the roster, and waits for its supervisors. The supervisors end with

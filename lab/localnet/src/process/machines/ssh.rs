@@ -30,7 +30,7 @@ use super::request::Session;
 use super::roster::{self, Roster};
 use crate::error::LocalnetError;
 use crate::folder::wallets::PASSPHRASE_VARIABLE;
-use crate::poll::POLL;
+use crate::poll::{POLL, Poll};
 use crate::process::logs;
 
 /// Starts the supervisors of one network.
@@ -254,18 +254,13 @@ fn script() -> String {
 
 /// The exit code of a process, if it ends soon.
 fn exit_code(child: &mut Child) -> Option<i32> {
-    for _ in 0..EXIT_POLLS_MAX {
-        if let Some(status) = child.try_wait().ok()? {
-            return status.code();
-        }
-        thread::sleep(POLL);
-    }
-    None
+    Poll::within(EXIT_TIME_MAX).until_blocking(|| !matches!(child.try_wait(), Ok(None)));
+    child.try_wait().ok()??.code()
 }
 
 /// The limit on the output of `ssh`: far more than any login prints.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
-const EXIT_POLLS_MAX: usize = 40;
+const EXIT_TIME_MAX: Duration = Duration::from_secs(2);
 /// The exit code of `ssh` for its own errors.
 const SSH_FAILED: i32 = 255;
 

@@ -15,9 +15,9 @@ use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 
 impl ReachablePeer {
-    /// Waits until this node is removed, or fails to catch up with another node's better chain
-    /// within `grace`. Returns the node to use instead. A node that the user has named is not a
-    /// witness, and is replaced only if it is removed. Fails when the network is reset.
+    /// Returns a replacement once this node is removed, or stays behind a better chain for longer
+    /// than `grace`. A node that the user chose is replaced only if it is removed. Fails if the
+    /// network is reset.
     pub async fn successor(&self, grace: Duration) -> Result<Self, LocalnetError> {
         let Some(mut changes) = self.changes.clone() else {
             self.clone().until_reset().await;
@@ -68,7 +68,8 @@ impl ReachablePeer {
                 let Candidate { name, client, .. } = other.clone();
                 return Self { name, client, status, ..own };
             };
-            // The longer branch may be that of a side with fewer votes.
+            // With this engine a longer branch can still lose on votes, so choose the witness
+            // again.
             if let Ok(witness) = choose(choice.candidates.clone()).await
                 && witness.name != self.name
             {
