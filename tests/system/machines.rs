@@ -10,6 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::{Value, json};
 use synod_localnet::folder::create;
+use synod_localnet::process::machines::Placement;
 use sysinfo::{ProcessRefreshKind, UpdateKind};
 use tempfile::TempDir;
 
@@ -270,6 +271,8 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     let succeeds = |line: &str| racks.command(line).output().is_ok_and(|it| it.status.success());
     let up = start("up --hosts hosts.txt --block-time 500ms");
     wait("a block", async || succeeds("block show 1")).await;
+    let last_place = || Placement::last(&racks.0.path().join("net")).expect("a valid roster");
+    wait("the hosts to be noted", async || !last_place().is_here()).await;
 
     let invitation = racks.run("invite").to_string();
     let write = |text| fs::write(racks.0.path().join("invitation"), text).expect("our folder");

@@ -53,12 +53,12 @@ pub(super) async fn start(
         Err(damage @ LocalnetError::StoresDamaged { running: 1.., .. }) => Some(damage),
         Err(error) => return Err(error),
     };
+    deploy::note_placement(network, placement)?;
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
         wait_usable(network, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
-    deploy::note_placement(network, placement)?;
     if args.detach {
         network.detach()?;
     }
