@@ -48,7 +48,9 @@ mod tests {
 
     /// The longest pause in seconds, with 1, 2 and 3 faulty validators of ten.
     fn pauses(engine: &str, disturbed: Duration) -> [u64; 3] {
-        let text = format!("name = 'pause'\npeers = 10\nchain.engine = {engine}");
+        let text = format!(
+            "name = 'pause'\npeers = 10\ntopology.kind = 'complete'\nchain.engine = {engine}"
+        );
         let scenario = Scenario::parse(&text).expect("the scenario is valid");
         let chain = scenario.chain().expect("its chain is valid");
         [1, 2, 3].map(|faulty| pause_max(&chain, faulty, disturbed).as_secs())
