@@ -5,8 +5,8 @@
 //! 1. Write the operation as a function in a library, such as `synod_localnet`. It returns a
 //!    report.
 //! 2. Add a module below this one with the command's `Args`. It calls the operation, and prints the
-//!    report through [`Shell`], as text or as JSON.
-//! 3. Add a variant to the enum of commands here, and its name to a group in [`groups`]. A
+//!    report through `Shell`, as text or as JSON.
+//! 3. Add a variant to the enum of commands here, and its name to a group in `groups`. A
 //!    subcommand, such as one of `synod node`, needs only a variant in its parent's module.
 //!
 //! A test writes the command's help into the manual's reference; see `CONTRIBUTING.md`.

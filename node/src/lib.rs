@@ -11,7 +11,7 @@
 //!
 //! | Thread | What it owns or does | How it communicates |
 //! |---|---|---|
-//! | protocol | runs the `Driver`, which owns the `Peer` | by channels; it sends batches of effects to the disk thread |
+//! | protocol | runs the `Driver`, which owns the `Peer` | sends batches of effects to the disk |
 //! | disk | appends to the store's log | returns each batch once it is durable |
 //! | tables | writes a full log to redb | ends when it is done |
 //! | verifier | checks the signatures of downloaded blocks ahead | by a bounded channel of blocks |

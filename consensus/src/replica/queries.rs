@@ -128,7 +128,7 @@ impl Replica {
         self.miner
     }
 
-    /// The current mining job, as in the last [`Event::Mine`].
+    /// The current mining job, as in the last [`Event::Mine`](super::Event::Mine).
     pub const fn job(&self) -> Option<&MiningJob> {
         if let Some(engine) = self.engine.pow() { engine.job.as_ref() } else { None }
     }
@@ -202,7 +202,7 @@ impl Replica {
     }
 
     /// The cache lines outside this value that a step with a new block reads, for
-    /// [`Protocol::prefetch`].
+    /// [`Protocol::prefetch`](synod_machine::Protocol::prefetch).
     pub fn hot_memory(&self) -> impl Iterator<Item = *const u8> {
         self.downloader.neighbours.hot_memory().chain(self.store.hot_memory())
     }

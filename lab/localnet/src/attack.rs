@@ -1,9 +1,8 @@
 //! Attacks on a running local network, carried out by real processes.
 //!
-//! An [`AttackedNetwork`](crate::attack::attacked_network::AttackedNetwork) is a network with a
-//! merchant and an attacker's wallet. The attacker runs a node of its own, or controls some of the
-//! network's nodes. Attacks act only on networks that this crate created and whose nodes all listen
-//! on loopback or on the network's own machines.
+//! An [`AttackedNetwork`] is a network with a merchant and an attacker's wallet. The attacker runs
+//! a node of its own, or controls some of the network's nodes. Attacks act only on networks that
+//! this crate created and whose nodes all listen on loopback or on the network's own machines.
 
 mod attacked_network;
 mod attacker;

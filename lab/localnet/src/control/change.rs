@@ -2,11 +2,11 @@
 //!
 //! A change touches many files, which cannot be replaced at once. It takes these steps:
 //!
-//! 1. New files are written to [`STAGING`], where no other command reads them.
-//! 2. The new manifest is written to [`PENDING`]. This is the commit point.
+//! 1. New files are written to `STAGING`, where no other command reads them.
+//! 2. The new manifest is written to `PENDING`. This is the commit point.
 //! 3. The staged files move into place, and the nodes' folders are updated to the new manifest.
 //! 4. The new manifest replaces `net.toml`.
-//! 5. Machines and running nodes are notified, and [`STAGING`] is removed.
+//! 5. Machines and running nodes are notified, and `STAGING` is removed.
 //!
 //! The steps after the commit point are idempotent. The next command that changes or starts nodes
 //! completes an interrupted change if it was committed, and discards it otherwise. That command

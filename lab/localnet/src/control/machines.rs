@@ -1,7 +1,7 @@
 //! Chooses machines for added nodes, and notifies the machines of a change.
 //!
 //! A change is committed only in the network's directory, and machines are notified afterwards. A
-//! machine that misses the change is recorded in [`UNTOLD`], and a later command notifies it.
+//! machine that misses the change is recorded in `UNTOLD`, and a later command notifies it.
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -2,7 +2,7 @@
 //! own files stay.
 //!
 //! A reset cannot reach a data folder on a failed machine, or that folder's backup. So after a
-//! reset, each data folder has a file [`STAMP`] with the id of its chain. The file moves with the
+//! reset, each data folder has a file `STAMP` with the id of its chain. The file moves with the
 //! folder, and is checked before the node starts.
 
 use std::fs;

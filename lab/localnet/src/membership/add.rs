@@ -80,8 +80,7 @@ struct Goal {
 }
 
 /// Adds nodes, all or none. If the network is running, starts them and waits up to `limit` for
-/// their APIs. Call [`wait_caught_up`](crate::membership::add::catch_up::wait_caught_up) to wait
-/// for their chains.
+/// their APIs. Call [`wait_caught_up`] to wait for their chains.
 pub async fn add_nodes(
     network: &mut Network,
     request: &NewNodes,
