@@ -49,7 +49,8 @@ mod tests {
     /// The longest pause in seconds, with 1, 2 and 3 faulty validators of ten.
     fn pauses(engine: &str, disturbed: Duration) -> [u64; 3] {
         let text = format!(
-            "name = 'pause'\npeers = 10\ntopology.kind = 'complete'\nchain.engine = {engine}"
+            "name = 'pause'\npeers = 10\ntopology.kind = 'complete'\nlinks.delay = '1 ms'\n\
+             stop.time = '1 s'\nchain.engine = {engine}"
         );
         let scenario = Scenario::parse(&text).expect("the scenario is valid");
         let chain = scenario.chain().expect("its chain is valid");
