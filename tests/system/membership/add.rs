@@ -215,6 +215,8 @@ async fn a_node_is_added_only_where_another_has_all_blocks() {
     net.run("node set peer1 --hash-rate 0");
     let error = net.refuse("node add");
     assert!(error.contains("no running node on the side of peer1 has all blocks"), "{error}");
+    // An open connection would deliver the gossip that the partition has held back.
+    wait("the connection to close", async || get(&api, "/v1/status")["peers"] == 0).await;
     // peer2 has pruned nothing, but lacks what peer1 has pruned.
     net.run("fault heal");
     assert!(net.refuse("node add").contains("no running node has all blocks"));
