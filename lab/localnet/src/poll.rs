@@ -62,8 +62,13 @@ impl Poll {
         if self.is_overdue() {
             return false;
         }
-        tokio::time::sleep(self.interval).await;
+        self.pause().await;
         true
+    }
+
+    /// Sleeps until the next check, even if the time is over.
+    pub(crate) async fn pause(&self) {
+        tokio::time::sleep(self.interval).await;
     }
 
     pub(crate) fn is_overdue(&self) -> bool {

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use synod_ledger::Height;
 use synod_node::api::types::Status;
 
-use super::Addition;
+use super::{Addition, Goal};
 use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
@@ -36,6 +36,7 @@ pub async fn wait_caught_up(
     let mut progress = 0;
     let renewed = || Poll::within(limit).for_nodes(indices.len());
     let mut poll = renewed();
+    let mut next_check = Poll::within(Duration::ZERO);
     loop {
         // A revert or a reset makes the chain shorter.
         if let Some(status) = status_of(network, goal.node).await.filter(|it| it.settled) {
@@ -54,18 +55,41 @@ pub async fn wait_caught_up(
         if network.has_ended(late) && !network.is_changing() {
             return Err(processes::stopped_error(network, late));
         }
-        let fetched = statuses.iter().flatten().flat_map(|it| [it.syncing, it.height]);
-        let fetched: u64 = fetched.map(|height| height.min(goal.height).0).sum();
-        if fetched > progress {
-            progress = fetched;
-            poll = renewed();
-        } else if poll.is_overdue() {
-            let name = &network.nodes()[late].name;
-            let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
-            return Err(poll.timed_out(what, processes::log_tail(network, late)));
+        if next_check.is_overdue() {
+            next_check = Poll::within(CHECK_INTERVAL);
+            let fetched = fetched(network, goal, &statuses).await;
+            if fetched > progress {
+                progress = fetched;
+                poll = renewed();
+            } else if poll.is_overdue() {
+                let name = &network.nodes()[late].name;
+                let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
+                return Err(poll.timed_out(what, processes::log_tail(network, late)));
+            }
         }
-        poll.again().await;
+        poll.pause().await;
     }
+}
+
+/// The time between two checks for progress, each of which reads a block.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The number of the goal's headers and blocks that the new nodes have. A node that cannot download
+/// the chain may mine its own, and such blocks do not count.
+async fn fetched(network: &Network, goal: Goal, statuses: &[Option<Status>]) -> u64 {
+    let source = reach::reach(network, goal.node).await;
+    let mut count = 0;
+    for status in statuses.iter().flatten() {
+        count += status.syncing.min(goal.height).0;
+        let is_own_branch = match &source {
+            Ok(source) => matches!(source.has_followed(status.tip).await, Ok(false)),
+            Err(_) => false,
+        };
+        if !is_own_branch {
+            count += status.height.min(goal.height).0;
+        }
+    }
+    count
 }
 
 async fn status_of(network: &Network, index: NodeId) -> Option<Status> {
