@@ -38,7 +38,14 @@ pub(crate) fn reconfigure_for_now(
 
 /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
 /// the nodes with new ports. No node may be running.
+///
+/// A port that `--api-port` has fixed is never replaced, because programs rely on it.
 pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, LocalnetError> {
+    for (index, node) in network.nodes().iter() {
+        if network.description().deployment.api_port(index) == Some(node.api_port) {
+            ports::check_fixed(node.api_port)?;
+        }
+    }
     let mut description = network.description().clone();
     let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
     let transport = description.deployment.transport;

@@ -32,8 +32,7 @@ pub(crate) use self::genesis::{
 };
 pub use self::keys::load_identity;
 pub(crate) use self::keys::{make_key, mark_key_unused};
-use crate::description::settings::Transport;
-use crate::description::{Description, GENESIS, LOOPBACK, NodeId};
+use crate::description::{Description, GENESIS, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::save_config;
 use crate::folder::lock::NetworkLock;
@@ -104,8 +103,7 @@ pub(crate) fn assign_ports(
 ) -> Result<(), LocalnetError> {
     let mut reserved = BTreeSet::from_iter(description.nodes.ports());
     for port in indices.iter().filter_map(|index| description.deployment.api_port(*index)) {
-        ports::check_free(LOOPBACK, port, Transport::Tcp)
-            .map_err(|error| LocalnetError::PortInUse { port, reason: error.to_string() })?;
+        ports::check_fixed(port)?;
         reserved.insert(port);
     }
     let ports = ports::free(2 * indices.len(), &reserved)?;

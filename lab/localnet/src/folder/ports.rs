@@ -100,6 +100,12 @@ pub(crate) fn check_free(ip: IpAddr, port: u16, transport: Transport) -> io::Res
     Ok(())
 }
 
+/// Checks that an API port which the user has chosen is free.
+pub(crate) fn check_fixed(port: u16) -> Result<(), LocalnetError> {
+    check_free(LOOPBACK, port, Transport::Tcp)
+        .map_err(|error| LocalnetError::PortInUse { port, reason: error.to_string() })
+}
+
 /// The lowest port to use; lower ones are often in use or need privileges.
 const PORT_MIN: u16 = 10_000;
 /// The start of the ephemeral range if the system does not report it: Linux's default.
