@@ -177,6 +177,14 @@ async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, Localn
         if has_no_store_yet(network, index) {
             continue;
         }
+        if !data.join(STORE).exists() {
+            let name = &entry.name;
+            let what = format!(
+                "{name} has lost its store; `synod fault restart {name}` lets it fetch the chain \
+                 again, and then the state can be saved"
+            );
+            return Err(LocalnetError::Check { what });
+        }
         sources.push((data.join(STORE), store_name(entry)));
         let copies = log_paths(&folder.join(store_name(entry)));
         logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
