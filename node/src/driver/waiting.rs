@@ -34,7 +34,14 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
             ..WaitingInfo::new(WaitingFor::Clock, message)
         });
     }
-    let waiting = replica.waiting(host.now)?;
+    let waiting = replica.waiting(host.now);
+    // Validators hold transactions back until a block is asked for.
+    let is_idle = waiting.as_ref().is_none_or(|waiting| waiting.reason == Reason::Payments);
+    if is_idle && host.mine == Some(MineWhen::OnDemand) {
+        let message = "blocks are made on demand; run `synod mine`";
+        return Some(WaitingInfo::new(WaitingFor::Request, message.to_owned()));
+    }
+    let waiting = waiting?;
     let is_drawing = waiting.reason == Reason::Work || waiting.timer == Some(Timer::Mint);
     if is_drawing && host.mining_paused {
         let message = "mining is paused at this node, so it waits for blocks from its peers";
