@@ -12,6 +12,7 @@ mod dialler;
 mod disk;
 mod downloads;
 mod early_reads;
+mod event_log;
 mod ledger_sharing;
 mod minting;
 mod network;
@@ -53,6 +54,7 @@ use self::dialler::Dialler;
 use self::disk::{Batch, Disk};
 use self::downloads::Downloads;
 use self::early_reads::EarlyReads;
+use self::event_log::EventLog;
 pub use self::minting::MintingHold;
 use self::network::Gossiped;
 use self::peer_table::PeerTable;
@@ -206,6 +208,7 @@ struct Driver {
     /// The time of Kademlia's latest alarm that was logged.
     alarm_logged_at: Time,
     clock: Clock,
+    event_log: EventLog,
     /// `None` unless the node is a validator.
     quorum_watch: Option<QuorumWatch>,
     /// The last state of a full node that was settled, for queries.
@@ -267,6 +270,7 @@ impl Driver {
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             downloads: Downloads::start(),
+            event_log: EventLog::new(Instant::now()),
             quorum_watch: QuorumWatch::of(host.protocol().chain_node()),
             parts,
             host,
@@ -330,6 +334,7 @@ impl Driver {
             self.tend_overlays();
             self.mint_if_caught_up();
             self.watch_quorum();
+            self.log_chain();
         }
     }
 
@@ -340,7 +345,7 @@ impl Driver {
             .dialler
             .tick_at
             .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
-        let wait = wait.min(self.parts.play.sleep_max());
+        let wait = wait.min(self.parts.play.sleep_max()).min(self.event_log.sleep_max());
         let wait = self.quorum_watch.as_ref().map_or(wait, |watch| wait.min(watch.sleep_max()));
         let has_room = self.has_room();
         let is_download_due = self.is_download_due();

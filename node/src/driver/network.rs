@@ -95,11 +95,10 @@ impl Driver {
     }
 
     pub(super) fn on_up(&mut self, peer: PeerId, address: &Multiaddr, outbound: bool) {
-        // Overlays open and close connections all the time.
-        if self.parts.overlays.is_on() {
-            tracing::debug!(%peer, %address, outbound, "connected");
-        } else {
+        if self.event_log.takes_connection() {
             tracing::info!(%peer, %address, outbound, "connected");
+        } else {
+            tracing::debug!(%peer, %address, outbound, "connected");
         }
         // It may have got the invitation that it lacked.
         self.parts.info.refused.retain(|it| it.era.is_none() || it.peer_id != peer.to_string());
@@ -129,10 +128,10 @@ impl Driver {
     }
 
     pub(super) fn on_down(&mut self, peer: PeerId) {
-        if self.parts.overlays.is_on() {
-            tracing::debug!(%peer, "disconnected");
-        } else {
+        if self.event_log.takes_connection() {
             tracing::info!(%peer, "disconnected");
+        } else {
+            tracing::debug!(%peer, "disconnected");
         }
         self.dialler.on_down(&peer);
         self.command_with_identity(peer, NeighboursCommand::Disconnected);

@@ -237,10 +237,9 @@ impl Driver {
     fn on_tip(&mut self, tip: BlockId, height: Height, depth: u64) -> Result<(), DriverError> {
         if depth > 0 {
             self.parts.chain_metrics.reorganisation_depth.observe(depth as f64);
-            tracing::info!(%tip, height = height.0, depth, "reorganised");
-        } else {
-            tracing::debug!(%tip, height = height.0, "new tip");
         }
+        self.event_log.on_tip(tip, height, depth);
+        self.log_chain();
         self.parts.play.on_tip();
         self.answer_released();
         self.share_ledger(tip, height)?;

@@ -72,7 +72,11 @@ impl Driver {
             DriverRequest::SetFaults { faults, mining_paused, reply } => {
                 self.peer_table.shape = Some(*faults.clone());
                 let before = std::mem::replace(&mut self.parts.info.faults, *faults);
-                self.parts.info.mining_paused = mining_paused;
+                let was_paused =
+                    std::mem::replace(&mut self.parts.info.mining_paused, mining_paused);
+                if before != self.parts.info.faults || was_paused != mining_paused {
+                    self.log_faults();
+                }
                 self.apply_faults(before.behaviour);
                 self.observe_faults();
                 self.peer_table.shape_replies.push(reply);
