@@ -16,7 +16,8 @@ use synod_localnet::query::fork::Fork;
 use synod_localnet::query::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
-    BlockInfo, BlockRef, BlockSummary, ChainQuery, EraInfo, IdBeginning, MempoolInfo, MempoolQuery,
+    BlockInfo, BlockRef, BlockSummary, ChainQuery, ChainTime, EraInfo, IdBeginning, MempoolInfo,
+    MempoolQuery,
 };
 use synod_text::counted;
 
@@ -245,6 +246,8 @@ fn block_text(context: &Context, info: &BlockInfo, eras: &[EraInfo]) -> String {
          confirmations  {} ({active})\nsize           {} bytes\n",
         summary.id, summary.height, summary.parent, info.root, info.confirmations, summary.bytes
     );
+    let time = ChainTime { time_unix_ms: summary.time_unix_ms };
+    let _ = writeln!(text, "time           {}", synod_localnet::mine::format_time(time));
     if let Some(era) = eras.iter().find(|era| Some(era.number) == summary.era) {
         let begins = if era.block == summary.id { ", which this block begins" } else { "" };
         let _ = writeln!(text, "era            {} ({}){begins}", era.number, era.engine);
