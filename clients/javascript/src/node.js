@@ -263,6 +263,54 @@ export class Node {
   }
 
   /**
+   * Waits until the node has a height, and returns its status. The node may restart meanwhile.
+   * Throws an error with the name `TimeoutError` after `timeoutMs`.
+   * @param {number} height
+   * @returns {Promise<any>}
+   */
+  waitHeight(height, timeoutMs = 60_000) {
+    return this.#waitFor("height", (status) => status.height, height, timeoutMs);
+  }
+
+  /**
+   * Like `waitHeight`, until the block of that height is final. Throws a `RangeError` if the node's
+   * engine makes no block final.
+   * @param {number} height
+   * @returns {Promise<any>}
+   */
+  waitFinal(height, timeoutMs = 60_000) {
+    /** @param {any} status */
+    const finalHeight = (status) => {
+      if (status.final) return status.final.height;
+      throw new RangeError("the node's engine makes no block final; use `waitHeight`");
+    };
+    return this.#waitFor("final height", finalHeight, height, timeoutMs);
+  }
+
+  /**
+   * @param {string} what
+   * @param {(status: any) => number} heightOf
+   * @param {number} goal
+   * @param {number} timeoutMs
+   */
+  async #waitFor(what, heightOf, goal, timeoutMs) {
+    const deadline = performance.now() + timeoutMs;
+    for (; ; await sleep(POLL_INTERVAL_MS)) {
+      let failure;
+      try {
+        const leftMs = Math.max(deadline - performance.now(), LOOKUP_MS_MIN);
+        const status = await this.#transport.call(getRequest("/v1/status"), { timeoutMs: leftMs });
+        if (heightOf(status) >= goal) return status;
+        failure = timeoutError(`the node has the ${what} ${heightOf(status)} of ${goal}`);
+      } catch (error) {
+        if (!(error instanceof ApiError ? isTemporary(error) : isConnectionError(error))) throw error;
+        failure = error;
+      }
+      if (performance.now() >= deadline) throw failure;
+    }
+  }
+
+  /**
    * Whether a transaction that the node had `goneMs` ago will not come back.
    * @type {(goneMs: number, isAcknowledged: boolean) => Promise<boolean>}
    */

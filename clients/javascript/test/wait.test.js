@@ -57,3 +57,18 @@ test("a payment that a snapshot lacks is lost", async (context) => {
   await network.synod("snapshot", "revert", "start");
   await assert.rejects(network.node.wait(payment, 1, Infinity), /has dropped it/);
 });
+
+test("a height is awaited through a restart", async (context) => {
+  const late = [answer({ height: 1 }), "", "", "", refusal(503, "unsettled")];
+  const { address } = await serve(context, ...late, answer({ height: 3 }));
+  assert.deepEqual(await new Node(address).waitHeight(2), { height: 3 });
+});
+
+test("finality is awaited only where blocks become final", async (context) => {
+  const network = await Network.forTest(context, { nodes: 4, consensus: "pbft" });
+  await assert.rejects(network.node.waitFinal(1, 0), { name: "TimeoutError" });
+  await network.synod("fund", "alice", 1);
+  assert.equal((await network.node.waitFinal(1)).height, 1);
+  await network.synod("switch", "pow");
+  await assert.rejects(network.node.waitFinal(9), RangeError);
+});

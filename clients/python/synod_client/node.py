@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -218,6 +218,44 @@ class Node:
                 raise failure
             time.sleep(POLL_INTERVAL)
 
+    def wait_height(self, height: int, timeout: float = 60) -> dict[str, Any]:
+        """Waits until the node has a height, and returns its status.
+
+        The node may restart meanwhile. Raises `TimeoutError` after `timeout` seconds.
+        """
+        return self._wait_for("height", lambda status: status["height"], height, timeout)
+
+    def wait_final(self, height: int, timeout: float = 60) -> dict[str, Any]:
+        """Like `wait_height`, until the block of that height is final.
+
+        Raises `ValueError` if the node's engine makes no block final.
+        """
+        return self._wait_for("final height", _final_height, height, timeout)
+
+    def _wait_for(
+        self, what: str, height_of: Callable[[dict[str, Any]], int], goal: int, timeout: float
+    ) -> dict[str, Any]:
+        request = Request("GET", "/v1/status", is_idempotent=True)
+        deadline = time.monotonic() + timeout
+        failure: Exception
+        while True:
+            try:
+                time_left = max(deadline - time.monotonic(), LOOKUP_TIME_MIN)
+                status: dict[str, Any] = self._transport.call(request, time_left)
+            except ApiError as error:
+                if not is_temporary(error):
+                    raise
+                failure = error
+            except CONNECTION_ERRORS as error:
+                failure = error
+            else:
+                if height_of(status) >= goal:
+                    return status
+                failure = TimeoutError(f"the node has the {what} {height_of(status)} of {goal}")
+            if time.monotonic() >= deadline:
+                raise failure
+            time.sleep(POLL_INTERVAL)
+
     def _stays_dropped(self, gone_for: float, is_acknowledged: bool) -> bool:
         """Whether a transaction that the node had `gone_for` seconds ago will not come back."""
         if gone_for < DROPPED_AFTER:
@@ -262,6 +300,13 @@ def _blocks(answer: dict[str, Any]) -> list[Block]:
 def _payment_request(path: str, payment: Payment) -> Request:
     body = json.dumps({"transaction": payment.transaction})
     return Request("POST", path, body, is_idempotent=True)
+
+
+def _final_height(status: dict[str, Any]) -> int:
+    if "final" not in status:
+        raise ValueError("the node's engine makes no block final; use `wait_height`")
+    height: int = status["final"]["height"]
+    return height
 
 
 def _segment(text: str) -> str:

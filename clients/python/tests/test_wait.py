@@ -58,3 +58,24 @@ def test_a_payment_that_a_snapshot_lacks_is_lost(synod_network: Network) -> None
     synod_network.synod("snapshot", "revert", "start")
     with pytest.raises(ApiError, match="has dropped it"):
         node.wait(payment, timeout=3600)
+
+
+def test_a_height_is_awaited_through_a_restart(mock: Mock) -> None:
+    low, high = (Mock.answer({"height": height}) for height in (1, 3))
+    mock.play(low, b"", b"", b"", Mock.refusal(503, "unsettled"), high)
+    assert Node(mock.address).wait_height(2) == {"height": 3}
+    mock.play(low)
+    with pytest.raises(TimeoutError, match="height 1 of 2"):
+        Node(mock.address).wait_height(2, timeout=0)
+
+
+@pytest.mark.synod(nodes=4, consensus="pbft")
+def test_finality_is_awaited_only_where_blocks_become_final(synod_network: Network) -> None:
+    node, alice = synod_network.node, synod_network.wallet("alice")
+    with pytest.raises(TimeoutError, match="final height 0 of 1"):
+        node.wait_final(1, timeout=0)
+    synod_network.synod("fund", alice.address, 1)
+    assert node.wait_final(1)["height"] == 1
+    synod_network.synod("switch", "pow")
+    with pytest.raises(ValueError, match="makes no block final"):
+        node.wait_final(9)
