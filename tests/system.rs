@@ -145,6 +145,8 @@ mod timelines;
 mod traces;
 #[path = "system/tutorials.rs"]
 mod tutorials;
+#[path = "system/waits.rs"]
+mod waits;
 #[path = "system/wallets.rs"]
 mod wallets;
 #[path = "system/withholding.rs"]

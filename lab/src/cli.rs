@@ -26,6 +26,7 @@ mod engine_args;
 mod era_figures;
 mod experiment;
 mod fault;
+mod files;
 mod groups;
 mod invite;
 mod layout;
@@ -63,6 +64,7 @@ mod up;
 mod validator;
 mod view;
 mod violation;
+mod wait;
 mod wallet;
 
 use std::ffi::OsString;
@@ -163,7 +165,9 @@ enum Command {
     Status(status::StatusArgs),
     /// Show the network, or a recording, as a live page in the browser
     View(view::ViewArgs),
-    /// Show a node's log
+    /// Wait for agreement, a height, a final height, a quorum or a transaction
+    Wait(wait::WaitArgs),
+    /// Show the logs of the nodes, in the order of time
     Logs(logs::LogsArgs),
     /// Add, change or remove nodes, or run one in the foreground
     Node(node::NodeArgs),
@@ -206,6 +210,9 @@ enum Command {
     Put(discover::PutArgs),
     /// Find and fetch shared files, and compare the cost of each lookup and search protocol
     Find(discover::FindArgs),
+    /// List the shared files, with the nodes that hold them
+    #[command(after_help = "Example:\n  synod files")]
+    Files,
     /// Show a node's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
     /// Show the routing tables of the DHTs and other overlays, or draw them as a graph
@@ -226,9 +233,7 @@ enum Command {
 Example:
   synod mine
   synod mine 6 --to bob
-
-The first node that answers makes the blocks. To mine on another side of a partition, pause the
-nodes of the first side meanwhile, with `synod fault pause`.")]
+  synod mine 2 --peer peer4    # on the side of a partition that has peer4")]
     Mine(play::MineArgs),
     /// Replace the last blocks by a longer branch (needs `synod up --mine`)
     #[command(
@@ -445,6 +450,8 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Tour(args) => tour::run(context.shell, args).await,
         Command::Logs(args) => logs::run(context, args).await,
         Command::Block(command) => chain::block(context, command).await,
+        Command::Wait(args) => unless_interrupted(wait::run(context, args)).await,
+        Command::Files => unless_interrupted(files::run(context)).await,
         Command::Down => unless_interrupted(down::run(context)).await,
         Command::Fault(command) => unless_interrupted(fault::run(context, command)).await,
         Command::Node(node::NodeArgs { command: Some(command), .. }) => {

@@ -92,6 +92,7 @@ impl From<&LocalnetError> for Exit {
             | E::NoProcessList
             | E::NoPlay
             | E::NotLoopback { .. }
+            | E::NotReached { .. }
             | E::NotRunning { .. }
             | E::OpenFiles { .. }
             | E::Paused { .. }

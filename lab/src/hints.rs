@@ -27,6 +27,12 @@ const NO_PLAY: &str = "`synod up --mine on-demand` creates one, in a new --dir. 
                        pay with `synod tx send`; to save its state, copy its directory after \
                        `synod down`";
 
+const ALREADY_RUNNING: &str =
+    "`synod status` shows its nodes; `synod fault restart NODE` starts a single one";
+
+const FIXED_PORT: &str =
+    "end the program that uses it; for a new network, you can also choose another --api-port";
+
 /// The hint for an unknown engine. A loaded protocol need not have the name of its file.
 pub(crate) fn unknown_engine() -> String {
     let loaded = synod_subprocess::loaded().into_iter();
@@ -39,9 +45,7 @@ pub(crate) fn unknown_engine() -> String {
 pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
     use LocalnetError as E;
     let hint = match error {
-        E::AlreadyRunning { .. } => {
-            "`synod status` shows its nodes; `synod fault restart NODE` starts a single one"
-        }
+        E::AlreadyRunning { .. } => ALREADY_RUNNING,
         E::Busy { .. } => "wait until it ends; `synod down` stops the network",
         E::Api { source: ClientError::Api(error), .. } => return error.hint.clone(),
         E::Api { source: ClientError::Unreachable { .. }, .. } => {
@@ -62,7 +66,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::SnapshotExists { name } => {
             return Some(format!("`synod snapshot remove {name}` removes it"));
         }
-        E::PortInUse { .. } => "choose another --api-port, or leave it out for free ports",
+        E::PortInUse { .. } => FIXED_PORT,
         E::NoStakes { .. } => "`synod switch pos` changes this network to proof of stake",
         E::Stake { .. } => {
             "`synod stake show` shows the locked coins; unconfirmed changes do not count yet"
@@ -89,6 +93,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "move a smaller amount, or combine the UTXOs with `synod tx send --from WALLET --to \
              WALLET --all`"
         }
+        E::NotReached { .. } => "`synod status` shows the nodes, and --timeout waits longer",
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs NODE` shows the whole log",
         E::Removal(refusal) => return Some(refusal.hint()),
         E::Switch(error) => return Some(error.hint()),

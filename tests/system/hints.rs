@@ -32,7 +32,6 @@ fn suggestions_in_errors_notes_and_results_repeat_the_directory() {
         ("fault omit peer1 peer2 --sent 1 @", "changed: peer1, peer2"),
         ("status @", "faults are active: `synod fault show @`"),
         ("fault show @", "unlimited"),
-        ("logs all @", "*/node.log"),
         ("fault pause peer2 @", ""),
         ("fault heal @", "`synod fault resume peer2 @`"),
         ("status @", "`synod fault resume peer2 @`"),

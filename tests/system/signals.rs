@@ -23,7 +23,7 @@ const SHORT: &str = "\
     put reorg report reset scenario-export sim-list sim-schema snapshot-list snapshot-remove \
     snapshot-revert snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign \
     validator-list wallet-balance wallet-export wallet-import wallet-list wallet-new wallet-show \
-    wallet-utxos";
+    wallet-utxos files wait-agreement wait-final wait-quorum wait-tx";
 /// The commands that leave nodes running, and are signalled in the tests of membership and eras.
 const CHANGES: [&str; 5] =
     ["node-add", "node-remove", "switch", "validator-add", "validator-remove"];
@@ -93,7 +93,7 @@ const STARTS: [Case; 3] = [
 
 /// A signal before the node has answered a payment gives another exit code, so the payments wait
 /// for more blocks than can come by chance during one request.
-const ON_A_NETWORK: [Case; 7] = [
+const ON_A_NETWORK: [Case; 8] = [
     // It comes first, before another command spends its UTXO.
     Case::new("tx submit net/signed.tx --wait 1000", &[Listening, Blocks(8)]).prints(NOTHING),
     Case::new("load --rate 20 --duration 99y --out acknowledged", &[Exists("acknowledged")])
@@ -105,6 +105,7 @@ const ON_A_NETWORK: [Case; 7] = [
     Case::new("tx send --from alice --to bob --amount 1 --wait 1000", &[Listening, Blocks(8)])
         .prints(NOTHING),
     Case::new("view --no-open", &[Printed("http")]).succeeds(),
+    Case::new("wait height 99999999 --timeout 1h", &[Listening]).prints(NOTHING),
 ];
 
 const MINE: [Case; 1] =

@@ -375,6 +375,16 @@ pub enum LocalnetError {
         /// The timeout error, if the wait for the other nodes also timed out.
         timeout: Option<Box<LocalnetError>>,
     },
+    /// The nodes have not reached a state within the time limit.
+    #[error("waiting for {what} took longer than {}: {}", format_duration(*limit), missing.join("; "))]
+    NotReached {
+        /// The state.
+        what: String,
+        /// The time limit.
+        limit: Duration,
+        /// What was missing at the end, and why no blocks came.
+        missing: Vec<String>,
+    },
     /// An operation exceeded its time limit.
     #[error("{what} took longer than {}{}", format_duration(*limit), tail(log))]
     TimedOut {
@@ -552,7 +562,9 @@ impl LocalnetError {
             Self::Slurm { .. } => "slurm",
             Self::Stake { .. } => "insufficient_stake",
             Self::StoresDamaged { .. } => "store_damaged",
-            Self::MachinesLate { .. } | Self::TimedOut { .. } => "timed_out",
+            Self::MachinesLate { .. } | Self::NotReached { .. } | Self::TimedOut { .. } => {
+                "timed_out"
+            }
             Self::TooFewPeers { .. } => "too_few_peers",
             Self::TransactionFile { .. } => "transaction_file",
             Self::RemovedPeer { .. } | Self::UnknownPeer { .. } => "unknown_peer",

@@ -38,7 +38,7 @@ pub async fn mine(
     let has_validators = !network.validators().is_empty();
     let mut blocks = Vec::new();
     let mut refusal = None;
-    for peer in side.peers() {
+    for peer in side.makers() {
         if !has_validators {
             handover::gather(side, peer).await?;
         }

@@ -19,6 +19,7 @@ pub(super) const GROUPS: [Group; 8] = [
             "switch",
             "status",
             "view",
+            "wait",
             "logs",
             "node",
             "validator",
@@ -42,7 +43,7 @@ pub(super) const GROUPS: [Group; 8] = [
     Group {
         heading: "Overlays",
         uses_network: true,
-        commands: &["put", "find", "peers", "overlay"],
+        commands: &["put", "find", "files", "peers", "overlay"],
     },
     Group { heading: "Attacks", uses_network: true, commands: &["attack", "merchant"] },
     Group {

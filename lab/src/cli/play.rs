@@ -39,6 +39,10 @@ pub(super) struct MineArgs {
     /// Who gets the rewards: a wallet or an address [default: the node that makes the blocks]
     #[arg(long, value_name = "WALLET|ADDRESS")]
     to: Option<String>,
+    /// The node that makes the blocks, for its side of a partition; with validators, that side
+    /// makes them together [default: the first node that answers]
+    #[arg(long, value_name = "NODE")]
+    peer: Option<String>,
 }
 
 /// `synod reorg`.
@@ -113,7 +117,7 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
     let (network, _lock) = unless_interrupted(locked_network(context)).await?;
-    let side = unless_interrupted(side_of(&network)).await?;
+    let side = unless_interrupted(side_of(&network, args.peer.as_deref())).await?;
     let given_up = async {
         wait_for_signal().await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
@@ -143,7 +147,7 @@ const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
     let (network, _lock) = locked_network(context).await?;
-    let side = side_of(&network).await?;
+    let side = side_of(&network, None).await?;
     let replaced = match args.replace {
         Some(Subject::File(path)) => {
             let id = TransactionFile::read(&path)?.on_chain_of(side.first())?.id();
@@ -162,7 +166,7 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
     let (network, _lock) = locked_network(context).await?;
-    let side = side_of(&network).await?;
+    let side = side_of(&network, None).await?;
     let paid = mine::fund(&network, &side, to, args.amount).await;
     if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
         write_remark(
@@ -196,7 +200,7 @@ pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), 
             context.shell.result(&time, || text(time));
         }
         TimeCommand::Show => {
-            let side = side_of(&network).await?;
+            let side = side_of(&network, None).await?;
             let peer = side.first();
             let time = peer.client.chain_time().await.map_err(|error| peer.error(error))?;
             report(context, &side, &time, || text(time));
@@ -235,8 +239,11 @@ pub(super) async fn snapshot(
 }
 
 /// The side on which the command acts. Warns if its nodes show a fork.
-async fn side_of(network: &Network) -> Result<Side, CommandError> {
-    let side = side::acting(network).await?;
+async fn side_of(network: &Network, node: Option<&str>) -> Result<Side, CommandError> {
+    let side = match node {
+        Some(name) => side::acting_at(network, network.find(name)?).await?,
+        None => side::acting(network).await?,
+    };
     violation::warn(side.fork().await.as_ref());
     Ok(side)
 }

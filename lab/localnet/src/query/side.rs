@@ -29,6 +29,8 @@ pub struct Side {
     validators: Vec<ValidatorId>,
     /// The network's other nodes, each with the reason why it is not on this side.
     left_out: Vec<UnreachablePeer>,
+    /// The node that the user has chosen to make blocks.
+    maker: Option<ReachablePeer>,
 }
 
 /// Returns the side on which commands act, once its nodes are in sync. This is the side with a
@@ -40,6 +42,17 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
     let side = sides.swap_remove(with_quorum.unwrap_or(0));
     side.wait_in_step().await?;
     Ok(side)
+}
+
+/// Returns the side of a node, once its nodes are in sync. Without validators, only that node then
+/// makes blocks.
+pub async fn acting_at(network: &Network, node: NodeId) -> Result<Side, LocalnetError> {
+    snapshots::check_play(network)?;
+    let peer = reach::reach(network, node).await?;
+    let side = reach_sides(network).await?.into_iter().find(|side| side.has(&peer.name));
+    let side = side.ok_or_else(|| LocalnetError::NotRunning { peer: peer.name.clone() })?;
+    side.wait_in_step().await?;
+    Ok(Side { maker: network.validators().is_empty().then_some(peer), ..side })
 }
 
 /// Returns all sides, starting with the side of the first node that answers. It is an error if no
@@ -76,6 +89,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
             slow: slow.map(|index| network.nodes()[*index].name.clone()).collect(),
             validators: validators.collect(),
             left_out: left_out.collect(),
+            maker: None,
             peers,
         }
     };
@@ -101,6 +115,11 @@ impl Side {
     /// Whether the node called `name` is on this side.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.peers.iter().any(|peer| peer.name == name)
+    }
+
+    /// The nodes that may be asked for blocks.
+    pub(crate) fn makers(&self) -> &[ReachablePeer] {
+        self.maker.as_ref().map_or(&self.peers, std::slice::from_ref)
     }
 
     pub(crate) fn peers(&self) -> &[ReachablePeer] {

@@ -1,0 +1,279 @@
+//! Waits until the nodes of a network have reached a state, for `synod wait`.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use synod_consensus::Chain;
+use synod_ledger::{BlockId, Height};
+use synod_load::ChainRank;
+use synod_node::api::client::{ClientError, ErrorCode};
+use synod_node::api::types::{IdBeginning, TransactionInfo, TransactionStatus, WaitingFor};
+use synod_text::counted;
+
+use crate::description::NodeId;
+use crate::error::LocalnetError;
+use crate::network::Network;
+use crate::poll::Poll;
+use crate::query::fork::Fork;
+use crate::query::quorum::{self, NextBlock};
+use crate::query::reach::{self, ReachablePeer};
+
+use crate::query::{liveness, status, waiting};
+
+/// A state of a network's nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// All nodes have followed a tip that was the best during the wait. Their tips need not be
+    /// equal at one moment, because on a fast chain they hardly ever are.
+    Agreement,
+    /// The block of this height is final at all nodes.
+    Final(Height),
+    /// All nodes have this height.
+    Height(Height),
+    /// Enough validators run and reach each other to decide a block.
+    Quorum,
+    /// A transaction has this many confirmations at all full nodes.
+    Transaction(IdBeginning, u64),
+}
+
+/// The nodes at the end of a successful wait.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reached {
+    /// The names of the nodes that were asked.
+    pub peers: Vec<String>,
+    /// The lowest of their tips.
+    pub tip: BlockId,
+    /// The height of that tip.
+    pub height: Height,
+    /// How long the wait took.
+    pub waited: Duration,
+}
+
+/// Waits until `condition` holds at the `named` nodes, or else at all nodes that run and are not
+/// paused. Nodes may restart, join or leave meanwhile. A reset or a safety violation is an error.
+pub async fn until(
+    mut network: Network,
+    condition: &Condition,
+    named: Option<&[NodeId]>,
+    limit: Duration,
+) -> Result<Reached, LocalnetError> {
+    check_possible(&*network.chain()?, condition)?;
+    let started_at = Instant::now();
+    let poll = Poll::within(limit).for_nodes(network.nodes().count());
+    let mut changes = network.watch();
+    let mut wait = Wait { condition, best_height: None };
+    loop {
+        if let Some(changed) = changes.poll()? {
+            network = changed;
+        }
+        let (peers, mut missing) = reach_awaited(&network, named).await?;
+        if let Some(fork) = Fork::among(&Vec::from_iter(&peers)).await {
+            return Err(fork.error());
+        }
+        if missing.is_empty() || *condition == Condition::Quorum && !peers.is_empty() {
+            missing = wait.missing(&network, &peers).await?;
+        }
+        let lowest = peers.iter().map(|peer| (peer.status.height, peer.status.tip)).min();
+        if missing.is_empty()
+            && let Some((height, tip)) = lowest
+        {
+            let peers = peers.into_iter().map(|peer| peer.name).collect();
+            return Ok(Reached { peers, tip, height, waited: started_at.elapsed() });
+        }
+        if !poll.again().await {
+            if missing.len() > LISTED_MAX {
+                let others = missing.split_off(LISTED_MAX);
+                missing.push(format!("and {}", counted(others.len(), "more node")));
+            }
+            missing.extend(waiting::reasons(&status::status(&network).await));
+            return Err(LocalnetError::NotReached { what: condition.to_string(), limit, missing });
+        }
+    }
+}
+
+/// The maximum number of nodes that the error of a wait names.
+const LISTED_MAX: usize = 8;
+
+impl fmt::Display for Condition {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Agreement => write!(out, "agreement"),
+            Self::Final(height) => write!(out, "the final height {height}"),
+            Self::Height(height) => write!(out, "the height {height}"),
+            Self::Quorum => write!(out, "a quorum"),
+            Self::Transaction(id, count) => {
+                write!(out, "{} of {id}", counted(*count, "confirmation"))
+            }
+        }
+    }
+}
+
+fn check_possible(chain: &Chain, condition: &Condition) -> Result<(), LocalnetError> {
+    let engine = chain.about().name;
+    let message = match condition {
+        Condition::Final(_) if !chain.has_finality() => {
+            format!("under {engine}, no block becomes final; use `synod wait height`")
+        }
+        Condition::Quorum if !chain.has_finality() => {
+            format!("{engine} needs no quorum; use `synod wait agreement`")
+        }
+        _ => return Ok(()),
+    };
+    Err(LocalnetError::InvalidRequest { message })
+}
+
+/// Returns the awaited nodes that answer, and a sentence for each that does not.
+async fn reach_awaited(
+    network: &Network,
+    named: Option<&[NodeId]>,
+) -> Result<(Vec<ReachablePeer>, Vec<String>), LocalnetError> {
+    let mut awaited = named.map_or_else(|| network.indices(), <[NodeId]>::to_vec);
+    awaited.retain(|index| network.nodes().contains(*index));
+    if named.is_none() {
+        // A switch stops all nodes for a moment, and starts them one by one.
+        if network.is_changing() {
+            return Ok((Vec::new(), vec!["another command is changing the network".to_owned()]));
+        }
+        awaited.retain(|index| network.state(*index).is_active());
+    }
+    if awaited.is_empty() {
+        return Err(LocalnetError::NoPeerAnswers { last: "no node is running".to_owned() });
+    }
+    let mut peers = Vec::new();
+    let mut missing = Vec::new();
+    for answer in join_all(awaited.iter().map(|index| reach::reach(network, *index))).await {
+        match answer {
+            Ok(peer) => peers.push(peer),
+            Err(error) => missing.push(error.to_string()),
+        }
+    }
+    Ok((peers, missing))
+}
+
+struct Wait<'a> {
+    condition: &'a Condition,
+    /// The lowest height that the best chain has had during the wait.
+    best_height: Option<Height>,
+}
+
+impl Wait<'_> {
+    /// What these nodes still lack, in sentences. There is at least one node.
+    async fn missing(
+        &mut self,
+        network: &Network,
+        peers: &[ReachablePeer],
+    ) -> Result<Vec<String>, LocalnetError> {
+        match self.condition {
+            Condition::Agreement => Ok(self.disagreeing(peers).await),
+            Condition::Final(goal) => Ok(below(*goal, "the final height", peers, |peer| {
+                peer.status.last_final.as_ref().map_or(Height::GENESIS, |block| block.height)
+            })),
+            Condition::Height(goal) => {
+                Ok(below(*goal, "the height", peers, |peer| peer.status.height))
+            }
+            Condition::Quorum => without_quorum(network, peers).await,
+            Condition::Transaction(id, count) => unconfirmed(peers, id, *count).await,
+        }
+    }
+
+    async fn disagreeing(&mut self, peers: &[ReachablePeer]) -> Vec<String> {
+        let rank = |peer: &&ReachablePeer| (!peer.status.light, ChainRank::of(&peer.status));
+        let best = peers.iter().rev().max_by_key(rank).expect("there is a node");
+        let goal = self.best_height.map_or(best.status.height, |it| it.min(best.status.height));
+        self.best_height = Some(goal);
+        let missing = peers.iter().map(async |ReachablePeer { name, status, .. }| {
+            let is_on_best_chain = status.tip == best.status.tip
+                || matches!(best.has_followed(status.tip).await, Ok(true));
+            if !is_on_best_chain {
+                Some(format!("{name} is on another branch than {}", best.name))
+            } else if status.height < goal {
+                Some(format!("{name} has the height {} of {goal}", status.height))
+            } else {
+                None
+            }
+        });
+        join_all(missing).await.into_iter().flatten().collect()
+    }
+}
+
+fn below(
+    goal: Height,
+    what: &str,
+    peers: &[ReachablePeer],
+    height_of: impl Fn(&ReachablePeer) -> Height,
+) -> Vec<String> {
+    let late = peers.iter().filter(|peer| height_of(peer) < goal);
+    late.map(|peer| format!("{} has {what} {}", peer.name, height_of(peer))).collect()
+}
+
+async fn without_quorum(
+    network: &Network,
+    peers: &[ReachablePeer],
+) -> Result<Vec<String>, LocalnetError> {
+    // Nodes notice a cut link only after some seconds, so ask the faults first.
+    if let Some(stall) = liveness::stall(network).await? {
+        return Ok(vec![format!("{stall}; {}", stall.remedy())]);
+    }
+    let mut voters = Vec::new();
+    for peer in peers {
+        let reason = peer.status.waiting.as_ref().map(|waiting| waiting.reason);
+        if peer.status.settled && !matches!(reason, Some(WaitingFor::Disk | WaitingFor::Quorum)) {
+            voters.extend(network.validators().id_of(network.find(&peer.name)?));
+        }
+    }
+    let height = peers.iter().map(|peer| peer.status.height).fold(Height::GENESIS, Height::max);
+    if quorum::can_decide(&*network.chain()?, &voters, NextBlock::Within(height.next())) {
+        return Ok(Vec::new());
+    }
+    Ok(vec![format!("only {} can vote", counted(voters.len(), "validator"))])
+}
+
+/// Fails if all nodes have a conflicting transaction. If only some do, that one may still lose.
+async fn unconfirmed(
+    peers: &[ReachablePeer],
+    id: &IdBeginning,
+    confirmations: u64,
+) -> Result<Vec<String>, LocalnetError> {
+    // A light client knows only the transactions that it has fetched.
+    let full = Vec::from_iter(peers.iter().filter(|peer| !peer.status.light));
+    if full.is_empty() {
+        return Ok(vec!["no full node is among the nodes".to_owned()]);
+    }
+    let answers = join_all(full.iter().map(|peer| transaction_at(peer, id))).await;
+    let mut missing = Vec::new();
+    let mut conflicted = Vec::new();
+    for (ReachablePeer { name, .. }, answer) in full.iter().zip(answers) {
+        match answer {
+            Ok(info) if info.status == TransactionStatus::Conflicted => {
+                conflicted.push(info.id);
+                missing.push(format!("{name} has a conflicting transaction"));
+            }
+            Ok(info) if info.confirmations >= confirmations => {}
+            Ok(info) => {
+                missing.push(format!("{name} has {}", counted(info.confirmations, "confirmation")));
+            }
+            Err(LocalnetError::Api { source: ClientError::Api(error), .. })
+                if error.is(ErrorCode::UnknownTransaction) =>
+            {
+                missing.push(format!("{name} does not know it"));
+            }
+            Err(error) if error.code() == "ambiguous_id" => return Err(error),
+            // The node may be restarting or reorganising.
+            Err(error) => missing.push(error.to_string()),
+        }
+    }
+    if conflicted.len() == full.len() {
+        return Err(LocalnetError::Conflicted { id: conflicted[0] });
+    }
+    Ok(missing)
+}
+
+async fn transaction_at(
+    peer: &ReachablePeer,
+    id: &IdBeginning,
+) -> Result<TransactionInfo, LocalnetError> {
+    let id = peer.transaction_id(id).await?;
+    peer.client.transaction(id).await.map_err(|error| peer.error(error))
+}
