@@ -50,11 +50,12 @@ impl EventLog {
         let old = self.tip.replace((tip, height));
         self.unlogged_since.get_or_insert(old.map_or(height, |(_, height)| height));
         if depth > 0 && self.reorganisations.take(Instant::now(), "reorganisations") {
-            let replaced = old.map(|(old_tip, Height(last))| match depth {
-                1 => format!("block {last} ({old_tip})"),
-                _ => format!("blocks {} to {last} ({old_tip})", (last + 1).saturating_sub(depth)),
+            let replaced = old.map(|(_, Height(last))| match depth {
+                1 => format!("block {last}"),
+                _ => format!("blocks {} to {last}", (last + 1).saturating_sub(depth)),
             });
-            tracing::info!(%tip, height = height.0, depth, replaced, "reorganised");
+            let old_tip = old.map(|(id, _)| tracing::field::display(id));
+            tracing::info!(replaced, height = height.0, depth, %tip, old_tip, "reorganised");
         }
     }
 
@@ -76,14 +77,14 @@ impl Driver {
         }
         log.unlogged_since = None;
         log.next_tip_at = now + TIP_INTERVAL;
-        let blocks = Some(height.0.saturating_sub(since.0)).filter(|count| *count > 1);
+        let grown_by = Some(height.0.saturating_sub(since.0)).filter(|count| *count > 1);
         let node = self.host.protocol().chain_node();
         match node.chain().last_final(node.tree(), &tip) {
             Some(last) if last.id() == tip => {
-                tracing::info!(height = height.0, %tip, blocks, "new final tip");
+                tracing::info!(height = height.0, %tip, grown_by, "new final tip");
             }
             last => {
-                tracing::info!(height = height.0, %tip, blocks, "new tip");
+                tracing::info!(height = height.0, %tip, grown_by, "new tip");
                 if let Some(last) = last.filter(|last| last.height() > log.final_height) {
                     log.final_height = last.height();
                     tracing::info!(height = last.height().0, block = %last.id(), "final");
