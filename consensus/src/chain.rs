@@ -377,8 +377,8 @@ impl Chain {
         &self.rule
     }
 
-    /// The clock with which the times of blocks are compared. A devnet has no blocks
-    /// from the future, because its time moves by them.
+    /// The clock with which the times of blocks are compared. Blocks on demand are never
+    /// from the future, because the chain's time moves by them.
     pub(crate) const fn block_clock(&self, now: Time) -> Time {
         if self.genesis.is_play() { Time::MAX } else { now }
     }

@@ -160,7 +160,8 @@ impl OtherRule {
     }
 
     /// See [`Engine::empty_blocks_param`].
-    pub(crate) fn empty_blocks_param(&self) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn empty_blocks_param(&self) -> Option<&'static str> {
         self.erased.empty_blocks_param()
     }
 

@@ -1,4 +1,4 @@
-//! Devnets ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
+//! Blocks on demand ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
 //! blocks are made when somebody asks for them, and nobody else makes any.
 //!
 //! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators
@@ -58,8 +58,8 @@ pub enum DraftError {
         /// The new block's height.
         height: Height,
     },
-    /// The chain is not a devnet.
-    #[error("blocks are made on demand only on a devnet whose genesis says `play`")]
+    /// The chain has timed blocks.
+    #[error("this chain has timed blocks, and makes none on demand")]
     NoPlay,
     /// The peer does not know the parent, or the parent belongs to a past era.
     #[error("this node does not know the parent")]

@@ -46,6 +46,13 @@ pub struct EraEntry {
     pub terminal_height: Height,
     /// The time of the era block, in milliseconds since the genesis.
     pub time_ms: u64,
+    /// Whether the era's blocks are made on demand, if that differs from the previous era.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_demand: Option<bool>,
+    /// How far the chain's time is ahead of the real time in this era, in milliseconds. Nodes add
+    /// it to their clocks. Blocks on demand can move the time forward, and it never goes back.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub clock_ahead_ms: u64,
     /// The seed from which stakes draw, unless it is the [default](RulesVersion::lottery).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lottery: Option<Lottery>,
@@ -61,7 +68,8 @@ pub struct EraEntry {
 }
 
 impl EraEntry {
-    /// Returns an entry with the default lottery, and without further parameters and stakes.
+    /// Returns an entry with the default lottery and the previous era's pace, and without further
+    /// parameters and stakes.
     pub const fn new(
         terminal: BlockId,
         terminal_height: Height,
@@ -73,12 +81,19 @@ impl EraEntry {
             terminal,
             terminal_height,
             time_ms,
+            on_demand: None,
+            clock_ahead_ms: 0,
             lottery: None,
             engine,
             params,
             stakes: Vec::new(),
         }
     }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+const fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 /// A staked UTXO that an era block creates. It adds to the supply.
@@ -105,6 +120,12 @@ impl EraStake {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EraError {
+    /// The nodes' clocks would be too far ahead for a header.
+    #[error("`clock_ahead_ms` is {got}, but the clock can be at most 200 years ahead")]
+    ClockAhead {
+        /// The lead in the entry.
+        got: u64,
+    },
     /// The chain has [`ERAS_MAX`] eras.
     #[error("a chain has at most {ERAS_MAX} eras; begin a new chain")]
     Count,
@@ -176,6 +197,7 @@ struct Derived {
     number: u32,
     digest: Bytes<32>,
     block: Block,
+    is_on_demand: bool,
     /// `None` in the second era.
     previous: Option<Era>,
     /// The rules of stake, if an earlier era has set them.
@@ -213,6 +235,11 @@ impl Era {
         self.terminal_height.next()
     }
 
+    /// Returns whether the era's blocks are made on demand.
+    pub fn is_on_demand(&self) -> bool {
+        self.0.is_on_demand
+    }
+
     /// Returns the amount by which the era block increases the supply.
     pub fn created_stake(&self) -> Amount {
         self.block().coinbase().total().expect("a valid era stays within the maximum supply")
@@ -246,6 +273,7 @@ impl Era {
     /// Checks `entry`, and derives the era that follows the current one of a valid `genesis`.
     pub(super) fn after(genesis: &VersionedGenesis, mut entry: EraEntry) -> Result<Self, EraError> {
         entry.lottery = entry.lottery.filter(|lottery| *lottery != genesis.version().lottery());
+        entry.on_demand = entry.on_demand.filter(|on_demand| *on_demand != genesis.is_play());
         entry.check(genesis)?;
         let previous = genesis.era().cloned();
         let earlier = previous.as_ref().map_or(Amount::ZERO, Self::stake_from_eras);
@@ -255,6 +283,7 @@ impl Era {
         let digest = entry.digest(genesis.era_digest());
         Ok(Self(Arc::new(Derived {
             block: entry.block(genesis.chain_id(), chain_id_of(&digest)),
+            is_on_demand: entry.on_demand.unwrap_or(genesis.is_play()),
             entry,
             number: genesis.era_number() + 1,
             digest,
@@ -293,9 +322,23 @@ impl UnwindSafe for Era {}
 
 impl EraEntry {
     fn digest(&self, previous: Bytes<32>) -> Bytes<32> {
-        let Self { terminal, terminal_height, time_ms, lottery, engine, params, stakes } = self;
+        let Self {
+            terminal,
+            terminal_height,
+            time_ms,
+            on_demand,
+            clock_ahead_ms,
+            lottery,
+            engine,
+            params,
+            stakes,
+        } = self;
         let engine = (engine.canonical(), canonical_params(params), lottery);
-        digest("era", &(previous, terminal, terminal_height, time_ms, engine, stakes))
+        let era = digest("era", &(previous, terminal, terminal_height, time_ms, engine, stakes));
+        if on_demand.is_none() && *clock_ahead_ms == 0 {
+            return era; // The eras of earlier releases keep their ids.
+        }
+        digest("era with a pace", &(era, on_demand, clock_ahead_ms))
     }
 
     fn block(&self, chain: ChainId, era: ChainId) -> Block {
@@ -327,6 +370,9 @@ impl EraEntry {
         }
         if self.time_ms > ERA_TIME_MAX_MS {
             return Err(EraError::Time { got: self.time_ms });
+        }
+        if self.clock_ahead_ms > ERA_TIME_MAX_MS {
+            return Err(EraError::ClockAhead { got: self.clock_ahead_ms });
         }
         if genesis.version() == RulesVersion::FIRST && self.lottery == Some(Lottery::Epoch) {
             return Err(EraError::Lottery);

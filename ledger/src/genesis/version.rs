@@ -105,16 +105,19 @@ pub struct UnknownRules {
 /// The fields of the genesis are read through `Deref`. The methods of this type replace those of
 /// `Genesis` with the same names, whose results are only right for the first version and era.
 ///
-/// The engine, the lottery and the further parameters are those of the current era. The digest, the
-/// chain's id and the genesis block stay those of the first. The methods that would change them
-/// panic once there is a second era.
+/// The engine, the lottery, the pace and the further parameters are those of the current era. The
+/// digest, the chain's id and the genesis block stay those of the first. The methods that would
+/// change them panic once there is a second era.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "GenesisFile", into = "GenesisFile")]
 pub struct VersionedGenesis {
     genesis: Genesis,
     version: RulesVersion,
     lottery: Lottery,
-    is_play: bool,
+    /// The field `play` of a genesis file.
+    is_always_private: bool,
+    is_on_demand: bool,
+    instance: Option<Bytes<8>>,
     further_params: EngineFields,
     /// The eras after the first.
     eras: Vec<Era>,
@@ -130,7 +133,9 @@ impl VersionedGenesis {
             genesis,
             version,
             lottery: version.lottery(),
-            is_play: false,
+            is_always_private: false,
+            is_on_demand: false,
+            instance: None,
             further_params,
             eras: Vec::new(),
             first: None,
@@ -152,10 +157,24 @@ impl VersionedGenesis {
         self
     }
 
-    /// Returns the same genesis for a devnet.
-    pub const fn for_play(mut self) -> Self {
+    /// Returns the same genesis for a [private](Self::is_private) chain that begins with blocks on
+    /// demand.
+    pub const fn for_play(self) -> Self {
+        let mut genesis = self.private();
+        genesis.is_on_demand = true;
+        genesis
+    }
+
+    /// Returns the same genesis for a chain that is [private](Self::is_private) in all its eras.
+    pub const fn private(mut self) -> Self {
         self.assert_first_era();
-        self.is_play = true;
+        self.is_always_private = true;
+        self
+    }
+
+    /// Returns the same chain with another [instance](Self::instance). No id changes.
+    pub const fn with_instance(mut self, instance: Option<Bytes<8>>) -> Self {
+        self.instance = instance;
         self
     }
 
@@ -182,10 +201,22 @@ impl VersionedGenesis {
         &self.further_params
     }
 
-    /// Returns whether this is a devnet, as for tests and demonstrations: its blocks are
-    /// made when somebody asks for them, and its time moves by its blocks instead of by a clock.
+    /// Returns whether the current era makes its blocks on demand, as for tests and
+    /// demonstrations. Its time then moves by its blocks instead of by a clock.
     pub const fn is_play(&self) -> bool {
-        self.is_play
+        self.is_on_demand
+    }
+
+    /// Returns whether the chain's nodes must stay on one machine, because anybody may know its
+    /// keys or make its blocks.
+    pub const fn is_private(&self) -> bool {
+        self.is_always_private || self.is_on_demand
+    }
+
+    /// Returns the random word that tells apart the copies of a chain, and the chain before and
+    /// after a revert to a snapshot. Only nodes with the same word connect.
+    pub const fn instance(&self) -> Option<Bytes<8>> {
+        self.instance
     }
 
     /// Returns the version of the rules.
@@ -199,7 +230,7 @@ impl VersionedGenesis {
     }
 
     /// Returns the digest of all fields, the version, the lottery, the further parameters, and
-    /// whether it is a devnet.
+    /// whether the chain begins private and on demand.
     pub fn digest(&self) -> Bytes<32> {
         if let Some(first) = &self.first {
             return first.digest();
@@ -209,7 +240,13 @@ impl VersionedGenesis {
             let params = canonical_params(&self.further_params);
             digest = crate::digest("genesis with parameters", &(digest, params));
         }
-        if self.is_play { crate::digest("play genesis", &digest) } else { digest }
+        if self.is_on_demand {
+            crate::digest("play genesis", &digest)
+        } else if self.is_always_private {
+            crate::digest("private genesis", &digest)
+        } else {
+            digest
+        }
     }
 
     fn rules_digest(&self) -> Bytes<32> {
@@ -276,6 +313,11 @@ struct GenesisFile {
     lottery: Option<Lottery>,
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     play: bool,
+    /// The pace of the first era, if it differs from `play`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    on_demand: Option<bool>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    instance: Option<Bytes<8>>,
     name: String,
     time_unix_ms: u64,
     engine: Engine,
@@ -295,6 +337,8 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
             rules,
             lottery,
             play,
+            on_demand,
+            instance,
             name,
             time_unix_ms,
             engine,
@@ -309,26 +353,33 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
         let genesis = Self::new(Genesis { name, time_unix_ms, engine, ledger, balances }, rules);
         let genesis = genesis.with_lottery(lottery.unwrap_or_else(|| rules.lottery()));
         let genesis = genesis.with_further_params(params);
-        let mut genesis = if play { genesis.for_play() } else { genesis };
+        let mut genesis = match (play, on_demand.unwrap_or(play)) {
+            (false, false) => genesis,
+            (false, true) => return Err("`on_demand = true` needs `play = true`".into()),
+            (true, false) => genesis.private(),
+            (true, true) => genesis.for_play(),
+        };
         if !eras.is_empty() {
             genesis.check().map_err(|error| format!("era 1: {error}"))?;
         }
         for (number, entry) in (2..).zip(eras) {
             genesis = genesis.with_era(entry).map_err(|error| format!("era {number}: {error}"))?;
         }
-        Ok(genesis)
+        Ok(genesis.with_instance(instance))
     }
 }
 
 impl From<VersionedGenesis> for GenesisFile {
     fn from(mut versioned: VersionedGenesis) -> Self {
         let eras = versioned.eras.iter().map(|era| EraEntry::clone(era)).collect();
+        let instance = versioned.instance;
         let first = versioned.first.take().map_or(versioned, Arc::unwrap_or_clone);
         let VersionedGenesis {
             genesis,
             version,
             lottery,
-            is_play: play,
+            is_always_private: play,
+            is_on_demand,
             further_params: params,
             ..
         } = first;
@@ -338,6 +389,8 @@ impl From<VersionedGenesis> for GenesisFile {
             rules: version,
             lottery,
             play,
+            on_demand: (is_on_demand != play).then_some(is_on_demand),
+            instance,
             name,
             time_unix_ms,
             engine,

@@ -3,7 +3,7 @@
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 
-use synod_machine::Bytes;
+use synod_machine::{Bytes, Time};
 
 use super::VersionedGenesis;
 use crate::{
@@ -26,7 +26,8 @@ impl VersionedGenesis {
     /// Returns the genesis as it was in the era with this number, without later eras.
     pub fn until_era(&self, number: u32) -> Self {
         let eras = self.eras.iter().take_while(|era| era.number() <= number);
-        eras.cloned().fold(self.first_era().clone(), Self::enter)
+        let genesis = eras.cloned().fold(self.first_era().clone(), Self::enter);
+        Self { instance: self.instance, ..genesis }
     }
 
     /// Returns the eras after the first, in order.
@@ -63,6 +64,18 @@ impl VersionedGenesis {
     /// Returns the height of the first block of the current era.
     pub fn era_height(&self) -> Height {
         self.era().map_or(Height::GENESIS, Era::height)
+    }
+
+    /// Returns how far the chain's time is ahead of the real time in the current era, in
+    /// milliseconds.
+    pub fn clock_ahead_ms(&self) -> u64 {
+        self.era().map_or(0, |era| era.clock_ahead_ms)
+    }
+
+    /// Returns the chain's time at the real time `unix_ms`, in milliseconds since 1970.
+    pub fn time_at(&self, unix_ms: u64) -> Time {
+        let clock_ms = unix_ms.saturating_add(self.clock_ahead_ms());
+        Time::from_millis(clock_ms.saturating_sub(self.time_unix_ms))
     }
 
     /// Returns the era whose headers carry this id, unless it is the first.
@@ -130,11 +143,12 @@ impl VersionedGenesis {
 
     fn enter(mut self, era: Era) -> Self {
         if self.first.is_none() {
-            self.first = Some(Arc::new(self.clone()));
+            self.first = Some(Arc::new(self.clone().with_instance(None)));
         }
         self.genesis.engine = era.engine.clone();
         self.lottery = era.lottery.unwrap_or(self.version.lottery());
         self.further_params = era.params.clone();
+        self.is_on_demand = era.is_on_demand();
         self.eras.push(era);
         self
     }
