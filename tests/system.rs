@@ -97,6 +97,8 @@ mod overlays;
 mod overlays_tuned;
 #[path = "system/overwriting.rs"]
 mod overwriting;
+#[path = "system/paces.rs"]
+mod paces;
 #[path = "system/partition.rs"]
 mod partition;
 #[path = "system/payments.rs"]

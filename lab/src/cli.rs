@@ -228,25 +228,25 @@ enum Command {
                       --confirmations 2"
     )]
     Attack(attack::AttackCommand),
-    /// Make blocks on demand, on a devnet (`synod up --mine`)
+    /// Make blocks now (needs blocks on demand: `synod switch --mine on-demand`)
     #[command(after_help = "\
 Example:
   synod mine
   synod mine 6 --to bob
   synod mine 2 --peer peer4    # on the side of a partition that has peer4")]
     Mine(play::MineArgs),
-    /// Replace the last blocks by a longer branch (needs `synod up --mine`)
+    /// Replace the last blocks by a longer branch (needs blocks on demand)
     #[command(
         after_help = "Example:\n  synod reorg --depth 3\n  synod reorg --depth 1 --replace 5f1c..."
     )]
     Reorg(play::ReorgArgs),
-    /// Send test coins to an address, and confirm them at once (needs `synod up --mine`)
+    /// Send coins from the test wallets to an address, and wait for their block
     #[command(after_help = "Example:\n  synod fund bob 100\n  synod fund syn1... 0.5")]
     Fund(play::FundArgs),
-    /// Show the chain's time, or move it forward (needs `synod up --mine`)
+    /// Show the chain's time, or move it forward (needs blocks on demand)
     #[command(subcommand, after_help = "Example:\n  synod time forward 1h\n  synod time show")]
     Time(play::TimeCommand),
-    /// Save the network's state, and return to it (needs `synod up --mine`)
+    /// Save the network's state, and return to it
     #[command(
         subcommand,
         after_help = "Example:\n  synod snapshot save paid\n  synod snapshot revert paid"

@@ -90,7 +90,7 @@ impl From<&LocalnetError> for Exit {
             | E::NoNetwork { .. }
             | E::NoPorts { .. }
             | E::NoProcessList
-            | E::NoPlay
+            | E::NoPlay { .. }
             | E::NotLoopback { .. }
             | E::NotReached { .. }
             | E::NotRunning { .. }

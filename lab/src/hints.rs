@@ -23,9 +23,7 @@ pub(crate) const LOST_DISK: &str = "a validator that has lost its disk comes bac
                                     `synod switch` lets it vote again, and keeps the ledger";
 
 /// The hint for a command that needs blocks on demand.
-const NO_PLAY: &str = "`synod up --mine on-demand` creates one, in a new --dir. In this network, \
-                       pay with `synod tx send`; to save its state, copy its directory after \
-                       `synod down`";
+const NO_PLAY: &str = "`synod switch --mine on-demand` changes the pace, and keeps the ledger";
 
 const ALREADY_RUNNING: &str =
     "`synod status` shows its nodes; `synod fault restart NODE` starts a single one";
@@ -62,7 +60,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         }
         E::FaultsNeedTcp => "create a network with --transport tcp or --transport both",
         E::Funds { .. } => "`synod wallet balance` shows spendable and pending coins",
-        E::NoPlay => NO_PLAY,
+        E::NoPlay { .. } => NO_PLAY,
         E::SnapshotExists { name } => {
             return Some(format!("`synod snapshot remove {name}` removes it"));
         }
@@ -150,6 +148,7 @@ fn of_contradiction(option: &str, wanted: &str) -> String {
         "block_time" => format!("`synod switch --block-time {wanted}`"),
         "consensus" => format!("`synod switch {wanted}`"),
         "lottery" => format!("`synod switch --lottery {wanted}`"),
+        "mine" => format!("`synod switch --mine {wanted}`"),
         "params" => "`synod switch --param NAME=VALUE`".to_owned(),
         "validators" => format!("`synod switch --validators {wanted}`"),
         "nodes" => {
@@ -157,10 +156,9 @@ fn of_contradiction(option: &str, wanted: &str) -> String {
                 "`synod node add` and `synod node remove` change this network; {ANOTHER}"
             );
         }
-        "play" if wanted == "yes" => {
+        "play.api_port" => {
             return format!(
-                "`--mine`, `--seed` and `--api-port` ask for blocks on demand. For a fixed port, \
-                 change `api_port` in net.toml while the network is down; {ANOTHER}"
+                "change each node's `api_port` in net.toml while the network is down; {ANOTHER}"
             );
         }
         FOREIGN_GENESIS => {

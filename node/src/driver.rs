@@ -94,6 +94,8 @@ const SLEEP_MAX: Duration = Duration::from_secs(60);
 pub struct DriverParts {
     /// The genesis's time, in milliseconds since the Unix epoch.
     pub genesis_unix_ms: u64,
+    /// How far the chain's time is ahead of the wall clock.
+    pub clock_ahead_ms: u64,
     /// The peer's parts. The driver adds the overlays.
     pub params: synod_peer::Parts,
     /// The peer's disk.
@@ -240,7 +242,8 @@ pub fn run(parts: DriverParts) -> Result<(), DriverError> {
 
 impl Driver {
     fn start(mut parts: DriverParts) -> Result<Self, DriverError> {
-        let mut clock = Clock::start(parts.genesis_unix_ms);
+        let mut clock =
+            Clock::start(parts.genesis_unix_ms, Duration::from_millis(parts.clock_ahead_ms));
         clock.error = parts.info.faults.clock;
         let mut failure = None;
         let records = parts

@@ -32,7 +32,7 @@ fn a_sequence_with_timed_blocks_loses_nothing() {
 }
 
 #[test]
-fn a_sequence_with_snapshots_loses_nothing() {
+fn a_sequence_with_blocks_on_demand_loses_nothing() {
     run(3);
 }
 
@@ -82,8 +82,8 @@ struct Sequence {
     rng: Rng,
     net: NetDir,
     model: Model,
-    /// Every third network has blocks on demand, and snapshots. The others have a light client.
-    is_on_demand: bool,
+    /// A third of the networks have a light client, which keeps their blocks timed.
+    has_light_client: bool,
     has_overlays: bool,
     has_snapshot: bool,
     /// With a second lost store, no engine promises anything.
@@ -109,7 +109,7 @@ impl Sequence {
             rng: Rng::new(seed, 0, "changes"),
             net: NetDir::new(),
             model: Model::default(),
-            is_on_demand: seed.is_multiple_of(3),
+            has_light_client: seed % 3 == 1,
             has_overlays: true,
             has_snapshot: false,
             has_lost_store: false,
@@ -117,18 +117,21 @@ impl Sequence {
             log: Vec::new(),
         };
         let engine = sequence.engine();
-        let kind = if sequence.is_on_demand { "4 --mine on-demand" } else { "5 --light 1" };
+        let kind = ["4 --mine on-demand", "5 --light 1", "4"][(seed % 3) as usize];
         sequence.must(&format!("up --detach --dht chord --nodes {kind} --consensus {engine}"));
         sequence
     }
 
     /// Draws an engine, with its options.
     fn engine(&mut self) -> &'static str {
-        if self.is_on_demand {
-            self.one_of(&["pow", "pos", "pbft"])
-        } else {
-            self.one_of(&["pow --block-time 500ms", "pow --block-time 500ms", "pbft", "raft"])
-        }
+        let work = "pow --block-time 500ms";
+        let other = if self.has_light_client { work } else { "pos --block-time 2s" };
+        self.one_of(&[work, other, "pbft", "raft"])
+    }
+
+    fn is_on_demand(&self) -> bool {
+        let manifest = fs::read_to_string(self.net.path.join("net.toml"));
+        manifest.expect("the file exists").contains("mine = \"on-demand\"")
     }
 
     fn one_of<T: Clone>(&mut self, choices: &[T]) -> T {
@@ -181,7 +184,7 @@ impl Sequence {
         let node = |peer: &Value| Node {
             name: text(&peer["name"]).to_owned(),
             api: peer["status"].is_object().then(|| text(&peer["api"]).to_owned()),
-            is_light: !self.is_on_demand && peer["name"] == "peer5",
+            is_light: self.has_light_client && peer["name"] == "peer5",
         };
         list(&self.status()["peers"]).iter().map(node).collect()
     }
@@ -254,7 +257,7 @@ impl Sequence {
             let path = format!("/v1/transactions/{id}");
             wait(&format!("all nodes to confirm {id}"), async || {
                 let is_confirmed = apis.iter().all(|api| get(api, &path)["status"] == "confirmed");
-                if !is_confirmed && self.is_on_demand {
+                if !is_confirmed && self.is_on_demand() {
                     synod_in(&self.net.path, &["mine"]);
                 }
                 is_confirmed

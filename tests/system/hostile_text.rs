@@ -10,9 +10,10 @@ use std::process::Command;
 
 use serde_json::json;
 use synod_localnet::description::NodeId;
+use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::{PlaySettings, Settings};
 use synod_localnet::network::Network;
-use synod_node::config::{MineWhen, SearchKind};
+use synod_node::config::SearchKind;
 use tempfile::TempDir;
 
 use crate::support::{Net, program};
@@ -272,7 +273,7 @@ fn errors_show_a_refused_text_without_obeying_it() {
 async fn the_names_of_peers_items_wallets_and_snapshots_stay_text() {
     let folder = Folder::new();
     let dir = folder.file("net");
-    let play = PlaySettings { mine: MineWhen::OnDemand, seed: None, api_port: None };
+    let play = PlaySettings { mine: Pace::OnDemand, seed: None, api_port: None };
     let settings = Settings {
         nodes: 2,
         play: Some(play),

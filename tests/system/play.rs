@@ -5,18 +5,18 @@ use serde_json::{Value, json};
 use synod_ledger::{
     Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId,
 };
+use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::{Consensus, PlaySettings, Settings};
 use synod_localnet::folder::wallets::Wallets;
 use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
-use synod_node::config::MineWhen;
 
 use crate::membership::every_command::walk;
 use crate::outside::{NetDir, events, get};
 use crate::support::Net;
 
 fn on_demand(settings: &mut Settings) {
-    settings.play = Some(PlaySettings { mine: MineWhen::OnDemand, seed: Some(7), api_port: None });
+    settings.play = Some(PlaySettings { mine: Pace::OnDemand, seed: Some(7), api_port: None });
 }
 
 async fn network(nodes: usize, consensus: Consensus) -> Net {

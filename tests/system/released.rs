@@ -17,6 +17,7 @@ use crate::crash::stop_at;
 use crate::membership::logs::assert_logs_name_nodes;
 use crate::membership::reset::assert_resets;
 use crate::outside::{NetDir, get, list, text};
+use crate::paces::assert_changes_pace;
 use crate::support::program;
 
 #[test]
@@ -32,6 +33,9 @@ fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() 
             net.run("tx send --from alice --to bob --amount 1 --wait 1");
             if !is_killed {
                 assert_takes_a_node(&net, name);
+                if name != "overlays" {
+                    assert_changes_pace(&net);
+                }
                 assert_resets(&net);
             }
         }
@@ -61,6 +65,7 @@ fn the_logs_of_schema_7_are_read_even_if_the_migration_is_killed() {
     assert_whole(&net, "../schema-7/killed");
     net.run("tx send --from alice --to bob --amount 1 --wait 1");
     assert_takes_a_node(&net, "../schema-7/killed");
+    assert_changes_pace(&net);
 }
 
 /// Validators with the stakes 3, 2, 2, 1 were killed under load, so their DAGs have open slots.

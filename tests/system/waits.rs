@@ -56,6 +56,7 @@ fn validators_are_awaited_through_a_lost_quorum_and_a_switch() {
     let net = NetDir::new();
     net.up("--nodes 4 --consensus pbft");
     net.run("wait quorum");
+    assert!(net.refuse("wait quorum --peer peer1").contains("leave out `--peer`"));
     net.run("fault crash peer3,peer4");
     let missing = net.refuse("wait quorum --timeout 0s");
     assert!(missing.contains("synod fault restart peer3,peer4"), "{missing}");
@@ -84,10 +85,10 @@ fn a_wait_ends_at_once_if_its_state_cannot_come() {
     let output = synod_in(&net.path, &["wait", "tx", id, "--timeout", "1h", "--json"]);
     assert!(String::from_utf8_lossy(&output.stdout).contains("conflict"), "{output:?}");
 
-    let mut waiting = net.command("wait height 99 --timeout 1h");
-    let mut waiting = waiting.stderr(Stdio::null()).spawn().expect("it starts");
+    assert!(net.refuse("wait height 99 --timeout 1h --peer peer9").contains("peer9"));
     net.run("down");
-    assert_eq!(waiting.wait().expect("it ends").code(), Some(6));
+    let mut waiting = net.command("wait height 99 --timeout 1h");
+    assert_eq!(waiting.stderr(Stdio::null()).status().expect("it runs").code(), Some(6));
 }
 
 #[test]
@@ -99,6 +100,24 @@ fn validators_with_blocks_on_demand_say_what_a_transaction_waits_for() {
     assert!(missing.contains("run `synod mine`"), "{missing}");
     net.run("fault wipe peer2");
     assert!(net.refuse("snapshot save wiped").contains("synod fault restart peer2"));
+}
+
+#[test]
+fn an_address_is_funded_from_several_wallets_at_any_pace() {
+    for options in [
+        "--nodes 3 --light 1 --block-time 500ms",
+        "--nodes 4 --consensus pbft",
+        "--nodes 2 --mine on-demand",
+    ] {
+        let net = NetDir::new();
+        net.up(options);
+        assert_eq!(net.run("fund bob 100")["from"], "alice", "{options}");
+        let receipt = net.run("fund bob 2500");
+        assert_eq!(receipt["status"], "confirmed", "{options}");
+        assert!(text(&receipt["from"]).split(", ").count() >= 3, "{options}: {receipt}");
+        let refusal = net.refuse("fund bob 2500");
+        assert!(refusal.contains("the test wallets can spend 1399.99998 coins"), "{refusal}");
+    }
 }
 
 #[test]

@@ -10,6 +10,7 @@ mod from_scenario;
 mod node_config;
 mod nodes;
 mod overlay_params;
+pub mod pace;
 pub mod selection;
 pub mod settings;
 #[cfg(test)]
@@ -17,7 +18,7 @@ mod tests;
 mod to_scenario;
 mod validators;
 
-use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
+use synod_node::config::{Defence, DhtKind, SearchKind};
 use synod_node::net::Multiaddr;
 use synod_sim::model::Links;
 
@@ -31,7 +32,8 @@ pub use self::nodes::{
 };
 pub(crate) use self::nodes::{MINER_PREFIX, listen_addresses};
 pub use self::overlay_params::{OverlayFields, check_overlay_param};
-use self::settings::{PlaySettings, Transport};
+use self::pace::{Feature, Pace};
+use self::settings::Transport;
 pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
 use crate::description::settings::Gossip;
@@ -86,8 +88,10 @@ pub struct Deployment {
     pub prune: bool,
     /// The hashes per second of each full node that has no rate of its own.
     pub hash_rate: u64,
-    /// The settings of a devnet with blocks on demand; `None` for other networks.
-    pub play: Option<PlaySettings>,
+    /// The seed of all keys, or `None` if the keys are random.
+    pub seed: Option<u64>,
+    /// The API port of the first node, or `None` if the system chooses the ports.
+    pub first_api_port: Option<u16>,
 }
 
 impl Description {
@@ -131,15 +135,29 @@ impl Description {
         servers
     }
 
-    /// Whether the network is a devnet that makes blocks on demand, or a block for each
-    /// transaction.
+    /// Whether the network makes blocks on demand, or a block for each transaction.
     pub const fn is_play(&self) -> bool {
-        self.deployment.play.is_some()
+        !self.chain.pace.is_timed()
     }
 
     /// Whether transactions stay pending until somebody asks for a block.
     pub fn mines_on_demand(&self) -> bool {
-        self.deployment.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
+        self.chain.pace == Pace::OnDemand
+    }
+
+    /// Whether anybody may know some of the keys, because the settings give them.
+    pub(crate) fn has_known_keys(&self) -> bool {
+        self.deployment.seed.is_some() || self.chain.wallets.iter().any(|it| it.key.is_some())
+    }
+
+    /// Whether the nodes must stay on this machine, and accept no external node.
+    pub fn is_private(&self) -> bool {
+        self.chain.is_always_private || self.has_known_keys() || self.is_play()
+    }
+
+    /// Why the network's pace or engine does not allow a feature, if that is so.
+    pub fn refusal(&self, feature: Feature) -> Option<&'static str> {
+        feature.refusal(self.chain.pace, self.chain.consensus.about())
     }
 
     /// The addresses at which other nodes connect to a node, with its peer id.
@@ -162,14 +180,9 @@ impl Description {
 }
 
 impl Deployment {
-    /// The seed of all keys, or `None` if the keys are random.
-    pub(crate) fn key_seed(&self) -> Option<u64> {
-        self.play.as_ref()?.seed
-    }
-
     /// The API port of the node with this index, or `None` if the system chooses the port.
     pub(crate) fn api_port(&self, index: NodeId) -> Option<u16> {
-        self.play.as_ref()?.api_port?.checked_add(index.0.try_into().ok()?)
+        self.first_api_port?.checked_add(index.0.try_into().ok()?)
     }
 }
 

@@ -107,9 +107,12 @@ pub enum LocalnetError {
         /// Why the port cannot be used.
         reason: String,
     },
-    /// The network is not a devnet with blocks on demand.
-    #[error("only a devnet with blocks on demand can do that")]
-    NoPlay,
+    /// The command needs blocks on demand.
+    #[error("{reason}")]
+    NoPlay {
+        /// Why timed blocks do not allow it.
+        reason: &'static str,
+    },
     /// There is no snapshot with this name.
     #[error("there is no snapshot called {name}; there are: {known}")]
     UnknownSnapshot {
@@ -534,7 +537,7 @@ impl LocalnetError {
             Self::Machine { .. } => "machine",
             Self::NetworkExists { .. } => "network_exists",
             Self::NoNetwork { .. } => "no_network",
-            Self::NoPlay => "no_play",
+            Self::NoPlay { .. } => "no_play",
             Self::PortInUse { .. } => "port_in_use",
             Self::SnapshotExists { .. } => "snapshot_exists",
             Self::SnapshotName { .. } => "snapshot_name",

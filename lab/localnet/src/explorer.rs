@@ -57,7 +57,7 @@ pub enum Query {
         /// If set, only blocks below this height are listed.
         before: Option<Height>,
     },
-    /// A search by height, id, id prefix, address or wallet name.
+    /// A search by height, id, id prefix, address, or the name of a wallet or a node.
     Search(String),
     /// A transaction, and the transactions that conflict with it.
     Transaction {
@@ -91,7 +91,7 @@ pub fn answer(network: &Network, query: Query) -> BoxFuture<'_, Result<Value, Lo
                 json(&explorer.mempool(skip, skip_conflicts).await)
             }
             Query::Overview { before } => json(&explorer.overview(before).await),
-            Query::Search(text) => json(&explorer.search(text.trim()).await),
+            Query::Search(text) => json(&explorer.search(network.nodes(), text.trim()).await),
             Query::Transaction { id, skip_inputs, skip_outputs } => {
                 let skip = Skip { inputs: skip_inputs, outputs: skip_outputs };
                 json(&explorer.transaction(id, skip).await)

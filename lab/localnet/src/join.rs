@@ -126,11 +126,12 @@ impl JoinTarget {
 
     /// Checks that the network accepts other nodes.
     pub(crate) fn check(&self) -> Result<(), LocalnetError> {
-        if self.genesis.is_play() {
+        if self.genesis.is_private() {
             return Err(LocalnetError::Setting {
                 name: "genesis",
-                expected: "it belongs to a devnet with blocks on demand, which accepts no other \
-                           nodes; use the genesis of an ordinary network",
+                expected: "it belongs to a devnet with known keys or with blocks on demand, which \
+                           accepts no other nodes; use a network that was created without `--seed` \
+                           and `--mine`, and has timed blocks",
             });
         }
         if self.payments.is_some() {
@@ -163,6 +164,15 @@ pub fn create_or_update_peer(
         return Err(LocalnetError::InvalidRequest { message });
     }
     target.check()?;
+    // Its store would bring back the blocks that a revert has dropped.
+    if old_genesis.instance() != target.genesis.instance() {
+        let message = format!(
+            "{} has a node from before the network was reverted or copied; use another `--out`, \
+             or remove that folder",
+            dir.display()
+        );
+        return Err(LocalnetError::InvalidRequest { message });
+    }
     let mut config = read_config(&path)?;
     if !config.listen.iter().filter_map(ip_of).any(|ip| ip == peer.ip || ip.is_unspecified()) {
         config.listen = listen_addresses(peer.transport, peer.ip, 0);
@@ -207,7 +217,9 @@ pub fn create_peer(
     target.check()?;
     let chain_id = target.genesis.chain_id();
     let genesis_path = dir.join(GENESIS);
-    let old = load_genesis(&genesis_path).ok().filter(|old| old.chain_id() == chain_id);
+    let old = load_genesis(&genesis_path)
+        .ok()
+        .filter(|old| old.chain_id() == chain_id && old.instance() == target.genesis.instance());
     if let Some(old) = &old {
         era::check_order(dir, old, &target.genesis)?;
     } else if genesis_path.exists() {

@@ -1,5 +1,6 @@
 //! Wallets, and the transactions that they sign and submit.
 
+pub(crate) mod joint;
 pub mod merchant;
 pub mod minters;
 pub mod payments;

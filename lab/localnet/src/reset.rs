@@ -78,6 +78,7 @@ pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, L
     let genesis = genesis::successor(&old, &new)?;
     new.chain.id = genesis.chain_id().to_string();
     new.chain.era = 1;
+    new.chain.is_always_private = genesis.is_private();
     // Record the current version of a user's protocol: the new chain has no blocks from an earlier
     // one.
     new.chain.protocol = Fingerprint::of(new.chain.consensus.about().name);

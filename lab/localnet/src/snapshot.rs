@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
 use serde::Serialize;
-use synod_ledger::{BlockId, Height};
+use synod_ledger::{BlockId, Height, VersionedGenesis};
+use synod_machine::Bytes;
 use synod_node::api::types::BlockRef;
 use synod_node::net::Identity;
 use synod_node::store::log_paths;
@@ -28,8 +29,8 @@ use crate::error::LocalnetError;
 use crate::folder::files::remove;
 use crate::folder::names::{IDENTITY_FILE, STORE};
 use crate::folder::snapshots::{
-    self, About, Contents, Draft, FOLDER, Snapshot, check_play, copy_file, digest_of, faults_name,
-    lock_play, snapshot_names, store_name,
+    self, About, Contents, Draft, FOLDER, Snapshot, copy_file, digest_of, faults_name,
+    snapshot_names, store_name,
 };
 use crate::folder::stores;
 use crate::network::Network;
@@ -82,9 +83,9 @@ pub fn list(network: &Network) -> Result<SnapshotList, LocalnetError> {
     Ok(list)
 }
 
-/// Saves a snapshot of all nodes, once the nodes on each side of any partition are in sync.
+/// Saves a snapshot of all nodes.
 pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, LocalnetError> {
-    check_play(network)?;
+    check_one_machine(network)?;
     let _lock = change::lock_changes(network).await?;
     // The name becomes a file name, so the rules for wallet names apply.
     description::check_name(name)
@@ -99,11 +100,8 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
             return Err(LocalnetError::NotRunning { peer: node.name.clone() });
         }
     }
-    for side in side::reach_sides(network).await? {
-        side.wait_in_step().await?;
-        if network.validators().is_empty() {
-            handover::store_pending(&side).await?;
-        }
+    if network.description().is_play() {
+        settle(network).await?;
     }
     let peer = side::acting(network).await?.first().clone();
     let height_min = peer.status_now().await?.height;
@@ -116,7 +114,7 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
             let chain = &network.description().chain;
             let era = Some(chain.era).filter(|era| *era > 1);
             let snapshot = Snapshot { name: name.to_owned(), height, tip, era };
-            About::write(draft.path(), snapshot.clone(), contents, chain.protocol.clone())?;
+            About::write(draft.path(), snapshot.clone(), contents, chain)?;
             synod_crash::point("snapshot/drafted");
             draft.rename(&path)?;
             return Ok(snapshot);
@@ -127,14 +125,46 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
     Err(LocalnetError::Check { what })
 }
 
+/// Lets the nodes of each side have the same blocks and transactions on their disks, because no
+/// timed block will bring them together after a revert.
+async fn settle(network: &Network) -> Result<(), LocalnetError> {
+    for side in side::reach_sides(network).await? {
+        side.wait_in_step().await?;
+        if network.validators().is_empty() {
+            handover::store_pending(&side).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Deletes a snapshot. Returns the snapshot, unless its description is damaged.
 pub async fn delete(network: &Network, name: &str) -> Result<Option<Snapshot>, LocalnetError> {
-    let _lock = lock_play(network).await?;
+    let _lock = change::lock_blocks(network).await?;
     snapshots::complete_revert(network)?; // It may need this snapshot.
     let folder = find_snapshot(network, name)?;
     let snapshot = About::read(&folder).ok().map(|about| about.snapshot);
     remove(&folder)?;
     Ok(snapshot)
+}
+
+fn check_one_machine(network: &Network) -> Result<(), LocalnetError> {
+    if !network.spans_machines() {
+        return Ok(());
+    }
+    let message = "snapshots and copies need all nodes on this machine; run `synod down`, and \
+                   then `synod up --on here`";
+    Err(LocalnetError::InvalidRequest { message: message.to_owned() })
+}
+
+/// Gives a chain that is reverted or copied a new instance, so that the nodes which have its other
+/// blocks cannot connect. A private chain needs none, because it accepts no such nodes.
+fn with_new_instance(genesis: VersionedGenesis) -> Result<VersionedGenesis, LocalnetError> {
+    if genesis.is_private() {
+        return Ok(genesis);
+    }
+    let mut word = [0; 8];
+    getrandom::fill(&mut word).map_err(|_| LocalnetError::NoRandomness)?;
+    Ok(genesis.with_instance(Some(Bytes(word))))
 }
 
 /// The folder of the snapshot with this name.
@@ -180,7 +210,7 @@ async fn copy_state(network: &Network, folder: &Path) -> Result<Contents, Localn
         if !data.join(STORE).exists() {
             let name = &entry.name;
             let what = format!(
-                "{name} has lost its store; `synod fault restart {name}` lets it fetch the chain \
+                "{name} has lost its {STORE}; `synod fault restart {name}` lets it fetch the chain \
                  again, and then the state can be saved"
             );
             return Err(LocalnetError::Check { what });

@@ -1,4 +1,4 @@
-//! Begins a new era of a network's chain, with another engine, parameters or validators.
+//! Begins a new era of a network's chain, with another engine, pace, parameters or validators.
 //!
 //! A switch checks the request, stops the nodes, chooses the terminal block from their stores, and
 //! copies to each store the blocks that it lacks. Up to here, the old era can still continue. The
@@ -28,6 +28,7 @@ pub use self::request::{SwitchRequest, ValidatorChange};
 use self::terminal::Stores;
 use crate::control::{change, faults, journal};
 use crate::description::Description;
+use crate::description::pace::Pace;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::change_lock::ChangeLock;
 use crate::network::Network;
@@ -43,6 +44,11 @@ pub struct Switched {
     pub previous_engine: String,
     /// The engine of the new era.
     pub engine: String,
+    /// When the new era makes blocks.
+    pub mine: Pace,
+    /// How far the chain's time is ahead of the real time, with timed blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock_ahead_ms: Option<u64>,
     /// The last block of the era that has ended.
     pub terminal: BlockId,
     /// The height of the terminal block.
@@ -217,6 +223,9 @@ async fn begin_era(
         era_id: era.id().to_string(),
         previous_engine: plan.old.about().name.to_owned(),
         engine: plan.chain.about().name.to_owned(),
+        mine: plan.new.chain.pace,
+        clock_ahead_ms: (era.clock_ahead_ms > 0 && !era.is_on_demand())
+            .then_some(era.clock_ahead_ms),
         terminal: terminal.id,
         terminal_height: terminal.height,
         first_block: era.block().id(),

@@ -5,8 +5,8 @@ use synod_consensus::{PaymentRoute, engine};
 use synod_dht::added;
 use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
+use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::{Consensus, Gossip, Transport};
-use synod_node::config::MineWhen;
 use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
@@ -129,18 +129,19 @@ pub(super) fn lottery() -> impl TypedValueParser<Value = Lottery> {
     ])
 }
 
-pub(super) fn mine() -> impl TypedValueParser<Value = MineWhen> {
+pub(super) fn mine() -> impl TypedValueParser<Value = Pace> {
     choice(&[
         Choice {
-            value: MineWhen::OnDemand,
+            value: Pace::Continuous,
+            name: "continuous",
+            help: "Timed blocks, at the engine's own pace",
+        },
+        Choice {
+            value: Pace::OnDemand,
             name: "on-demand",
             help: "On demand, by `synod mine` or `POST /v1/mine`",
         },
-        Choice {
-            value: MineWhen::Payments,
-            name: "payments",
-            help: "One block for each transaction",
-        },
+        Choice { value: Pace::Payments, name: "payments", help: "One block for each transaction" },
     ])
 }
 

@@ -8,8 +8,9 @@ use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::description::Description;
+use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::Consensus;
-use synod_node::config::{MineWhen, adversaries, parse_hash_rate};
+use synod_node::config::{adversaries, parse_hash_rate};
 use synod_scenario::config::{read_stake_table, takes_stakes};
 use synod_scenario::input;
 
@@ -95,14 +96,16 @@ pub(super) fn pace(network: &Description) -> String {
     let chain = &network.chain;
     let params = chain.all_params().unwrap_or_default();
     let has_empty_blocks = params.get("empty_blocks").is_some_and(|value| *value == true);
-    match network.deployment.play.as_ref().map(|play| play.mine) {
-        Some(MineWhen::OnDemand) => "blocks on demand with `synod mine`".into(),
-        Some(MineWhen::Payments) => "a block for each transaction".into(),
-        None if has_empty_blocks => "a block after each pause, also without transactions".into(),
-        None if chain.consensus.about().is_final() => {
+    match chain.pace {
+        Pace::OnDemand => "blocks on demand with `synod mine`".into(),
+        Pace::Payments => "a block for each transaction".into(),
+        Pace::Continuous if has_empty_blocks => {
+            "a block after each pause, also without transactions".into()
+        }
+        Pace::Continuous if chain.consensus.about().is_final() => {
             "a block when transactions are pending".into()
         }
-        None => format!("a block every {}", units::format_duration(chain.block_time)),
+        Pace::Continuous => format!("a block every {}", units::format_duration(chain.block_time)),
     }
 }
 
@@ -117,8 +120,8 @@ pub(super) fn pace_warning(network: &Description, block_time: Option<Duration>) 
             engine.name
         ));
     }
-    let on_demand = "`--block-time` does not set the pace of blocks on demand, which `--mine`, \
-                     `--seed` and `--api-port` turn on";
+    let on_demand = "`--block-time` does not set the pace of blocks on demand; it applies with \
+                     `--mine continuous`";
     network.is_play().then(|| on_demand.to_owned())
 }
 

@@ -17,6 +17,7 @@ pub(super) const GROUPS: [Group; 8] = [
             "down",
             "reset",
             "switch",
+            "snapshot",
             "status",
             "view",
             "wait",
@@ -33,13 +34,9 @@ pub(super) const GROUPS: [Group; 8] = [
     Group {
         heading: "Ledger",
         uses_network: true,
-        commands: &["wallet", "tx", "stake", "block", "chain", "mempool"],
+        commands: &["wallet", "tx", "fund", "stake", "block", "chain", "mempool"],
     },
-    Group {
-        heading: "Blocks on demand",
-        uses_network: true,
-        commands: &["mine", "reorg", "fund", "time", "snapshot"],
-    },
+    Group { heading: "Blocks on demand", uses_network: true, commands: &["mine", "reorg", "time"] },
     Group {
         heading: "Overlays",
         uses_network: true,

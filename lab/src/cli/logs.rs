@@ -31,7 +31,8 @@ pub(super) struct LogsArgs {
     /// The number of latest lines to show
     #[arg(short = 'n', long, default_value_t = 100)]
     lines: usize,
-    /// Show only lines of at least this level; nodes write `debug` only with RUST_LOG=debug
+    /// Show only lines of at least this level; nodes write `debug` only with RUST_LOG=debug.
+    /// Lines without a level, such as those of a panic, are always shown
     #[arg(long, default_value = "debug")]
     level: LevelArg,
 }

@@ -9,7 +9,9 @@ use serde::Serialize;
 use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
-use synod_localnet::folder::snapshots::{self, Snapshot};
+use synod_localnet::control::change;
+use synod_localnet::description::pace::Feature;
+use synod_localnet::folder::snapshots::Snapshot;
 use synod_localnet::mine::{self, Reorganised};
 use synod_localnet::network::Network;
 use synod_localnet::pay::transaction_file::TransactionFile;
@@ -116,7 +118,7 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
         args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
-    let (network, _lock) = unless_interrupted(locked_network(context)).await?;
+    let (network, _lock) = unless_interrupted(locked_network(context, Feature::Mine)).await?;
     let side = unless_interrupted(side_of(&network, args.peer.as_deref())).await?;
     let given_up = async {
         wait_for_signal().await;
@@ -146,7 +148,7 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
-    let (network, _lock) = locked_network(context).await?;
+    let (network, _lock) = locked_network(context, Feature::Reorg).await?;
     let side = side_of(&network, None).await?;
     let replaced = match args.replace {
         Some(Subject::File(path)) => {
@@ -165,14 +167,19 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
 
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
-    let (network, _lock) = locked_network(context).await?;
+    let mut network = context.network()?;
+    let lock = change::lock_blocks(&network).await?;
+    network.refresh();
+    // Other commands need not wait for a timed block.
+    let _lock = network.description().is_play().then_some(lock);
     let side = side_of(&network, None).await?;
+    let spinner = context.shell.spinner("waiting for a block");
     let paid = mine::fund(&network, &side, to, args.amount).await;
+    spinner.finish_and_clear();
     if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
         write_remark(
             "note",
-            "one test wallet pays the whole amount; fund in several steps, or create the network \
-             with richer `[[wallets]]` in `up --config`",
+            "for more, create the network with richer `[[wallets]]` in `up --config`",
         );
     }
     let receipt = paid?;
@@ -192,7 +199,7 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
 }
 
 pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), CommandError> {
-    let (network, _lock) = locked_network(context).await?;
+    let (network, _lock) = locked_network(context, Feature::Time).await?;
     let text = |time| format!("the next block will be from {}", mine::format_time(time));
     match command {
         TimeCommand::Forward { by } => {
@@ -221,7 +228,7 @@ pub(super) async fn snapshot(
         }
         SnapshotCommand::Revert { name } => {
             let returned = snapshot::revert(&mut network, &name, RETURN_TIME_MAX).await?;
-            context.shell.result(&returned, || returned_text(&returned));
+            context.shell.result(&returned, || returned_text(&network, &returned));
             stall::warn(&network).await;
         }
         SnapshotCommand::List => {
@@ -249,10 +256,12 @@ async fn side_of(network: &Network, node: Option<&str>) -> Result<Side, CommandE
 }
 
 /// The devnet, as it is when this command gets its turn.
-async fn locked_network(context: &Context) -> Result<(Network, File), CommandError> {
+async fn locked_network(
+    context: &Context,
+    feature: Feature,
+) -> Result<(Network, File), CommandError> {
     let mut network = context.network()?;
-    let lock = snapshots::lock_play(&network).await?;
-    network.refresh();
+    let lock = mine::lock(&mut network, feature).await?;
     Ok((network, lock))
 }
 
@@ -309,7 +318,7 @@ fn describe(snapshot: &Snapshot) -> String {
     format!("{}: height {}, tip {}", snapshot.name, snapshot.height, short(snapshot.tip))
 }
 
-fn returned_text(returned: &Returned) -> String {
+fn returned_text(network: &Network, returned: &Returned) -> String {
     let mut text = String::new();
     // This list can be long, and must not push the other lines off the screen.
     if !returned.dropped.is_empty() {
@@ -338,6 +347,9 @@ fn returned_text(returned: &Returned) -> String {
     }
     if !returned.removed_since.is_empty() {
         text += &format!("\nremoved since, and still gone: {}", returned.removed_since.join(", "));
+    }
+    if !network.description().is_private() {
+        text += "\nnodes that joined by an invitation need a new one, and a new folder";
     }
     text
 }

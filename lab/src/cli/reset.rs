@@ -149,7 +149,7 @@ fn text(network: &Network, report: &ResetReport<'_>) -> String {
     if network.description().has_scenario {
         lines.push("The scenario's transactions and faults are not played again.".to_owned());
     }
-    if !network.description().is_play() {
+    if !network.description().is_private() {
         lines.push("Nodes that joined by an invitation need a new one.".to_owned());
     }
     lines.join("\n")

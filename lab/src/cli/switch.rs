@@ -1,10 +1,11 @@
-//! `synod switch` begins a new era of a network's chain, with another engine, other parameters or
-//! other validators.
+//! `synod switch` begins a new era of a network's chain, with another engine, pace, parameters or
+//! validators.
 
 use std::time::Duration;
 
 use clap::Args;
 use synod_ledger::Amount;
+use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::Consensus;
 use synod_localnet::network::Network;
 use synod_localnet::query::stakes;
@@ -28,6 +29,7 @@ Example:
   synod switch pos
   synod switch pbft --validators 4
   synod switch jolteon --param stakes=zipf
+  synod switch --mine on-demand            # the same engine, and blocks when you ask
   synod switch --param batch_delay_ms=50   # the same engine
   synod switch                             # lets validators that have lost their disks vote again
   synod switch --at 5f1c09e2 --yes         # chooses a side after a safety violation
@@ -43,6 +45,9 @@ pub(super) struct SwitchArgs {
     /// new stake [default: the current ones, or else all nodes, up to 128]
     #[arg(long, value_name = "N|NODES", help_heading = "Consensus")]
     validators: Option<String>,
+    /// The pace of blocks [default: the current one]
+    #[arg(long, value_name = "WHEN", value_parser = choices::mine(), help_heading = "Consensus")]
+    mine: Option<Pace>,
     #[command(flatten)]
     engine: EngineArgs,
     /// The last block that stays, by its height, or its id or the beginning of it; needs --yes
@@ -66,7 +71,7 @@ pub(super) struct TimeoutArg {
 }
 
 pub(super) async fn run(context: &Context, args: SwitchArgs) -> Result<(), CommandError> {
-    let SwitchArgs { consensus, validators, mut engine, at, yes, limit } = args;
+    let SwitchArgs { consensus, validators, mine, mut engine, at, yes, limit } = args;
     let network = context.network()?;
     if let Some(block) = at.as_ref().filter(|_| !yes) {
         return Err(CommandError::usage(format!(
@@ -89,6 +94,7 @@ pub(super) async fn run(context: &Context, args: SwitchArgs) -> Result<(), Comma
         consensus,
         params: fields(&params),
         validators,
+        pace: mine,
         block_time,
         hash_rate,
         lottery,
@@ -166,6 +172,10 @@ pub(super) fn text(network: &Network, switched: &Switched) -> String {
         ),
         format!("It is set to make {}.", pace(network.description())),
     ];
+    if let Some(ahead_ms) = switched.clock_ahead_ms {
+        let ahead = format_duration(Duration::from_millis(ahead_ms));
+        lines.push(format!("The chain's time stays {ahead} ahead of the clock."));
+    }
     if switched.created_stake > Amount::ZERO {
         let coins = switched.created_stake;
         lines.push(format!("It creates {coins} coins of stake, by which the supply grows."));
@@ -174,7 +184,7 @@ pub(super) fn text(network: &Network, switched: &Switched) -> String {
         lines.push(quorum.to_string());
     }
     lines.extend(node_lines(switched));
-    if !network.description().is_play() {
+    if !network.description().is_private() {
         lines.push("Nodes that joined by an invitation need a new one.".to_owned());
     }
     if !switched.unconfirmed.is_empty() {

@@ -83,10 +83,7 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
             prepare(context.dir.clone(), program, placement.clone(), Arc::clone(&args), from_file)?
         }
     };
-    warn_once(args.warnings(network.description(), created));
-    if created && real_scenario.is_none() {
-        warn_once(network.description().validators_warning());
-    }
+    remark_on_options(context, &args, &network, created);
     let signal = wait_for_signal();
     if args.with_parent {
         tokio::spawn(stop_after(parent));
@@ -163,6 +160,20 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     }
 }
 
+fn remark_on_options(context: &Context, args: &UpArgs, network: &Network, is_new: bool) {
+    let description = network.description();
+    warn_once(args.warnings(description));
+    if !is_new || args.scenario.is_some() {
+        return;
+    }
+    warn_once(description.validators_warning());
+    if !context.shell.json
+        && let Some(note) = args.implied_pace(description)
+    {
+        write_remark("note", &note);
+    }
+}
+
 fn warn_of_blocked_ports(network: &Network) {
     for peer in network.nodes().values() {
         view::warn_if_blocked(peer.api_port, &format!("the API of {}", peer.name), "in net.toml");
@@ -201,10 +212,12 @@ fn prepare(
             }
             let mut defaults = Settings::default();
             defaults.nodes = placement.default_nodes(defaults.nodes);
-            let mut settings = args.apply(match &from_file {
+            let base = match &from_file {
                 Some(file) => file.settings_for(current),
                 None => current.cloned().unwrap_or(defaults),
-            });
+            };
+            let keeps_timed_blocks = current.is_some_and(|it| it.play().mine.is_timed());
+            let mut settings = args.apply(base, !keeps_timed_blocks);
             // A stored network without a route keeps the engine's own.
             let route = current.map_or(Some(PaymentRoute::Batches), |current| current.payments);
             settings.payments = settings.payments.or(route);

@@ -54,7 +54,7 @@ enum State {
         /// The height
         height: u64,
     },
-    /// Wait until enough validators reach each other to decide a block
+    /// Wait until enough validators reach each other to decide a block; Byzantine ones count
     #[command(after_help = "Example:\n  synod wait quorum")]
     Quorum,
     /// Wait until all full nodes have confirmed a transaction

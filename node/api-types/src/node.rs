@@ -295,6 +295,9 @@ pub struct ChainInfo {
     /// The size of the largest valid transaction, in bytes. Left out by earlier releases.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transaction_bytes_max: Option<u64>,
+    /// Whether the current era's engine makes blocks final. Left out by earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub has_finality: Option<bool>,
 }
 
 /// The size of the mempool.

@@ -100,7 +100,17 @@ pub struct Config {
     pub overlays: OverlaysConfig,
 }
 
-/// When a node makes blocks on a chain whose genesis says `play`.
+impl Config {
+    /// An address at which other machines can reach the node or its API, if there is one.
+    pub fn public_address(&self) -> Option<String> {
+        let is_loopback =
+            |address: &str| ["/ip4/127.", "/ip6/::1/"].iter().any(|it| address.starts_with(it));
+        let public = self.listen.iter().map(ToString::to_string).find(|it| !is_loopback(it));
+        public.or_else(|| (!self.api.ip().is_loopback()).then(|| self.api.to_string()))
+    }
+}
+
+/// When a node makes blocks in an era with blocks on demand.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MineWhen {

@@ -233,7 +233,7 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::NoPlay) => (
                 StatusCode::CONFLICT,
                 "no_play",
-                "create such a network with `synod up --mine on-demand`",
+                "`synod switch --mine on-demand` changes that, and keeps the ledger",
             ),
             MineError::Draft(DraftError::Signed { .. }) => (
                 StatusCode::CONFLICT,

@@ -117,6 +117,7 @@ fn chain_info(chain: &Chain) -> ChainInfo {
         fee_min: rules.params.fee_min,
         maturity: rules.params.maturity,
         transaction_bytes_max: Some(synod_ledger::payment_bytes_max(chain.rules()) as u64),
+        has_finality: Some(chain.has_finality()),
     }
 }
 

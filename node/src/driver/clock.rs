@@ -32,6 +32,7 @@ const REFUSALS_LOGGED_INTERVAL: Duration = Duration::from_secs(600);
 pub(super) struct Clock {
     /// An injected error of the wall clock.
     pub(super) error: Option<ClockError>,
+    /// What the wall clock shows when the chain's time is zero.
     genesis: SystemTime,
     now: Time,
     read_at: Instant,
@@ -41,8 +42,9 @@ pub(super) struct Clock {
 }
 
 impl Clock {
-    pub(super) fn start(genesis_unix_ms: u64) -> Self {
-        let genesis = UNIX_EPOCH + Duration::from_millis(genesis_unix_ms);
+    /// `ahead` is how far the chain's time is ahead of the wall clock.
+    pub(super) fn start(genesis_unix_ms: u64, ahead: Duration) -> Self {
+        let genesis = UNIX_EPOCH + Duration::from_millis(genesis_unix_ms) - ahead;
         Self {
             error: None,
             genesis,
@@ -165,7 +167,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_is_set_back_runs_on_until_the_wall_clock_has_caught_up() {
-        let mut clock = Clock::start(GENESIS_UNIX_MS);
+        let mut clock = Clock::start(GENESIS_UNIX_MS, Duration::ZERO);
         let start = clock.read_at;
         let genesis = clock.genesis;
         // Seconds since the start, what the wall clock shows then, and the expected time, in
@@ -191,7 +193,7 @@ mod tests {
 
     #[test]
     fn a_clock_before_the_genesis_runs_too() {
-        let mut clock = Clock::start(GENESIS_UNIX_MS);
+        let mut clock = Clock::start(GENESIS_UNIX_MS, Duration::ZERO);
         let instant = clock.read_at;
         let wall = clock.genesis - Duration::from_secs(86_400);
         assert_eq!(clock.advance(instant, wall), Duration::from_secs(86_400));

@@ -81,6 +81,7 @@ impl Driver {
         let node = self.host.protocol().chain_node();
         match node.chain().last_final(node.tree(), &tip) {
             Some(last) if last.id() == tip => {
+                log.final_height = height;
                 tracing::info!(height = height.0, %tip, grown_by, "new final tip");
             }
             last => {

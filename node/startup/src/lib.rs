@@ -125,9 +125,10 @@ pub enum StartError {
     /// The network could not be started.
     #[error(transparent)]
     Net(#[from] NetError),
-    /// A node of a devnet would listen for other machines.
+    /// A node of a private chain would listen for other machines.
     #[error(
-        "the genesis says `play`, so the node may only listen on this machine, not at {address}"
+        "the chain has known keys or blocks on demand, so the node may only listen on this \
+         machine, not at {address}"
     )]
     PlayPublic {
         /// The address.
@@ -342,6 +343,7 @@ async fn serve(
     let (ready_sender, ready) = oneshot::channel();
     let parts = driver::DriverParts {
         genesis_unix_ms: chain.genesis().time_unix_ms,
+        clock_ahead_ms: chain.genesis().clock_ahead_ms(),
         params,
         store: Arc::clone(&store),
         network: Arc::clone(&network),

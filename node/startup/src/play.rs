@@ -1,12 +1,10 @@
-//! What is special about a node of a devnet: it listens on this machine only, and may return from a
-//! snapshot.
+//! What is special about a node of a private chain, and about one with blocks on demand.
 
 use std::time::Instant;
 
 use synod_consensus::Chain;
 use synod_node::config::Config;
 use synod_node::driver::{Play, Turn};
-use synod_node::net::Multiaddr;
 
 use super::StartError;
 
@@ -17,18 +15,10 @@ pub(super) fn start(config: &Config, chain: &Chain, is_restored: bool) -> Play {
     Play::new(reward_to, chain.genesis().is_play().then_some(config.mine), turn, is_restored)
 }
 
-/// Checks that other machines cannot reach a node of a devnet: its keys may be known to
-/// everybody.
+/// Checks that other machines cannot reach a node of a private chain.
 pub(super) fn check(config: &Config, chain: &Chain) -> Result<(), StartError> {
-    let is_loopback = |address: &Multiaddr| {
-        ["/ip4/127.", "/ip6/::1/"].iter().any(|start| address.to_string().starts_with(start))
-    };
-    let public =
-        config.listen.iter().find(|address| !is_loopback(address)).map(ToString::to_string);
-    let public =
-        public.or_else(|| (!config.api.ip().is_loopback()).then(|| config.api.to_string()));
-    match public.filter(|_| chain.genesis().is_play()) {
-        Some(address) => Err(StartError::PlayPublic { address }),
-        None => Ok(()),
+    match config.public_address() {
+        Some(address) if chain.genesis().is_private() => Err(StartError::PlayPublic { address }),
+        Some(_) | None => Ok(()),
     }
 }

@@ -27,8 +27,10 @@ pub struct Founders {
     pub stake_prefix: &'static str,
     /// The hashes per second of all miners. Without it, proofs of work are simulated.
     pub hash_rate: Option<u64>,
-    /// Whether the chain is a devnet's, on which every attempt makes a block.
+    /// Whether blocks are made on demand, so that every attempt makes one.
     pub is_devnet: bool,
+    /// For a later era, how far the chain's time is ahead of the real time.
+    pub clock_ahead_ms: u64,
 }
 
 impl Founders {
@@ -42,6 +44,7 @@ impl Founders {
             stake_prefix: "",
             hash_rate: None,
             is_devnet: false,
+            clock_ahead_ms: 0,
         }
     }
 

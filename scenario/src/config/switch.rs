@@ -73,7 +73,7 @@ pub struct Switch {
 /// What a switch must know of a network beside its genesis.
 #[derive(Clone, Debug)]
 pub struct SwitchContext {
-    /// The nodes' names and keys by their numbers, and the hash rate.
+    /// The nodes' names and keys by their numbers, the hash rate, and the next era's pace.
     pub founders: Founders,
     /// The present full nodes, in ascending order.
     pub full: Vec<PeerId>,
@@ -83,7 +83,7 @@ pub struct SwitchContext {
     pub payments: Option<PaymentRoute>,
     /// The block time, if no era has had one.
     pub block_time: Span,
-    /// The retarget rule, if no era has had one.
+    /// The retarget rule, if no era with timed blocks has had one.
     pub retarget: Retarget,
     /// The default of [`Switch::stake`].
     pub stake: Coins,
@@ -123,10 +123,10 @@ impl Switch {
         time: Time,
     ) -> Result<NextEra, ScenarioError> {
         let (about, switch) = self.complete(genesis, context)?;
-        let founders = Founders { is_devnet: genesis.is_play(), ..context.founders.clone() };
+        let founders = &context.founders;
         let chain = switch.chain_config(about).with_params_in_place()?;
         let validators = switch.validator_nodes().map(|peer| founders.peer(peer.0)).collect();
-        let stakes = switch.new_stakes(&founders)?;
+        let stakes = switch.new_stakes(founders)?;
         let mut staked = Vec::from_iter(stakes.iter().map(|stake| stake.amount));
         match context.staked {
             Some(sum) => staked.push(sum),
@@ -137,8 +137,10 @@ impl Switch {
             return Err(ScenarioError::field("minters", expected, "none"));
         }
 
-        let engine = chain.engine_in_genesis(validators, &founders, &staked);
+        let engine = chain.engine_in_genesis(validators, founders, &staked);
         let mut entry = EraEntry::new(terminal, height, time.0.div_ceil(NANOS_PER_MILLI), engine);
+        entry.on_demand = Some(founders.is_devnet);
+        entry.clock_ahead_ms = founders.clock_ahead_ms;
         entry.lottery = switch.lottery.map(Into::into);
         entry.params = chain.params;
         entry.stakes = stakes;

@@ -15,6 +15,8 @@ pub(super) enum Step {
     DownAndUp {
         has_overlays: bool,
     },
+    /// Pays from several wallets.
+    Fund,
     Heal,
     /// The user deletes a node's store, as the advice for a damaged one says, and restarts it.
     DeleteStore(String),
@@ -40,7 +42,7 @@ impl Step {
         let any_node = sequence.one_of(&all);
         let full_node = sequence.one_of(&full);
         let has_running = !sequence.names(|node| node.api.is_some()).is_empty();
-        match sequence.rng.below(20) {
+        match sequence.rng.below(27) {
             _ if !has_running => Self::Restart(full_node),
             0 => Self::AddNode,
             1 | 2 => Self::Crash(any_node),
@@ -59,8 +61,11 @@ impl Step {
                 0 => Self::Switch(format!("validator remove {full_node}")),
                 _ => Self::Switch(format!("switch {}", sequence.engine())),
             },
-            _ if !sequence.is_on_demand => Self::Clock(full_node),
-            17 => Self::Mine,
+            17 | 18 if sequence.is_on_demand() => Self::Mine,
+            17 | 18 => Self::Clock(full_node),
+            19 => Self::Fund,
+            20..=22 if sequence.is_on_demand() => Self::Switch("switch --mine continuous".into()),
+            20..=22 => Self::Switch("switch --mine on-demand".into()),
             _ if sequence.has_snapshot => Self::Revert,
             _ => Self::Save,
         }
@@ -81,6 +86,12 @@ impl Step {
                 let dht = if has_overlays { "chord" } else { "none" };
                 sequence.must(&format!("up --detach --dht {dht}"));
                 sequence.has_overlays = has_overlays;
+            }
+            Self::Fund => {
+                // No later transaction can pay with the change alone, so none depends on this one.
+                if let Some(receipt) = sequence.change("fund erin 1195") {
+                    sequence.model.add_transaction(text(&receipt["id"]), text(&receipt["peer"]));
+                }
             }
             Self::Heal => _ = sequence.must("fault heal"),
             Self::DeleteStore(name) => {
@@ -153,8 +164,9 @@ fn remove(sequence: &mut Sequence, name: &str, is_forced: bool) {
 /// transaction that is no longer confirmed must be listed.
 fn switch(sequence: &mut Sequence, command: &str) {
     let before = sequence.model.confirmed(&sequence.nodes());
+    let was_on_demand = sequence.is_on_demand();
     let Some(report) = sequence.change(command) else { return };
-    if sequence.is_on_demand {
+    if was_on_demand && sequence.is_on_demand() {
         let after = sequence.model.confirmed(&sequence.nodes());
         for id in before.difference(&after) {
             let is_listed = list(&report["unconfirmed"]).contains(&Value::from(id.as_str()));

@@ -135,8 +135,8 @@ async fn launch(
         // The node connects only to the peers of the attacked network.
         bootstrap_only: true,
         faults: true,
-        // With blocks on demand, nodes refuse a peer that has read a different genesis file.
-        genesis_file: description.is_play().then(|| target.network.genesis_path()),
+        // On a private chain, nodes refuse a peer that has read a different genesis file.
+        genesis_file: description.is_private().then(|| target.network.genesis_path()),
         gossip: description.deployment.gossip,
         mining,
         payments: description.chain.payments,

@@ -41,23 +41,31 @@ use crate::folder::names::{CONFIG, JOURNAL, PENDING, STAGING, attack_log_path};
 use crate::folder::reservations::Reservations;
 use crate::folder::snapshots;
 use crate::network::{KILL_TIMEOUT, Network};
-use crate::poll::Poll;
+use crate::poll::{self, Poll};
+use std::fs::File;
 
 /// Waits until no other command is changing or starting the network, and blocks such commands until
 /// the lock is dropped. Then reloads the description, and completes any interrupted change or
 /// revert. Fails if an attack is running.
 ///
-/// On a devnet with blocks on demand, the lock includes
-/// [`lock_play`](crate::folder::snapshots::lock_play).
+/// The lock includes [`lock_blocks`].
 pub async fn lock_changes(network: &mut Network) -> Result<ChangeLock, LocalnetError> {
     machines::check_original(network)?;
     let mut lock = ChangeLock::for_change(network.dir()).await?;
-    if network.description().is_play() {
-        lock.include(snapshots::lock_play(network).await?);
-    }
+    lock.include(lock_blocks(network).await?);
     recover(network).await?;
     snapshots::complete_revert(network)?;
     Ok(lock)
+}
+
+/// Waits for the lock that a command holds while it makes blocks on demand, moves the time or works
+/// on snapshots. The lock is held until the file is dropped.
+pub async fn lock_blocks(network: &Network) -> Result<File, LocalnetError> {
+    let path = network.dir().join(".blocks.lock");
+    let failed = |error| LocalnetError::io(&path, error);
+    let file = File::create(&path).map_err(failed)?;
+    poll::lock(&file).await.map_err(failed)?;
+    Ok(file)
 }
 
 /// Commits the description `new` and the files in [`ChangeLock::staging`], and deletes the folders

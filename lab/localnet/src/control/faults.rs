@@ -29,6 +29,7 @@ use crate::poll;
 use crate::poll::Poll;
 use crate::process::PeerState;
 use crate::process::machines::Request;
+use crate::query::side;
 
 /// The faults that a node reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -120,8 +121,10 @@ pub async fn active(network: &Network) -> Result<Vec<PeerFaults>, LocalnetError>
 /// Applies a snapshot's delays, losses and bandwidth limits to nodes that have started from it. The
 /// nodes have already applied its link cuts themselves, and should be connected by now.
 pub(crate) async fn restore(network: &Network, indices: &[NodeId]) -> Result<(), LocalnetError> {
-    let has_snapshots = network.description().is_play();
-    send_faults(network, if has_snapshots { indices } else { &[] }).await
+    let mut shaped = indices.to_vec();
+    // A node starts without the faults of a damaged file.
+    shaped.retain(|index| read(&network.faults_path(*index)).is_ok_and(|it| side::is_slow(&it)));
+    send_faults(network, &shaped).await
 }
 
 /// Clears the faults that the nodes at `indices` have on their links to the nodes in `gone`. Errors

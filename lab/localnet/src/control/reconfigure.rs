@@ -7,7 +7,7 @@ use synod_node::config::load_genesis;
 
 use crate::control::change;
 use crate::description::settings::Transport;
-use crate::description::{Description, LOOPBACK};
+use crate::description::{Description, LOOPBACK, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::create::check_route;
 use crate::folder::manifest;
@@ -36,25 +36,32 @@ pub(crate) fn reconfigure_for_now(
     manifest::save(&present, &network.dir().join(PENDING))
 }
 
+/// Checks that no other program uses a port that `--api-port` has fixed.
+pub(crate) fn check_fixed_ports(network: &Network) -> Result<(), LocalnetError> {
+    let mut fixed = network.nodes().iter().filter(|(index, _)| has_fixed_port(network, *index));
+    fixed.try_for_each(|(_, node)| ports::check_fixed(node.api_port))
+}
+
+fn has_fixed_port(network: &Network, index: NodeId) -> bool {
+    network.description().deployment.api_port(index) == Some(network.nodes()[index].api_port)
+}
+
 /// Replaces ports that other programs use, so that all nodes can start. Returns the names of
 /// the nodes with new ports. No node may be running.
 ///
 /// A port that `--api-port` has fixed is never replaced, because programs rely on it.
 pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, LocalnetError> {
-    for (index, node) in network.nodes().iter() {
-        if network.description().deployment.api_port(index) == Some(node.api_port) {
-            ports::check_fixed(node.api_port)?;
-        }
-    }
     let mut description = network.description().clone();
     let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
     let transport = description.deployment.transport;
     let mut changed = Vec::new();
-    for entry in description.nodes.values_mut().filter(|entry| entry.place.is_none()) {
+    for (index, entry) in description.nodes.iter_mut().filter(|(_, it)| it.place.is_none()) {
         let before = (entry.port, entry.api_port);
-        for (port, transport) in
-            [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
-        {
+        let mut movable = vec![(&mut entry.port, transport)];
+        if !has_fixed_port(network, index) {
+            movable.push((&mut entry.api_port, Transport::Tcp));
+        }
+        for (port, transport) in movable {
             if ports::check_free(LOOPBACK, *port, transport).is_err() {
                 *port = ports::free(1, &reserved)?[0];
                 reserved.insert(*port);
@@ -70,7 +77,6 @@ pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, L
 
 #[cfg(test)]
 mod tests {
-    use crate::description::NodeId;
     use std::net::{Ipv4Addr, TcpListener};
     use std::path::Path;
 

@@ -110,6 +110,7 @@ pub async fn prepare(
     let chosen = choose_checked(&network)?;
     reconfigure::reconfigure(&mut network, chosen)?;
     configs::wait_for_ports(&network, &network.indices()).await;
+    reconfigure::check_fixed_ports(&network)?;
     let new_ports = reconfigure::replace_used_ports(&mut network)?;
     Ok(PreparedNetwork { network, lock, changes, created: false, new_ports })
 }

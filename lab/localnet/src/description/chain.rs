@@ -9,6 +9,7 @@ use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
 use synod_scenario::config::staked_coins;
 
+use crate::description::pace::Pace;
 use crate::description::settings::{Consensus, LedgerSettings, WalletSettings};
 
 /// The chain of a network. The genesis fixes everything here except how transactions are
@@ -21,12 +22,16 @@ pub struct ChainDescription {
     pub resets: u32,
     /// The number of the current era, from 1. The engine and its settings are those of that era.
     pub era: u32,
+    /// Whether the genesis keeps the nodes on one machine in every era. False until it is made.
+    pub is_always_private: bool,
     /// The fingerprint of the engine's code, if `--protocol` loaded the engine.
     pub protocol: Option<Fingerprint>,
     /// The network's name.
     pub name: String,
     /// The engine.
     pub consensus: Consensus,
+    /// When blocks are made.
+    pub pace: Pace,
     /// The parameters of the engine that were set.
     pub params: EngineFields,
     /// The number of validators that was asked for; 0 for as many as possible.

@@ -8,6 +8,7 @@ use synod_dht::overlay::Quorum;
 use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
+use crate::description::pace::Feature;
 use crate::description::settings::{Consensus, NODES_MAX, Transport};
 use crate::description::{Description, NodeId, links_between};
 use crate::error::LocalnetError;
@@ -27,9 +28,10 @@ impl Description {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         check_counts(self.nodes.count(), self.nodes.light().len())?;
         check_block_time(self.chain.block_time)?;
+        self.check_features()?;
         self.check_engine()?;
         self.check_adversaries()?;
-        self.check_play()?;
+        self.check_seed_and_ports()?;
         self.check_regions()?;
         self.check_dht()?;
         self.check_overlay_params()?;
@@ -81,16 +83,6 @@ impl Description {
                 "there can be at most 255 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
             ),
-            Consensus::Other(engine)
-                if self.deployment.play.is_some() && !engine.about().is_final() =>
-            {
-                setting(
-                    "consensus",
-                    "this engine's validators make blocks by the clock, so it cannot make them on \
-                     demand (`--mine`, `--seed` or `--api-port`); use pow, pos, or an engine whose \
-                     blocks are final at once",
-                )
-            }
             Consensus::Other(engine) => engine
                 .check(&self.chain.params, validators)
                 .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
@@ -98,11 +90,6 @@ impl Description {
                 "validators",
                 "pbft needs from 4 to 128 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
-            ),
-            Consensus::Pos if !self.nodes.light().is_empty() => setting(
-                "light",
-                "light clients do not work with proof of stake, because they cannot verify a \
-                 header without the stakes; use another engine",
             ),
             Consensus::Pos
                 if self.chain.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) =>
@@ -135,41 +122,31 @@ impl Description {
         }
     }
 
-    fn check_play(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        let Some(play) = &self.deployment.play else {
-            return match self.chain.wallets.iter().any(|wallet| wallet.key.is_some()) {
-                true => setting(
-                    "wallets.key",
-                    "only a devnet with blocks on demand accepts a given key; remove the key, or \
-                     add a section [play]",
-                ),
-                false => Ok(()),
-            };
-        };
-        if !self.nodes.light().is_empty() {
-            return setting(
-                "light",
-                "a devnet with blocks on demand cannot have light clients; set it to 0",
-            );
-        }
-        if self.deployment.prune {
-            return setting(
-                "prune",
-                "a devnet with blocks on demand keeps all blocks, so that it can return to any of \
-                 them; turn pruning off",
-            );
-        }
-        if self.nodes.values().any(|node| node.adversary.is_some()) {
-            return setting(
+    /// Checks that the pace and the engine allow what the network has.
+    fn check_features(&self) -> Result<(), LocalnetError> {
+        for (name, feature, is_used) in [
+            ("consensus", Feature::BlocksOnDemand, self.is_play()),
+            ("light", Feature::LightClients, !self.nodes.light().is_empty()),
+            ("prune", Feature::Pruning, self.deployment.prune),
+            (
                 "adversaries",
-                "a devnet with blocks on demand cannot have adversaries; remove them",
-            );
+                Feature::Adversaries,
+                self.nodes.values().any(|it| it.adversary.is_some()),
+            ),
+        ] {
+            if is_used && let Some(expected) = self.refusal(feature) {
+                return Err(LocalnetError::Setting { name, expected });
+            }
         }
-        if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
+        Ok(())
+    }
+
+    fn check_seed_and_ports(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        if self.deployment.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
             return setting("play.seed", "it must be from 0 to 9223372036854775807");
         }
-        match play.api_port {
+        match self.deployment.first_api_port {
             Some(port)
                 if usize::from(port) + self.nodes.index_end() > usize::from(u16::MAX) + 1
                     || port == 0 =>

@@ -15,7 +15,7 @@ impl Description {
     pub fn node_config(&self, index: NodeId) -> Config {
         let node = &self.nodes[index];
         let known = self.known_nodes(index);
-        let mine = self.deployment.play.as_ref().map_or(MineWhen::OnDemand, |play| play.mine);
+        let mine = self.chain.pace.of_node();
         // One node at a time makes the blocks for transactions, so that there are no forks. With
         // validators, nodes do not take turns: each releases its transactions.
         let takes_turns = self.validators.is_empty() && mine == MineWhen::Payments;

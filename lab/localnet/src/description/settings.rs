@@ -17,7 +17,7 @@ use synod_consensus::PaymentRoute;
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion};
 use synod_machine::Bytes;
 pub use synod_node::config::GossipKind as Gossip;
-use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
+use synod_node::config::{Defence, DhtKind, SearchKind};
 use synod_scenario::real;
 
 pub(crate) use self::change::first_difference;
@@ -25,6 +25,7 @@ pub use self::consensus::Consensus;
 pub use self::file::SettingsFile;
 pub(crate) use self::file::decode;
 use crate::description::overlay_params::OverlayFields;
+use crate::description::pace::Pace;
 use crate::description::settings::units::{coins, duration, hash_rate};
 
 /// The maximum number of nodes of a network. Each needs about 40 MB of memory.
@@ -109,7 +110,7 @@ pub struct Settings {
     /// The parameters of the engine. Those that are left out have the engine's defaults.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub params: EngineFields,
-    /// The settings of a devnet with blocks on demand. Other networks have no such section.
+    /// The pace of blocks, the seed and the ports. Without this section, blocks are timed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub play: Option<PlaySettings>,
     /// The parameters of the ledger.
@@ -118,13 +119,13 @@ pub struct Settings {
     pub wallets: Vec<WalletSettings>,
 }
 
-/// The settings of a devnet whose blocks are made on demand. Its keys are not secret.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The settings for tests of other programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PlaySettings {
     /// When blocks are made.
-    pub mine: MineWhen,
-    /// The seed of all keys. With the same seed, the same transactions and blocks get the same ids.
+    pub mine: Pace,
+    /// The seed of all keys. With blocks on demand, it also determines all ids.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
     /// The API port of the first node. The other nodes use the following ports. If unset, the ports
@@ -163,7 +164,7 @@ pub struct WalletSettings {
     /// The number of outputs that this amount is split into.
     #[serde(default = "one")]
     pub coins: u32,
-    /// Its secret key in hexadecimal, in a devnet with blocks on demand. By default, a new key.
+    /// Its secret key in hexadecimal; by default a new one. A given key makes the chain private.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<Bytes<32>>,
 }
@@ -213,9 +214,25 @@ impl Default for Settings {
     }
 }
 
+impl Settings {
+    /// The section `[play]`, or what its absence means.
+    pub fn play(&self) -> PlaySettings {
+        self.play.unwrap_or(PlaySettings::ABSENT)
+    }
+
+    /// Sets the section `[play]`, or leaves it out if that means the same.
+    pub fn set_play(&mut self, play: PlaySettings) {
+        self.play = (play != PlaySettings::ABSENT).then_some(play);
+    }
+}
+
+impl PlaySettings {
+    const ABSENT: Self = Self { mine: Pace::Continuous, seed: None, api_port: None };
+}
+
 impl Default for PlaySettings {
     fn default() -> Self {
-        Self { mine: MineWhen::Payments, seed: None, api_port: None }
+        Self { mine: Pace::Payments, seed: None, api_port: None }
     }
 }
 

@@ -22,6 +22,15 @@ use crate::query::reach::ReachablePeer;
 pub(super) struct Overview {
     wallets: Vec<Owner>,
     groups: Groups<MainChain>,
+    splits: Vec<Split>,
+}
+
+/// Where the chains of two nodes part.
+#[derive(Serialize)]
+struct Split {
+    nodes: [String; 2],
+    /// The last block that both have.
+    common: BlockName,
 }
 
 #[derive(Clone, PartialEq, Serialize)]
@@ -100,6 +109,12 @@ impl Explorer {
             let tip = BlockName { height: peer.status.height, id: peer.status.tip };
             by_tip.entry(tip).or_default().push(peer);
         }
+        let firsts = Vec::from_iter(by_tip.values().map(|peers| peers[0]));
+        let mut splits = Vec::new();
+        if let Some((highest, others)) = firsts.split_last() {
+            let found = join_all(others.iter().map(|other| self.split(other, highest))).await;
+            splits.extend(found.into_iter().flatten());
+        }
         let mut requests = Vec::new();
         for (tip, peers) in by_tip {
             requests.push(self.main_chain(tip, peers, before));
@@ -111,7 +126,35 @@ impl Explorer {
                 groups.add(peer, chain.clone());
             }
         }
-        Overview { wallets: self.names.wallets(), groups }
+        Overview { wallets: self.names.wallets(), groups, splits }
+    }
+
+    /// Bisects the main chains of two nodes. `None` if the `lower` one is only behind, or if a node
+    /// does not answer.
+    async fn split(&self, lower: &ReachablePeer, higher: &ReachablePeer) -> Option<Split> {
+        let mut differing = lower.status.height.0;
+        if self.id_at(higher, differing).await? == lower.status.tip {
+            return None;
+        }
+        let mut common =
+            BlockName { height: Height::GENESIS, id: lower.status.chain.genesis_block };
+        while common.height.0 + 1 < differing {
+            let middle = common.height.0.midpoint(differing);
+            let id = self.id_at(lower, middle).await?;
+            if id == self.id_at(higher, middle).await? {
+                common = BlockName { height: Height(middle), id };
+            } else {
+                differing = middle;
+            }
+        }
+        Some(Split { nodes: [lower, higher].map(|peer| peer.name.clone()), common })
+    }
+
+    /// The block of a node's main chain at a height.
+    async fn id_at(&self, peer: &ReachablePeer, height: u64) -> Option<BlockId> {
+        let request = peer.client.headers(BlockRef::Height(Height(height))).err_into().boxed();
+        let headers = self.poll.ask(peer, request).await?;
+        headers.iter().find(|header| header.active).map(|header| header.id)
     }
 
     /// Nodes with the same tip have the same chain, so only one of `peers` reads its blocks.

@@ -1,19 +1,28 @@
-//! Searches for wallets, addresses, blocks and transactions.
+//! Searches for nodes, wallets, addresses, blocks and transactions.
 
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
 use synod_ledger::{BlockId, Height, TxId};
 use synod_node::api::types::{BlockRef, IdBeginning};
 
+use crate::description::Nodes;
 use crate::explorer::Explorer;
 use crate::explorer::poll::Groups;
 use crate::explorer::rows::{Owner, PAGE_ROWS};
 
 #[derive(Serialize)]
 pub(super) struct Matches {
+    node: Option<NodeMatch>,
     addresses: Vec<Owner>,
     blocks: Groups<BlockMatch>,
     transactions: Groups<TransactionMatch>,
+}
+
+#[derive(Serialize)]
+struct NodeMatch {
+    name: String,
+    /// Who gets its rewards. `None` for a light client.
+    miner: Option<Owner>,
 }
 
 #[derive(PartialEq, Serialize)]
@@ -28,7 +37,7 @@ struct TransactionMatch {
 }
 
 impl Explorer {
-    pub(super) async fn search(&self, text: &str) -> Matches {
+    pub(super) async fn search(&self, nodes: &Nodes, text: &str) -> Matches {
         let mut blocks = Groups::new();
         let mut transactions = Groups::new();
         if let Some(height) = height(text) {
@@ -51,7 +60,12 @@ impl Explorer {
                 }
             }
         }
-        Matches { addresses: self.owners(text), blocks, transactions }
+        let node =
+            nodes.find(&text.to_lowercase()).map(|index| &nodes[index]).map(|node| NodeMatch {
+                name: node.name.clone(),
+                miner: (!node.light).then(|| self.names.owner(node.miner)),
+            });
+        Matches { node, addresses: self.owners(text), blocks, transactions }
     }
 
     /// The address or wallet that `text` names, or else the wallets whose name or address starts

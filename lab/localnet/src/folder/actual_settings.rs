@@ -17,7 +17,7 @@ use synod_node::config::{Config, load_genesis};
 use synod_scenario::config::staked_coins;
 
 use crate::description::settings::{
-    Consensus, LedgerSettings, Settings, Transport, WalletSettings, first_difference,
+    Consensus, LedgerSettings, PlaySettings, Settings, Transport, WalletSettings, first_difference,
 };
 use crate::description::{ChainDescription, Description, NodeId, STAKES, Validators, miner_wallet};
 use crate::folder::Folder;
@@ -30,7 +30,9 @@ impl Manifest {
         let mut actual = self.settings.clone();
         actual.name.clone_from(&genesis.name);
         actual.nodes = self.founders().count();
-        actual.play = genesis.is_play().then(|| self.settings.play.clone().unwrap_or_default());
+        if !genesis.until_era(1).is_private() {
+            actual.set_play(PlaySettings { seed: None, ..actual.play() });
+        }
         let LedgerParams { subsidy, halving_interval, maturity, block_bytes_max, fee_min } =
             genesis.ledger;
         actual.ledger =
@@ -100,6 +102,7 @@ pub(crate) fn with_genesis(description: &Description, genesis: &VersionedGenesis
         id: description.chain.id.clone(),
         resets: description.chain.resets,
         era: genesis.era_number(),
+        is_always_private: description.chain.is_always_private,
         protocol: Fingerprint::of(genesis.engine.as_str()),
         ..settings.chain()
     };
@@ -134,8 +137,10 @@ pub(crate) fn follow_nodes(
     set_if_same(&mut actual.defences, all().map(|it| it.overlays.defences.clone()));
     set_if_same(&mut actual.search, all().map(|it| it.overlays.search.clone()));
     set_if_same(&mut actual.overlay, all().map(|it| description.overlay_params_with(&it.overlays)));
-    if let Some(play) = &mut actual.play {
-        set_if_same(&mut play.mine, all().map(|it| it.mine));
+    if let Some(play) = &mut actual.play
+        && !play.mine.is_timed()
+    {
+        set_if_same(&mut play.mine, all().map(|it| it.mine.into()));
     }
     let is_light =
         |index: &NodeId| configs.get(index).map_or(description.nodes[*index].light, |it| it.light);
@@ -173,9 +178,11 @@ impl Settings {
         names.into_iter().filter_map(warning).collect()
     }
 
-    /// Copies the engine, and the settings that it uses, from the genesis. Other settings are
-    /// unchanged.
+    /// Copies the engine, its pace and the settings that it uses from the genesis. Other settings
+    /// are unchanged.
     fn follow_engine(&mut self, genesis: &VersionedGenesis) {
+        let play = self.play();
+        self.set_play(PlaySettings { mine: play.mine.in_era(genesis.is_play()), ..play });
         let engine = &genesis.engine;
         self.consensus = Consensus::named(engine.as_str()).unwrap_or(self.consensus);
         if self.validator_count() != engine.validators().len() {
@@ -260,7 +267,7 @@ mod tests {
 
     use super::*;
     use crate::control::up;
-    use crate::description::settings::{Gossip, PlaySettings};
+    use crate::description::settings::Gossip;
     use crate::network::Network;
     use crate::process::machines::Placement;
 

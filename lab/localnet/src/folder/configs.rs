@@ -272,6 +272,21 @@ pub(crate) fn check_configs(folder: &Folder, indices: &[NodeId]) -> Result<(), L
     Ok(())
 }
 
+/// Checks that other machines can reach none of these nodes, as a private chain requires.
+pub(crate) fn check_loopback(configs: &BTreeMap<NodeId, Config>) -> Result<(), LocalnetError> {
+    for config in configs.values() {
+        if let Some(address) = config.public_address() {
+            let message = format!(
+                "{} listens at {address}, but a devnet with blocks on demand stays on loopback; \
+                 change `listen` and `api` in its node.toml",
+                config.name
+            );
+            return Err(LocalnetError::InvalidRequest { message });
+        }
+    }
+    Ok(())
+}
+
 /// The `option` of a [`LocalnetError::Contradiction`] if the genesis file belongs to another chain.
 pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
 

@@ -83,12 +83,13 @@ fn write_network(
     let indices = description.nodes.indices();
     assign_ports(&mut description, &indices)?;
     for node in description.nodes.values_mut() {
-        make_key(dir, node, description.deployment.key_seed())?;
+        make_key(dir, node, description.deployment.seed)?;
     }
     let genesis = make_genesis(&description, chain, balances)?;
     let text = synod_formats::to_toml(&genesis).expect("the genesis is valid TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())?;
     description.chain.id = genesis.chain_id().to_string();
+    description.chain.is_always_private = genesis.is_private();
     description.chain.protocol = Fingerprint::of(description.chain.consensus.about().name);
     for (index, node) in description.nodes.iter() {
         save_config(&dir.join(&node.name).join(CONFIG), &description.node_config(index))?;

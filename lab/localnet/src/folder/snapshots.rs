@@ -1,4 +1,4 @@
-//! The stored snapshots of a devnet: their folders, their format and their lock.
+//! The stored snapshots of a devnet: their folders and their format.
 
 mod check;
 mod era;
@@ -22,11 +22,11 @@ pub(crate) use self::check::{copy_checked, saved_nodes};
 pub(crate) use self::era::SavedEra;
 pub(crate) use self::fit::{added_since, removed_since};
 pub(crate) use self::install::{REVERTING, complete_revert, install};
-use crate::description::{GENESIS, Node};
+use crate::description::pace::Pace;
+use crate::description::{ChainDescription, GENESIS, Node};
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::files::{self, remove, sync};
-use crate::poll;
 
 /// The name of the file that describes a snapshot.
 pub(crate) const ABOUT: &str = "snapshot.json";
@@ -41,6 +41,9 @@ pub(crate) struct About {
     /// The fingerprint of the engine's code, if `--protocol` has loaded the engine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) protocol: Option<Fingerprint>,
+    /// The pace of its era. `None` in snapshots of earlier releases.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) mine: Option<Pace>,
     /// The digest of the height, the tip and the contents.
     digest: Option<Bytes<32>>,
 }
@@ -76,9 +79,15 @@ impl About {
         folder: &Path,
         snapshot: Snapshot,
         contents: Contents,
-        protocol: Option<Fingerprint>,
+        chain: &ChainDescription,
     ) -> Result<(), LocalnetError> {
-        let mut about = Self { snapshot, contents: Some(contents), protocol, digest: None };
+        let mut about = Self {
+            snapshot,
+            contents: Some(contents),
+            protocol: chain.protocol.clone(),
+            mine: Some(chain.pace),
+            digest: None,
+        };
         about.digest = about.expected_digest();
         let text =
             synod_formats::to_json_pretty(&about).expect("a snapshot can be written as JSON");
@@ -210,11 +219,6 @@ pub struct Snapshot {
     pub era: Option<u32>,
 }
 
-/// Checks that the network is a devnet.
-pub fn check_play(folder: &Folder) -> Result<(), LocalnetError> {
-    if folder.description().is_play() { Ok(()) } else { Err(LocalnetError::NoPlay) }
-}
-
 /// Deletes all snapshots, for a reset.
 pub(crate) fn discard_snapshots(folder: &Folder) -> Result<(), LocalnetError> {
     let dir = folder.dir().join(FOLDER);
@@ -242,21 +246,4 @@ pub(crate) fn snapshot_names(folder: &Folder) -> Result<Vec<String>, LocalnetErr
 /// Creates an empty draft folder on the same file system as the nodes' stores.
 pub(crate) fn draft(folder: &Folder) -> Result<Draft, LocalnetError> {
     Draft::create(folder.dir().join(".draft"))
-}
-
-/// Waits for the lock that a command holds while it makes blocks, advances the time or works on
-/// snapshots. The lock is held until the file is dropped. Fails unless the network is a devnet.
-pub async fn lock_play(folder: &Folder) -> Result<File, LocalnetError> {
-    check_play(folder)?;
-    let dir = folder.dir().join(FOLDER);
-    files::create_dir(&dir)?;
-    let failed = |error| LocalnetError::io(&dir, error);
-    let file = File::options()
-        .create(true)
-        .truncate(false)
-        .write(true)
-        .open(dir.join(".lock"))
-        .map_err(failed)?;
-    poll::lock(&file).await.map_err(failed)?;
-    Ok(file)
 }

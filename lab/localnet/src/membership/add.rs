@@ -14,6 +14,7 @@ use crate::control::miner::{self, Miner};
 use crate::control::reload::StaleNode;
 use crate::control::up::check_open_files;
 use crate::control::{change, faults, journal, machines, restart};
+use crate::description::pace::Feature;
 use crate::description::settings::{NODES_MAX, Transport};
 use crate::description::{DATA, Description, LOOPBACK, NodeId, miner_wallet};
 use crate::error::LocalnetError;
@@ -157,7 +158,7 @@ pub(crate) fn stage_nodes(
     let staging = lock.staging()?;
     copy_passphrase(network.dir(), &staging)?;
     for &index in indices {
-        make_key(&staging, &mut new.nodes[index], new.deployment.key_seed())?;
+        make_key(&staging, &mut new.nodes[index], new.deployment.seed)?;
         synod_crash::point("add/key-made");
     }
     let first = Vec::from_iter(contacts.iter().flat_map(|index| new.addresses(*index)));
@@ -180,12 +181,8 @@ fn check_addition(network: &Network, request: &NewNodes) -> Result<(), LocalnetE
                  or remove some first"
         ));
     }
-    if *light && network.description().is_play() {
-        return refuse(
-            "`--light`: a devnet with blocks on demand cannot have light clients; add a full \
-                 node"
-                .to_owned(),
-        );
+    if *light && let Some(refusal) = network.description().refusal(Feature::LightClients) {
+        return refuse(format!("`--light`: {refusal}; add a full node"));
     }
     if *light {
         scenario::check_blocks_are_pushed(network, "light clients")?;

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
-use synod_consensus::engine::Makers;
 use synod_node::config::stake_key::HEIGHT_FILE;
 
 use crate::control::miner::{self, Miner, remove_other_keys};
 use crate::control::reload::StaleNode;
 use crate::control::{change, machines, restart};
+use crate::description::pace::Feature;
 use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::{self, read_config, save_config};
@@ -128,18 +128,10 @@ impl NodeChange {
         network: &Network,
         node: Option<NodeId>,
     ) -> Result<(), LocalnetError> {
-        let consensus = network.description().chain.consensus;
-        if self.hash_rate.is_some() && consensus.makers() != Makers::Miners {
-            let message = format!(
-                "`--hash-rate`: only proof of work has hash rates, and this network runs {}",
-                consensus.about().name
-            );
-            return Err(LocalnetError::InvalidRequest { message });
-        }
-        if self.hash_rate.is_some() && network.description().is_play() {
-            let message = "`--hash-rate` has no effect on blocks that are made on demand; leave \
-                           it out";
-            return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+        if self.hash_rate.is_some()
+            && let Some(refusal) = network.description().refusal(Feature::HashRates)
+        {
+            return Err(LocalnetError::InvalidRequest { message: refusal.to_owned() });
         }
         self.miner.as_ref().map_or(Ok(()), |miner| miner.check(network, node))
     }

@@ -6,7 +6,6 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, IdBeginning, MineRequest, MinedBlock, TransactionInfo};
 
 use crate::control::handover;
-use crate::description::settings::Consensus;
 use crate::error::LocalnetError;
 use crate::folder::wallets::Wallets;
 use crate::mine::wait_followed;
@@ -35,12 +34,6 @@ pub async fn reorganise(
     replaced: Option<&IdBeginning>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = side.first();
-    if Consensus::of(&first.status.chain).is_none_or(Consensus::has_validators) {
-        let engine = &first.status.chain.engine;
-        let what =
-            format!("the blocks of {engine} are final; use `synod snapshot revert` to go back");
-        return Err(LocalnetError::Check { what });
-    }
     if replaced.is_some() {
         handover::gather(side, first).await?;
     }

@@ -53,7 +53,7 @@ pub struct ConfirmationWait {
 pub struct PaymentReceipt {
     /// The transaction's id.
     pub id: TxId,
-    /// The wallet that paid, or its address if the wallet is not known.
+    /// The wallets that paid, or the address of one that is not known.
     pub from: String,
     /// The recipient's address.
     pub to: Address,
@@ -206,7 +206,7 @@ pub async fn pay(
 
 impl PaymentReceipt {
     /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
-    fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
+    pub(crate) fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
         let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
         let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
         let mut receipt = Self {

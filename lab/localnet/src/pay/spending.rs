@@ -348,7 +348,7 @@ pub(crate) fn to_coin(coin: &CoinInfo, owner: synod_ledger::Address) -> Coin {
     Coin { output, height: coin.height.unwrap_or_default(), coinbase: coin.coinbase }
 }
 
-fn spent_coins(tx: &Tx) -> Vec<OutPoint> {
+pub(crate) fn spent_coins(tx: &Tx) -> Vec<OutPoint> {
     tx.inputs.iter().map(|input| input.coin).collect()
 }
 

@@ -1,16 +1,17 @@
 //! Reaches the nodes on each side of a partition, and waits until they are in sync.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use synod_collections::Collect;
+use synod_collections::{Collect, SharedSort as _};
 use synod_consensus::engine::ValidatorId;
+use synod_load::ChainRank;
 use synod_node::api::types::{Faults, Shape, Status};
 
 use crate::description::NodeId;
 use crate::error::LocalnetError;
-use crate::folder::snapshots;
 use crate::network::Network;
 use crate::poll::{POLL, Poll};
 use crate::process::PeerState;
@@ -31,13 +32,26 @@ pub struct Side {
     left_out: Vec<UnreachablePeer>,
     /// The node that the user has chosen to make blocks.
     maker: Option<ReachablePeer>,
+    /// How long a wait for a node may take.
+    limit: Duration,
 }
 
-/// Returns the side on which commands act, once its nodes are in sync. This is the side with a
-/// quorum of validators, or else the side of the first node that answers.
+/// Returns the full nodes of the side on which commands act, once they are in sync. This is the
+/// side with a quorum of validators. Without validators, it is that of the first node that answers
+/// if blocks are made on demand, and otherwise that of the best chain.
 pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
-    snapshots::check_play(network)?;
     let mut sides = reach_sides(network).await?;
+    for side in &mut sides {
+        side.peers.retain(|peer| !peer.status.light);
+    }
+    sides.retain(|side| !side.peers.is_empty());
+    if sides.is_empty() {
+        return Err(LocalnetError::NoPeerAnswers { last: "only light clients run".to_owned() });
+    }
+    if !network.description().is_play() {
+        let best = |side: &Side| side.peers.iter().map(|peer| ChainRank::of(&peer.status)).max();
+        sides.shared_sort_by_key(|side| Reverse(best(side)));
+    }
     let with_quorum = sides.iter().position(|side| side.check_quorum(network).is_ok());
     let side = sides.swap_remove(with_quorum.unwrap_or(0));
     side.wait_in_step().await?;
@@ -47,7 +61,6 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
 /// Returns the side of a node, once its nodes are in sync. Without validators, only that node then
 /// makes blocks.
 pub async fn acting_at(network: &Network, node: NodeId) -> Result<Side, LocalnetError> {
-    snapshots::check_play(network)?;
     let peer = reach::reach(network, node).await?;
     let side = reach_sides(network).await?.into_iter().find(|side| side.has(&peer.name));
     let side = side.ok_or_else(|| LocalnetError::NotRunning { peer: peer.name.clone() })?;
@@ -68,6 +81,11 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
         Ok::<_, LocalnetError>((*index, faults))
     }));
     let faults: BTreeMap<NodeId, Faults> = faults.await?.collect_map();
+    let chain = &network.description().chain;
+    let limit = match network.description().is_play() {
+        true => FOLLOW_TIME_MAX,
+        false => FOLLOW_TIME_MAX.max(chain.block_time.saturating_mul(BLOCK_TIMES_MAX)),
+    };
     let side = |members: Vec<NodeId>| {
         let peers: Vec<ReachablePeer> =
             members.iter().filter_map(|index| answers[index].clone().ok()).collect();
@@ -90,6 +108,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
             validators: validators.collect(),
             left_out: left_out.collect(),
             maker: None,
+            limit,
             peers,
         }
     };
@@ -187,7 +206,7 @@ impl Side {
         what: &str,
         has: impl AsyncFn() -> Result<bool, LocalnetError>,
     ) -> Result<(), LocalnetError> {
-        let poll = Poll::within(FOLLOW_TIME_MAX).every(POLL / 10);
+        let poll = Poll::within(self.limit).every(POLL / 10);
         while !has().await? {
             if !poll.again().await {
                 let mut what = format!("waiting until {} has {what}", peer.name);
@@ -206,7 +225,10 @@ impl Side {
 
 /// How long a block may take to reach the other nodes.
 const FOLLOW_TIME_MAX: Duration = Duration::from_secs(30);
+/// With timed blocks, a wait may also take this many block times.
+const BLOCK_TIMES_MAX: u32 = 30;
 
-fn is_slow(faults: &Faults) -> bool {
+/// Whether any of a node's links has a delay, a loss or a limit.
+pub(crate) fn is_slow(faults: &Faults) -> bool {
     faults.links.values().chain([&faults.default]).any(|shape| *shape != Shape::default())
 }

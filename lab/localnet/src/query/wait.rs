@@ -1,10 +1,10 @@
 //! Waits until the nodes of a network have reached a state, for `synod wait`.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_consensus::Chain;
 use synod_ledger::{BlockId, Height};
 use synod_load::ChainRank;
 use synod_node::api::client::{ClientError, ErrorCode};
@@ -18,7 +18,6 @@ use crate::poll::Poll;
 use crate::query::fork::Fork;
 use crate::query::quorum::{self, NextBlock};
 use crate::query::reach::{self, ReachablePeer};
-
 use crate::query::{liveness, status, waiting};
 
 /// A state of a network's nodes.
@@ -31,7 +30,7 @@ pub enum Condition {
     Final(Height),
     /// All nodes have this height.
     Height(Height),
-    /// Enough validators run and reach each other to decide a block.
+    /// Enough validators run and reach each other to decide a block. Byzantine ones count too.
     Quorum,
     /// A transaction has this many confirmations at all full nodes.
     Transaction(IdBeginning, u64),
@@ -51,15 +50,16 @@ pub struct Reached {
     pub waited: Duration,
 }
 
-/// Waits until `condition` holds at the `named` nodes, or else at all nodes that run and are not
-/// paused. Nodes may restart, join or leave meanwhile. A reset or a safety violation is an error.
+/// Waits until `condition` holds at the `named` nodes, or else at all nodes that have run during
+/// the wait. Nodes may restart, join or leave meanwhile. A reset or a safety violation is an error.
 pub async fn until(
     mut network: Network,
     condition: &Condition,
     named: Option<&[NodeId]>,
     limit: Duration,
 ) -> Result<Reached, LocalnetError> {
-    check_possible(&*network.chain()?, condition)?;
+    check_possible(&network, condition, named)?;
+    let mut awaited = BTreeSet::from_iter(named.unwrap_or_default().iter().copied());
     let started_at = Instant::now();
     let poll = Poll::within(limit).for_nodes(network.nodes().count());
     let mut changes = network.watch();
@@ -67,8 +67,20 @@ pub async fn until(
     loop {
         if let Some(changed) = changes.poll()? {
             network = changed;
+            check_possible(&network, condition, named)?;
         }
-        let (peers, mut missing) = reach_awaited(&network, named).await?;
+        if named.is_none() {
+            // A node that has stopped stays awaited, because it may be restarting.
+            awaited
+                .extend(network.indices().into_iter().filter(|it| network.state(*it).is_active()));
+            awaited.retain(|index| network.nodes().contains(*index));
+        }
+        // A switch stops all nodes for a moment, and starts them one by one.
+        let (peers, mut missing) = if named.is_none() && network.is_changing() {
+            (Vec::new(), vec!["another command is changing the network".to_owned()])
+        } else {
+            reach_awaited(&network, &awaited).await?
+        };
         if let Some(fork) = Fork::among(&Vec::from_iter(&peers)).await {
             return Err(fork.error());
         }
@@ -79,7 +91,10 @@ pub async fn until(
         if missing.is_empty()
             && let Some((height, tip)) = lowest
         {
-            let peers = peers.into_iter().map(|peer| peer.name).collect();
+            let is_asked = |peer: &ReachablePeer| {
+                !(peer.status.light && matches!(condition, Condition::Transaction(..)))
+            };
+            let peers = peers.into_iter().filter(is_asked).map(|peer| peer.name).collect();
             return Ok(Reached { peers, tip, height, waited: started_at.elapsed() });
         }
         if !poll.again().await {
@@ -110,7 +125,18 @@ impl fmt::Display for Condition {
     }
 }
 
-fn check_possible(chain: &Chain, condition: &Condition) -> Result<(), LocalnetError> {
+fn check_possible(
+    network: &Network,
+    condition: &Condition,
+    named: Option<&[NodeId]>,
+) -> Result<(), LocalnetError> {
+    // This fails for a node that was removed.
+    for index in named.unwrap_or_default() {
+        network.find(&network.nodes()[*index].name)?;
+    }
+    let mut light = named.unwrap_or_default().to_vec();
+    light.retain(|index| network.nodes()[*index].light);
+    let chain = network.chain()?;
     let engine = chain.about().name;
     let message = match condition {
         Condition::Final(_) if !chain.has_finality() => {
@@ -119,6 +145,13 @@ fn check_possible(chain: &Chain, condition: &Condition) -> Result<(), LocalnetEr
         Condition::Quorum if !chain.has_finality() => {
             format!("{engine} needs no quorum; use `synod wait agreement`")
         }
+        Condition::Quorum if named.is_some() => {
+            "a quorum concerns all validators; leave out `--peer`".to_owned()
+        }
+        Condition::Transaction(..) if !light.is_empty() => format!(
+            "light clients know only the transactions that they have fetched; leave out {}",
+            network.nodes().list(&light)
+        ),
         _ => return Ok(()),
     };
     Err(LocalnetError::InvalidRequest { message })
@@ -127,17 +160,8 @@ fn check_possible(chain: &Chain, condition: &Condition) -> Result<(), LocalnetEr
 /// Returns the awaited nodes that answer, and a sentence for each that does not.
 async fn reach_awaited(
     network: &Network,
-    named: Option<&[NodeId]>,
+    awaited: &BTreeSet<NodeId>,
 ) -> Result<(Vec<ReachablePeer>, Vec<String>), LocalnetError> {
-    let mut awaited = named.map_or_else(|| network.indices(), <[NodeId]>::to_vec);
-    awaited.retain(|index| network.nodes().contains(*index));
-    if named.is_none() {
-        // A switch stops all nodes for a moment, and starts them one by one.
-        if network.is_changing() {
-            return Ok((Vec::new(), vec!["another command is changing the network".to_owned()]));
-        }
-        awaited.retain(|index| network.state(*index).is_active());
-    }
     if awaited.is_empty() {
         return Err(LocalnetError::NoPeerAnswers { last: "no node is running".to_owned() });
     }

@@ -2,7 +2,7 @@
 //!
 //! The new genesis is the stored one with a new time, so a network of an earlier release keeps its
 //! rules and parameters. The stakes and the initial difficulty are adjusted to the current nodes.
-//! After a switch, the engine and the validators are those of the last era.
+//! After a switch, the engine, the pace and the validators are those of the last era.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -87,6 +87,7 @@ pub(super) fn successor(
         .with_lottery(old.lottery())
         .with_further_params(old.further_params().clone());
     let genesis = if old.is_play() { genesis.for_play() } else { genesis };
+    let genesis = if network.has_known_keys() { genesis.private() } else { genesis };
     check_route(&genesis, network.chain.payments).map(|()| genesis)
 }
 

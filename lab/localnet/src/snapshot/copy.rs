@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use synod_node::config::stake_key;
+use synod_node::config::{load_genesis, stake_key};
 use synod_node::fault_files::RESTORED_FILE;
 use synod_node::store::log_paths;
 
@@ -45,7 +45,7 @@ pub async fn create(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLo
         }
         opened => opened?,
     };
-    snapshots::check_play(&origin)?;
+    super::check_one_machine(&origin)?;
     let _lock = change::lock_changes(&mut origin).await?;
     configs::check_files(&origin, &[])?;
     let state = snapshots::draft(&origin)?;
@@ -61,7 +61,7 @@ pub async fn create(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLo
     create::create_with(&absolute, |draft| fill_copy(&origin, state.path(), era, draft))
 }
 
-/// Creates a network in `dir` from the current state of `network`, which need not be a devnet.
+/// Creates a network in `dir` from the current state of `network`, which may span machines.
 /// `scratch` is a folder that may be overwritten.
 pub(crate) async fn copy_running(
     network: &Network,
@@ -143,10 +143,13 @@ fn fill_copy(
     let own_state = draft.join(FOLDER);
     copy_tree(state, &own_state)?;
     let mut description = network.description().clone();
+    let mut genesis = load_genesis(&network.genesis_path())?;
     if let Some(era) = era {
-        save_genesis(draft, &era.genesis)?;
+        genesis = era.genesis;
         description = era.description;
     }
+    save_genesis(draft, &super::with_new_instance(genesis)?)?;
+    description.deployment.first_api_port = None;
     let ports = ports::free(2 * description.nodes.count(), &description.nodes.ports().collect())?;
     for (entry, pair) in description.nodes.values_mut().zip(ports.chunks_exact(2)) {
         entry.port = pair[0];

@@ -3,12 +3,13 @@
 //! The snapshot is copied, checked and synced while the nodes still run. Once they are killed, the
 //! copy is renamed to [`REVERTING`], and its stores are moved to the nodes. If the move is
 //! interrupted, the next command that starts a node completes it, even if the snapshot is gone. If
-//! the snapshot is of another era, the rename is part of the change that replaces the genesis.
+//! the genesis changes too, the rename is part of the change that replaces it.
 
 use std::time::Duration;
 
 use serde::Serialize;
 use synod_ledger::TxId;
+use synod_node::config::load_genesis;
 
 use crate::control::restart::{self, start_by_command};
 use crate::control::{change, faults};
@@ -19,7 +20,7 @@ use crate::folder::create::save_genesis;
 use crate::folder::snapshots::{self, Draft, REVERTING, SavedEra, Snapshot, complete_revert};
 use crate::folder::{configs, lock, stores};
 use crate::network::Network;
-use crate::process::PeerState;
+use crate::process::{PeerState, system};
 use crate::query::{processes, side};
 
 /// The result of [`revert`].
@@ -63,7 +64,11 @@ pub async fn revert(
     name: &str,
     limit: Duration,
 ) -> Result<Returned, LocalnetError> {
-    snapshots::check_play(network)?;
+    super::check_one_machine(network)?;
+    if system::scenario_player(network).is_some() {
+        let message = "a scenario is playing its transactions and faults; run `synod down` first";
+        return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+    }
     let lock = change::lock_changes(network).await?;
     let folder = super::find_snapshot(network, name)?;
     configs::check_files(network, &network.indices())?;
@@ -84,11 +89,7 @@ pub async fn revert(
             return Err(error);
         }
     };
-    let mut entered_era = None;
-    match era {
-        Some(era) => entered_era = Some(commit_era(network, &lock, era, draft).await?),
-        None => draft.rename(&network.dir().join(REVERTING))?,
-    }
+    let entered_era = commit(network, &lock, era, draft).await?;
     synod_crash::point("revert/committed");
     complete_revert(network)?;
     let names = |indices: Vec<NodeId>| {
@@ -118,8 +119,8 @@ pub async fn revert(
         (paused, running) = running.iter().partition(|index| is_among(&contents.paused, **index));
     }
     start_again(network, &running, &paused, limit).await?;
-    if running.is_empty() {
-        // No running node is left to ask for the tip.
+    // Timed blocks go on at once, so only blocks on demand have a tip to ask for.
+    if running.is_empty() || !network.description().is_play() {
         return Ok(returned);
     }
     // Ask a node for the tip. Earlier releases did not save partitions in snapshots, so the nodes
@@ -131,23 +132,33 @@ pub async fn revert(
     Ok(returned)
 }
 
-/// Replaces the genesis and begins the revert in one change, because a store is valid only in its
-/// own era.
-async fn commit_era(
+/// Begins the revert. If the genesis changes too, both happen in one change, because a store is
+/// valid only in its own era, and must not meet the nodes of the old instance.
+async fn commit(
     network: &mut Network,
     lock: &ChangeLock,
-    SavedEra { genesis, description }: SavedEra,
+    era: Option<SavedEra>,
     state: Draft,
-) -> Result<ReturnedEra, LocalnetError> {
+) -> Result<Option<ReturnedEra>, LocalnetError> {
+    let present = load_genesis(&network.genesis_path())?;
+    let (genesis, description) = match era {
+        Some(era) => (era.genesis.with_instance(present.instance()), era.description),
+        None => (present.clone(), network.description().clone()),
+    };
+    let genesis = super::with_new_instance(genesis)?;
+    if genesis == present {
+        state.rename(&network.dir().join(REVERTING))?;
+        return Ok(None);
+    }
     let staging = lock.staging()?;
     save_genesis(&staging, &genesis)?;
     state.rename(&staging.join(REVERTING))?;
     change::commit(network, lock, description).await?;
-    Ok(ReturnedEra {
+    Ok((genesis.era_digest() != present.era_digest()).then(|| ReturnedEra {
         number: genesis.era_number(),
         engine: genesis.engine.as_str().to_owned(),
         missing_validators: network.validators().missing(genesis.engine.validators()),
-    })
+    }))
 }
 
 /// Starts nodes with the faults of their snapshot.

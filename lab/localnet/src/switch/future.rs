@@ -46,6 +46,9 @@ impl Objection {
         terminal: &Terminal,
         names: &Nodes,
     ) -> Option<String> {
+        if plan.new.is_play() {
+            return None;
+        }
         let new = if plan.chain.about().is_final() { None } else { plan.chain.rule().early_max() };
         let early_max = [plan.old.rule().early_max(), new].into_iter().flatten().min()?;
         Some(
@@ -145,6 +148,5 @@ fn clock_of(plan: &Plan, index: NodeId) -> Time {
     let now_ms = now_unix_ms();
     let error = plan.nodes[&index].folder.faults.clock;
     let ahead_ms = error.map_or(0.0, |error| error.ahead_ms_at(now_ms as f64)).max(0.0) as u64;
-    let clock_ms = now_ms.saturating_add(ahead_ms);
-    Time::from_millis(clock_ms.saturating_sub(plan.old.genesis().time_unix_ms))
+    plan.old.genesis().time_at(now_ms.saturating_add(ahead_ms))
 }

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, params_of};
 use synod_consensus::eras::Terminal;
+use synod_consensus::{Chain, Rule};
 use synod_ledger::{Address, Amount, BlockId, EngineFields, Height, VersionedGenesis};
 use synod_machine::Time;
 use synod_node::config::Config;
@@ -78,10 +78,13 @@ impl Plan {
         if let Some(rate) = request.hash_rate {
             set_hash_rate(&mut base, rate);
         }
+        base.chain.pace = request.pace.unwrap_or(base.chain.pace);
+        let dropped_param = if base.is_play() { end_empty_blocks(&old, &mut action) } else { None };
         base.chain.payments = request.payments.or(base.chain.payments);
         base.chain.lottery = request.lottery.unwrap_or(base.chain.lottery);
         let is_scheduled = base.has_scenario && request.action.is_some();
-        let context = context(network, &base, engine, is_scheduled)?;
+        let mut context = context(network, &base, engine, is_scheduled)?;
+        context.founders.clock_ahead_ms = old.genesis().clock_ahead_ms();
         let first = old.era_block();
         let try_out = |action: &Switch| {
             next_genesis(&old, action, &context, first.id(), first.height(), first.header().time)
@@ -120,6 +123,10 @@ impl Plan {
         plan.set_minters()?;
         plan.new.check()?;
         plan.configs = configs::configs_after(network, &plan.new)?;
+        if plan.new.is_play() {
+            configs::check_loopback(&plan.configs)?;
+        }
+        plan.warnings.extend(dropped_param.map(|name| format!("`{name}` ends with timed blocks")));
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
@@ -170,10 +177,20 @@ impl Plan {
     /// The genesis with the new era.
     pub(super) fn genesis_after(&self, last: &Terminal) -> Result<VersionedGenesis, LocalnetError> {
         let genesis = self.old.genesis();
-        let now = Time::from_millis(now_unix_ms().saturating_sub(genesis.time_unix_ms));
-        // A devnet with blocks on demand ignores the clock, so that a seed determines all ids.
-        let time = if genesis.is_play() { last.time } else { last.time.max(now) };
-        next_genesis(&self.old, &self.action, &self.context, last.id, last.height, time)
+        let mut context = self.context.clone();
+        let now_ms = now_unix_ms();
+        let time = match (genesis.is_play(), self.new.is_play()) {
+            // Blocks on demand ignore the clock, so that a seed determines all ids.
+            (_, true) => last.time,
+            (false, false) => last.time.max(genesis.time_at(now_ms)),
+            // The chain's time never goes back, so the nodes' clocks follow it if it is ahead.
+            (true, false) => {
+                let chain_ms = genesis.time_unix_ms.saturating_add(last.time.as_millis());
+                context.founders.clock_ahead_ms = chain_ms.saturating_sub(now_ms);
+                last.time.max(Time::from_millis(now_ms.saturating_sub(genesis.time_unix_ms)))
+            }
+        };
+        next_genesis(&self.old, &self.action, &context, last.id, last.height, time)
     }
 
     /// Sets the requested behaviours. An existing adversary that is invalid in the new era becomes
@@ -286,6 +303,18 @@ impl Plan {
     }
 }
 
+/// Turns off the inherited parameter that makes blocks without transactions, because blocks on
+/// demand do not allow it. Returns its name.
+fn end_empty_blocks(old: &Chain, action: &mut Switch) -> Option<&'static str> {
+    let Rule::Other(rule) = old.rule() else { return None };
+    let name = rule.empty_blocks_param()?;
+    if action.engine.as_deref() != Some(old.about().name) || action.params.contains_key(name) {
+        return None;
+    }
+    action.params.insert(name.to_owned(), false.into());
+    Some(name)
+}
+
 /// Sets the default hash rate. Nodes keep their own rates, unless no node would then mine:
 /// `synod node set` cannot change those rates until the network runs proof of work.
 fn set_hash_rate(network: &mut Description, rate: u64) {
@@ -311,6 +340,7 @@ fn context(
         founders.nodes.push(founder(node));
     }
     founders.stake_prefix = MINER_PREFIX;
+    founders.is_devnet = base.is_play();
     founders.hash_rate =
         Some(if is_scheduled { base.scenario_hash_rate() } else { base.total_hash_rate() });
     let chain = ChainDescription { consensus, params: EngineFields::new(), ..base.chain.clone() };

@@ -10,6 +10,7 @@ use synod_scenario::config::{Coins, Switch};
 use synod_sim::model::Span;
 use synod_text::counted;
 
+use crate::description::pace::{Feature, Pace};
 use crate::description::selection::selection;
 use crate::description::settings::Consensus;
 use crate::description::{Description, NodeId, STAKES, check_block_time, scenario_lottery};
@@ -29,6 +30,8 @@ pub struct SwitchRequest {
     pub params: EngineFields,
     /// The validators. Under proof of stake, the nodes that get new stake.
     pub validators: ValidatorChange,
+    /// When blocks are made.
+    pub pace: Option<Pace>,
     /// The target time between blocks.
     pub block_time: Option<Duration>,
     /// The hashes per second of each node without a rate of its own.
@@ -76,6 +79,7 @@ impl Default for SwitchRequest {
             consensus: None,
             params: EngineFields::new(),
             validators: ValidatorChange::Keep,
+            pace: None,
             block_time: None,
             hash_rate: None,
             lottery: None,
@@ -201,7 +205,6 @@ impl SwitchRequest {
         let has_stakers = engine.makers() == Makers::Stakers;
         for (option, is_set, has_effect) in [
             ("--block-time", self.block_time.is_some(), engine.has_block_time()),
-            ("--hash-rate", self.hash_rate.is_some(), engine.has_miners()),
             ("--lottery", self.lottery.is_some(), has_stakers),
             ("--no-slasher", self.slasher.is_some(), has_stakers),
         ] {
@@ -209,18 +212,23 @@ impl SwitchRequest {
                 return Err(invalid(format!("`{option}` has no effect on {name}; leave it out")));
             }
         }
-        if self.hash_rate.is_some() && network.is_play() {
-            return Err(invalid(
-                "`--hash-rate` has no effect on blocks that are made on demand; leave it out",
-            ));
+        let refusal = |feature: Feature| {
+            feature.refusal(self.pace.unwrap_or(network.chain.pace), engine.about())
+        };
+        let spans_machines = network.nodes.values().any(|node| node.place.is_some());
+        for (feature, is_used) in
+            [(Feature::HashRates, self.hash_rate.is_some()), (Feature::Machines, spans_machines)]
+        {
+            if is_used && let Some(refusal) = refusal(feature) {
+                return Err(invalid(refusal));
+            }
         }
         let light = network.nodes.light();
-        if has_stakers && !light.is_empty() {
-            return Err(invalid(format!(
-                "light clients do not work with proof of stake, because they cannot verify a \
-                 header without the stakes; first run `synod node remove {}`",
-                network.nodes.list(&light)
-            )));
+        if !light.is_empty()
+            && let Some(refusal) = refusal(Feature::LightClients)
+        {
+            let names = network.nodes.list(&light);
+            return Err(invalid(format!("{refusal}; first run `synod node remove {names}`")));
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ mod adversaries;
 mod commands;
 mod limits;
 mod metrics;
+mod paces;
 mod parameters;
 mod routes;
 mod schema;
@@ -31,6 +32,7 @@ fn the_reference_is_that_of_the_program() {
         ("experiment-fields", schema::page(&synod_experiment::Experiment::schema())),
         ("limits", limits::page()),
         ("metrics", metrics::page()),
+        ("paces", paces::page()),
         ("parameters", parameters::page()),
         ("routes", routes::page()),
         ("scenario-fields", schema::page(&synod_scenario::config::schema())),

@@ -8,9 +8,12 @@ use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
-use synod_localnet::description::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
+use synod_localnet::description::pace::{Feature, Pace};
+use synod_localnet::description::settings::{
+    Consensus, Gossip, NODES_MAX, PlaySettings, Settings, Transport,
+};
 use synod_localnet::description::{Description, Nodes};
-use synod_node::config::{Defence, DhtKind, MineWhen, SearchKind};
+use synod_node::config::{Defence, DhtKind, SearchKind};
 
 use super::overlay_param::{self, OverlayParam};
 use crate::cli::choices;
@@ -39,8 +42,8 @@ Example:
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # a devnet for your tests
 
 The first `up` creates the network's directory; later ones continue the same chain, until
-`synod reset` begins a new one. `synod switch` changes its engine. The wallets alice, bob, carol,
-dave and erin are for tests: everyone who can read the directory can spend their coins.";
+`synod reset` begins a new one. `synod switch` changes its engine or its pace. The wallets alice,
+bob, carol, dave and erin are for tests: anyone who can read the directory can spend their coins.";
 
 /// `synod up`.
 #[derive(Debug, Args)]
@@ -63,24 +66,23 @@ pub(in crate::cli) struct UpArgs {
     validators: Option<usize>,
     #[command(flatten)]
     engine: EngineArgs,
-    /// Make blocks at once when they are needed, for tests [default: by the engine's own pace, or
+    /// The pace of blocks, which `synod switch --mine` changes later [default: continuous, or
     /// `payments` with --seed or --api-port]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
-    #[arg(help_heading = "Blocks on demand")]
-    mine: Option<MineWhen>,
-    /// Derive all keys from a number, so that transactions and blocks have the same ids every time;
-    /// implies --mine
-    #[arg(long, value_name = "N", help_heading = "Blocks on demand")]
+    #[arg(help_heading = "Testing your program")]
+    mine: Option<Pace>,
+    /// Derive all keys from a number, so that addresses are the same every time, and with blocks on
+    /// demand all ids
+    #[arg(long, value_name = "N", help_heading = "Testing your program")]
     seed: Option<u64>,
-    /// The first node's API port, which those of the others follow; implies --mine. The ports of
-    /// any other network can be changed in its net.toml [default: random]
+    /// The first node's API port, which those of the others follow [default: random]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
-    #[arg(help_heading = "Blocks on demand")]
+    #[arg(help_heading = "Testing your program")]
     api_port: Option<u16>,
-    /// Start from a copy of another devnet with --mine, or of its snapshot, on other ports
+    /// Start from a copy of another devnet, or of its snapshot, on other ports
     #[arg(long, alias = "from", value_name = "FOLDER")]
     #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
-    #[arg(help_heading = "Blocks on demand")]
+    #[arg(help_heading = "Testing your program")]
     pub(super) copy_of: Option<PathBuf>,
     /// The number of light clients, which store headers only and fetch blocks from others; needs
     /// --dht [default: 0]
@@ -158,9 +160,9 @@ pub(in crate::cli) struct UpArgs {
 }
 
 impl UpArgs {
-    /// The warnings about the options, for a network that `is_new` or was stored.
-    pub(super) fn warnings(&self, network: &Description, is_new: bool) -> Vec<String> {
-        [self.node_warnings(&network.nodes), self.effect_warnings(network, is_new)].concat()
+    /// The warnings about the options.
+    pub(super) fn warnings(&self, network: &Description) -> Vec<String> {
+        [self.node_warnings(&network.nodes), self.effect_warnings(network)].concat()
     }
 
     /// A warning for each option that does not hold for all nodes, because some were added, removed
@@ -203,12 +205,11 @@ impl UpArgs {
     }
 
     /// A warning for each option that does not do in this network what its name says.
-    fn effect_warnings(&self, network: &Description, is_new: bool) -> Vec<String> {
+    fn effect_warnings(&self, network: &Description) -> Vec<String> {
         let engine = network.chain.consensus;
         let has_stakers = engine.makers() == Makers::Stakers;
         let mut warnings = Vec::from_iter(pace_warning(network, self.engine.block_time));
         for (option, is_set, has_effect) in [
-            ("--hash-rate", self.engine.hash_rate.is_some(), engine.has_miners()),
             ("--lottery", self.engine.lottery.is_some(), has_stakers),
             ("--no-slasher", self.engine.no_slasher, has_stakers),
             ("--validators", self.validators.is_some(), engine.has_validators()),
@@ -217,18 +218,20 @@ impl UpArgs {
                 warnings.push(format!("`{option}` has no effect on {}", engine.about().name));
             }
         }
-        if self.engine.hash_rate.is_some() && engine.has_miners() && network.is_play() {
-            warnings.push("`--hash-rate` has no effect on blocks that are made on demand".into());
-        }
-        if is_new && self.api_port.is_some() && self.mine.is_none() && self.seed.is_none() {
-            warnings.push(
-                "`--api-port` implies `--mine`, so blocks come for transactions, and not by the \
-                 block time. For the engine's own pace, create a network without it, and change \
-                 `api_port` in its net.toml while it is down"
-                    .to_owned(),
-            );
+        if self.engine.hash_rate.is_some() {
+            warnings.extend(network.refusal(Feature::HashRates).map(str::to_owned));
         }
         warnings
+    }
+
+    /// A note if an option other than `--mine` has chosen the pace of a new network.
+    pub(super) fn implied_pace(&self, network: &Description) -> Option<String> {
+        let option = self.seed.map(|_| "--seed").or(self.api_port.map(|_| "--api-port"))?;
+        let is_implied =
+            self.mine.is_none() && self.config.is_none() && network.chain.pace == Pace::Payments;
+        is_implied.then(|| {
+            format!("`{option}` implies `--mine payments`; `--mine continuous` gives timed blocks")
+        })
     }
 
     /// Replaces the path of a table of stakes by its list, here and in the settings of `--config`.
@@ -257,7 +260,9 @@ impl UpArgs {
         Ok(())
     }
 
-    pub(super) fn apply(&self, mut settings: Settings) -> Settings {
+    /// Applies the options to `settings`. With `may_imply_pace`, `--seed` and `--api-port` choose
+    /// blocks on demand, unless something else sets the pace.
+    pub(super) fn apply(&self, mut settings: Settings, may_imply_pace: bool) -> Settings {
         settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
         settings.consensus = self.consensus.unwrap_or(settings.consensus);
         settings.params.extend(fields(&self.engine.params));
@@ -268,12 +273,13 @@ impl UpArgs {
         settings.validators = self.validators.unwrap_or(settings.validators);
         settings.hash_rate = self.engine.hash_rate.unwrap_or(settings.hash_rate);
         settings.block_time = self.engine.block_time.unwrap_or(settings.block_time);
-        if self.mine.is_some() || self.seed.is_some() || self.api_port.is_some() {
-            let play = settings.play.get_or_insert_default();
-            play.mine = self.mine.unwrap_or(play.mine);
-            play.seed = self.seed.or(play.seed);
-            play.api_port = self.api_port.or(play.api_port);
-        }
+        let implies_pace = may_imply_pace && (self.seed.is_some() || self.api_port.is_some());
+        let play = if implies_pace { settings.play.unwrap_or_default() } else { settings.play() };
+        settings.set_play(PlaySettings {
+            mine: self.mine.unwrap_or(play.mine),
+            seed: self.seed.or(play.seed),
+            api_port: self.api_port.or(play.api_port),
+        });
         settings.transport = self.transport.unwrap_or(settings.transport);
         settings.payments = self.engine.payments.or(settings.payments);
         settings.regions = self.regions.clone().unwrap_or(settings.regions);

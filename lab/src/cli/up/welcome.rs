@@ -100,7 +100,7 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
 fn describe_consensus(network: &Network) -> String {
     let description = network.description();
     let pace = pace(description);
-    if description.deployment.play.is_some() {
+    if description.is_play() {
         return pace;
     }
     let makers = if description.chain.consensus.has_validators() {

@@ -2,7 +2,7 @@
 
 use synod_consensus::engine::{self, About, EngineType, Makers, params_of};
 use synod_ledger::{
-    Amount, Engine, EngineFields, FieldValue, PosParams, PowParams, STAKE_BLOCK_TIME_MIN_MS,
+    Amount, Engine, EngineFields, Era, FieldValue, PosParams, PowParams, STAKE_BLOCK_TIME_MIN_MS,
     VALIDATORS_MAX, VALIDATORS_MIN, VersionedGenesis,
 };
 use synod_machine::PeerId;
@@ -22,7 +22,7 @@ impl Switch {
         context: &SwitchContext,
     ) -> Result<(&'static About, Self), ScenarioError> {
         let about = find_engine(self.engine.as_deref().unwrap_or(genesis.engine.as_str()))?;
-        self.check_fields(about, genesis)?;
+        self.check_fields(about, context)?;
         let past = Past { genesis, first: genesis.until_era(1), context };
         let mut switch = self.clone();
         switch.engine = Some(about.name.to_owned());
@@ -42,7 +42,7 @@ impl Switch {
         Ok((about, switch))
     }
 
-    fn check_fields(&self, about: &About, genesis: &VersionedGenesis) -> Result<(), ScenarioError> {
+    fn check_fields(&self, about: &About, context: &SwitchContext) -> Result<(), ScenarioError> {
         let has_validators = about.makers() == Makers::Validators;
         let has_stakers = about.makers() == Makers::Stakers;
         for (field, is_set, has_effect) in [
@@ -59,7 +59,7 @@ impl Switch {
                 return Err(ScenarioError::field(field, expected, "one"));
             }
         }
-        if genesis.is_play() && self.retarget.is_some_and(|rule| rule != Retarget::Off) {
+        if context.founders.is_devnet && self.retarget.is_some_and(|rule| rule != Retarget::Off) {
             let expected = "off, because blocks are made on demand";
             return Err(ScenarioError::field("retarget", expected, "lwma"));
         }
@@ -177,7 +177,13 @@ impl Past<'_> {
     }
 
     fn retarget(&self) -> Retarget {
-        let last = self.engines().find_map(|engine| match *engine {
+        if self.context.founders.is_devnet {
+            return Retarget::Off;
+        }
+        let later = self.genesis.eras().iter().rev().map(Era::is_on_demand);
+        let eras = self.engines().zip(later.chain([self.first.is_play()]));
+        let mut timed = eras.filter(|(_, is_on_demand)| !is_on_demand);
+        let last = timed.find_map(|(engine, _)| match *engine {
             Engine::Other(_) | Engine::Pbft(_) => None,
             Engine::Pos(PosParams { retarget, .. }) | Engine::Pow(PowParams { retarget, .. }) => {
                 Some(retarget)
@@ -185,8 +191,8 @@ impl Past<'_> {
         });
         match last {
             Some(synod_ledger::Retarget::Lwma { window }) => Retarget::Lwma { window },
-            None if !self.genesis.is_play() => self.context.retarget,
-            Some(synod_ledger::Retarget::Off) | None => Retarget::Off,
+            Some(synod_ledger::Retarget::Off) => Retarget::Off,
+            None => self.context.retarget,
         }
     }
 

@@ -102,7 +102,7 @@ impl AttackedNetwork {
         };
         let mut message = format!(
             "this network makes blocks only for {occasion}, so the attack would wait in vain; \
-             attack one that was created without `--mine`, `--seed` and `--api-port`"
+             first run `synod switch --mine continuous`"
         );
         if !has_validators {
             message += ", or reverse a payment here with `synod reorg`";

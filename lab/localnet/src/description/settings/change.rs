@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use synod_consensus::engine::Makers;
 use synod_text::duration::DurationForm;
 
-use super::{PlaySettings, Settings};
+use super::Settings;
 use crate::description::check::check_counts;
 use crate::error::LocalnetError;
 
@@ -48,10 +48,18 @@ impl Settings {
         if new.nodes != self.nodes {
             return contradiction("nodes", self.nodes.to_string(), new.nodes.to_string());
         }
-        let is_play =
-            |settings: &Self| if settings.play.is_some() { "yes" } else { "no" }.to_owned();
-        if is_play(self) != is_play(new) {
-            return contradiction("play", is_play(self), is_play(new));
+        let [old_play, new_play] = [self.play(), new.play()];
+        if new_play.mine.is_timed() != old_play.mine.is_timed() {
+            return contradiction("mine", old_play.mine.name().into(), new_play.mine.name().into());
+        }
+        let show = |value: Option<u64>| value.map_or("none".to_owned(), |it| it.to_string());
+        for (option, [old, new]) in [
+            ("play.seed", [old_play.seed, new_play.seed]),
+            ("play.api_port", [old_play.api_port, new_play.api_port].map(|it| it.map(u64::from))),
+        ] {
+            if new != old {
+                return contradiction(option, show(old), show(new));
+            }
         }
         // The genesis names the validators.
         if new.validator_count() != self.validator_count() {
@@ -85,10 +93,7 @@ impl Settings {
             overlay: self.overlay.clone(),
             params: self.params.clone(),
             payments: self.payments,
-            play: match (&self.play, &new.play) {
-                (Some(play), Some(new)) => Some(PlaySettings { mine: play.mine, ..new.clone() }),
-                _ => new.play.clone(),
-            },
+            play: self.play,
             prune: self.prune,
             regions: self.regions.clone(),
             replicas: self.replicas,

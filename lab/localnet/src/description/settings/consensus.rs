@@ -3,7 +3,6 @@
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
 use synod_ledger::VALIDATORS_MIN;
-use synod_node::api::types::ChainInfo;
 
 /// The consensus engine. Files store it by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -27,11 +26,6 @@ impl Consensus {
             .into_iter()
             .find(|engine| engine.about().name == name);
         built_in.map_or_else(|| EngineType::named(name).map(Self::Other), Ok)
-    }
-
-    /// The engine of a node's chain, if this program has it.
-    pub(crate) fn of(chain: &ChainInfo) -> Option<Self> {
-        Self::named(&chain.engine).ok()
     }
 
     /// The engine's description.

@@ -7,7 +7,7 @@ use synod_collections::Collect;
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_scenario::config::{expand_stakes, takes_stakes};
 
-use super::Settings;
+use super::{PlaySettings, Settings};
 use crate::description::chain::ChainDescription;
 use crate::description::check::check_counts;
 use crate::description::nodes::{Node, Nodes};
@@ -32,7 +32,9 @@ impl Settings {
             id: String::new(),
             resets: 0,
             era: 1,
+            is_always_private: false,
             protocol: None,
+            pace: self.play().mine,
             validators_wanted: self.validators,
             name: self.name.clone(),
             consensus: self.consensus,
@@ -98,7 +100,8 @@ impl Settings {
             regions: self.regions.clone(),
             prune: self.prune,
             hash_rate: self.hash_rate,
-            play: self.play.clone(),
+            seed: self.play().seed,
+            first_api_port: self.play().api_port,
         }
     }
 }
@@ -115,7 +118,7 @@ impl Description {
         let Self { chain, overlays, deployment, nodes, .. } = self.clone();
         let founders = nodes.founder_count();
         let adversary = |(_, node): (_, &Node)| Some((node.name.clone(), node.adversary.clone()?));
-        Settings {
+        let mut settings = Settings {
             nodes: founders,
             light: (0..founders).rev().take_while(|index| nodes[NodeId(*index)].light).count(),
             adversaries: nodes.ever().filter_map(adversary).collect_map(),
@@ -141,8 +144,14 @@ impl Description {
             regions: deployment.regions,
             prune: deployment.prune,
             hash_rate: deployment.hash_rate,
-            play: deployment.play,
-        }
+            play: None,
+        };
+        settings.set_play(PlaySettings {
+            mine: chain.pace,
+            seed: deployment.seed,
+            api_port: deployment.first_api_port,
+        });
+        settings
     }
 
     /// Like [`with_settings`](Self::with_settings), for settings that a user has chosen. If `light`
@@ -173,6 +182,7 @@ impl Description {
             id: changed.chain.id,
             resets: changed.chain.resets,
             era: changed.chain.era,
+            is_always_private: changed.chain.is_always_private,
             protocol: changed.chain.protocol,
             ..new.chain()
         };

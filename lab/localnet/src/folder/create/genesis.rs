@@ -34,6 +34,7 @@ pub(crate) fn make_genesis(
     founders.is_devnet = description.is_play();
     let genesis = chain.genesis(count as u32, &founders);
     let genesis = genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let genesis = if description.has_known_keys() { genesis.private() } else { genesis };
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     check_route(&genesis, description.chain.payments)?;
     Ok(genesis)
@@ -63,6 +64,6 @@ pub(crate) fn founder(node: &Node) -> Validator {
     Validator { name: node.name.clone(), key }
 }
 
-/// The time at which all devnets begin: 1 January 2026, in milliseconds since the Unix epoch. A
-/// devnet's time advances with its blocks.
+/// The time of a genesis with blocks on demand: 1 January 2026, in milliseconds since the Unix
+/// epoch.
 pub(crate) const PLAY_START_UNIX_MS: u64 = 1_767_225_600_000;

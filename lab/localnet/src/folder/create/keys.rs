@@ -19,7 +19,7 @@ pub(super) fn make_wallets(
     let wallets = Wallets::of(dir);
     let mut balances = Vec::new();
     for wallet in &description.chain.wallets {
-        let key = match (wallet.key, description.deployment.key_seed()) {
+        let key = match (wallet.key, description.deployment.seed) {
             (Some(key), _) => SecretKey::from_bytes(key.0),
             (None, Some(seed)) => SecretKey::from_bytes(seeded_key("play key", seed, &wallet.name)),
             (None, None) => new_key()?,

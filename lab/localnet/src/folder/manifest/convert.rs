@@ -23,6 +23,7 @@ impl Manifest {
         description.overlays.round_ms = self.layout.as_ref().and_then(|layout| layout.round_ms);
         description.has_scenario = self.layout.is_some();
         if let Some(genesis) = genesis {
+            description.chain.is_always_private = genesis.until_era(1).is_private();
             description.validators =
                 Validators::by_keys(genesis.engine.validators(), &description.nodes);
         }

@@ -13,8 +13,8 @@ use super::About;
 use crate::description::{Description, GENESIS};
 use crate::error::LocalnetError;
 use crate::folder::Folder;
-use crate::folder::actual_settings;
 use crate::folder::create::check_route;
+use crate::folder::{actual_settings, configs};
 
 /// A snapshot's era: its genesis, and the description of the current nodes in that era.
 pub(crate) struct SavedEra {
@@ -41,6 +41,10 @@ pub(super) fn other_era(
         protocol.check_unchanged("the snapshot")?;
     }
     let mut description = actual_settings::with_genesis(folder.description(), &genesis);
+    description.chain.pace = about.mine.unwrap_or(description.chain.pace).in_era(genesis.is_play());
+    if genesis.is_private() {
+        configs::check_loopback(&configs::configs(folder)?)?;
+    }
     // The snapshot's engine may have no leader to send transactions to. Then use batches.
     if check_route(&genesis, description.chain.payments).is_err() {
         description.chain.payments = Some(PaymentRoute::Batches);

@@ -77,8 +77,9 @@ pub(super) fn fit_to_nodes(
         // Transactions stay on their side of a partition, if a node is left there.
         let is_cut =
             |successor: NodeId| faults[&index].cut.contains(&folder.nodes()[successor].peer_id);
-        let successor =
-            successors.iter().min_by_key(|it| (was_down(folder, about, **it), is_cut(**it)));
+        let successor = successors.iter().min_by_key(|it| {
+            (folder.nodes()[**it].light, was_down(folder, about, **it), is_cut(**it))
+        });
         let successor = *successor.expect("a network has a node");
         let path = store_in(folder, dir, index);
         let own = stores::open_store(folder, index, path.clone(), Store::preview)?;
@@ -92,7 +93,7 @@ pub(super) fn fit_to_nodes(
 
 /// Returns the saved nodes that have the snapshot's tip. In a partition, the first of them is on
 /// the side on which commands acted: the largest side if there are validators, or else the side of
-/// the first running node.
+/// the first running node. Light clients come last.
 fn holders_of_tip(
     folder: &Folder,
     dir: &Path,
@@ -112,7 +113,7 @@ fn holders_of_tip(
     }
     holders.shared_sort_by_key(|index| {
         let cuts = if validators.is_empty() { 0 } else { faults[index].cut.len() };
-        (was_down(folder, about, *index), cuts, *index)
+        (folder.nodes()[*index].light, was_down(folder, about, *index), cuts, *index)
     });
     Ok(holders)
 }

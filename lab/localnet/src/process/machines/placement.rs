@@ -9,6 +9,7 @@ use synod_experiment::protocols::Fingerprint;
 use super::approval::{Approval, is_harmless};
 use super::hosts::Host;
 use super::roster::{self, Roster};
+use crate::description::pace::Feature;
 use crate::description::settings::Transport;
 use crate::description::{Description, NodeId, Nodes};
 use crate::error::LocalnetError;
@@ -129,11 +130,17 @@ impl Placement {
             return check_memory(description.nodes.count());
         }
         check_engine_travels(description.chain.consensus.about().name)?;
-        if description.is_play() {
+        if let Some(refusal) = description.refusal(Feature::Machines) {
+            return refuse(refusal);
+        }
+        if description.is_private() {
             return refuse(
-                "a devnet with blocks on demand stays on loopback, because anybody may know its \
-                 keys; leave out `--seed` and `--mine`, or run it on this machine",
+                "a devnet that was created with `--seed`, given keys or blocks on demand stays on \
+                 loopback, because anybody may know its keys; run it on this machine",
             );
+        }
+        if description.deployment.first_api_port.is_some() {
+            return refuse("`--api-port` fixes ports of this machine; leave it out");
         }
         let has_regions = self.has_regions();
         if has_regions && !description.deployment.regions.is_empty() {
