@@ -281,7 +281,7 @@ export class Node {
   waitFinal(height, timeoutMs = 60_000) {
     /** @param {any} status */
     const finalHeight = (status) => {
-      if (status.final) return status.final.height;
+      if (status.chain.has_finality ?? status.final) return status.final.height;
       throw new RangeError("the node's engine makes no block final; use `waitHeight`");
     };
     return this.#waitFor("final height", finalHeight, height, timeoutMs);

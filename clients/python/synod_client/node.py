@@ -303,7 +303,7 @@ def _payment_request(path: str, payment: Payment) -> Request:
 
 
 def _final_height(status: dict[str, Any]) -> int:
-    if "final" not in status:
+    if not status["chain"].get("has_finality", "final" in status):
         raise ValueError("the node's engine makes no block final; use `wait_height`")
     height: int = status["final"]["height"]
     return height
