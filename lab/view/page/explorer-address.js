@@ -7,6 +7,7 @@ import {
   amount,
   answer,
   ask,
+  dateAndTime,
   details,
   exactCoins,
   hadBeenConfirmed,
@@ -113,6 +114,7 @@ function history(place, { history }, groups) {
     table("history", history.rows, ({ id }) => id, [
       { title: "Transaction", cell: (row) => span(txLink(row.id), " ", mark(row)) },
       { title: "Block", cell: ({ height }) => (height === null ? "pending" : heightLink(height)) },
+      { title: "Time", cell: ({ time_unix_ms }) => time_unix_ms !== null && dateAndTime(time_unix_ms) },
       { title: "From or to", cell: counterparties },
       {
         title: "Coins, with fee",

@@ -6,6 +6,7 @@ import {
   agreement,
   answer,
   ask,
+  dateAndTime,
   details,
   exactCoins,
   hint,
@@ -28,27 +29,41 @@ import { count, engineName, number, short } from "./words.js";
 /** @import { Place, View } from "./explorer-parts.js" */
 /** @import * as Ledger from "./ledger.js" */
 
+/** @typedef {import("./explorer-parts.js").Column<Ledger.BlockRow>} Column */
+
 /** @param {Place} place @returns {Promise<View>} */
 export async function homeView(place) {
   /** @type {Ledger.Overview} */
-  const { wallets, groups, absent } = await ask(place, [], { before: place.pages.before });
+  const { wallets, groups, splits, absent } = await ask(place, [], { before: place.pages.before });
   const load = (/** @type {Ledger.BlockRow} */ { transaction_count }) =>
     transaction_count > 0 ? html("b", {}, number(transaction_count)) : html("small", {}, "empty");
+  const hasEras = groups.some(({ blocks }) => blocks.some(({ era }) => era !== null));
+  /** @type {Column[]} */
+  const columns = [
+    { title: "Main chain", cell: namedBlockLink },
+    { title: "Time", cell: ({ time_unix_ms }) => dateAndTime(time_unix_ms) },
+    { title: "Producer", cell: producer },
+    { title: "Transactions", cell: load, isFigure: true },
+    { title: "Bytes", cell: ({ bytes }) => number(bytes), isFigure: true },
+  ];
+  if (hasEras) columns.push({ title: "Era", cell: ({ era }) => number(era ?? 1), isFigure: true });
+  const forks = splits.map(({ nodes, common }) =>
+    html("p", { class: "split" }, `The chains of ${nodes.join(" and ")} part after `, namedBlockLink(common), "."),
+  );
   const chains = groups.map((group) =>
     answer(
       group,
       group.blocks.length === 0
         ? html("p", {}, "The main chain ends with ", namedBlockLink(group.tip), ". Its blocks cannot be listed.")
-        : table("blocks", group.blocks, ({ id }) => id, [
-            { title: "Main chain", cell: namedBlockLink },
-            { title: "Producer", cell: producer },
-            { title: "Transactions", cell: load, isFigure: true },
-          ]),
+        : table("blocks", group.blocks, ({ id }) => id, columns),
       olderPager(place, group.next),
     ),
   );
   const owners = details([["Wallets", wallets.length > 0 && listed(wallets.map(ownerLink))]]);
-  return { title: "Blocks and wallets", body: [owners, agreement(groups), absences(absent), sideBySide(chains)] };
+  return {
+    title: "Blocks and wallets",
+    body: [owners, agreement(groups), ...forks, absences(absent), sideBySide(chains)],
+  };
 }
 
 /** @param {Place} place @returns {Promise<View>} */
@@ -127,10 +142,8 @@ function facts(header, block, isInMainChain) {
   return details([
     ["Id", code(header.id)],
     ["Producer", block !== null && producer(block)],
-    [
-      "Time",
-      new Date(header.time_unix_ms).toLocaleString("en", { dateStyle: "medium", timeStyle: "long", hourCycle: "h23" }),
-    ],
+    ["Time", dateAndTime(header.time_unix_ms, "long")],
+    ["Era", header.validity.era > 1 && number(header.validity.era)],
     ["Coinbase", block !== null && reward(block.coinbase, isInMainChain)],
     ["Slashes", block !== null && block.slashed.length > 0 && listed(block.slashed.map(ownerLink))],
     ["Parent", height > 0 && links([header.parent], height - 1)],

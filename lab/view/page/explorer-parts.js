@@ -70,6 +70,10 @@ export const heightLink = (height) =>
     number(height),
   );
 
+/** A block's time in the reader's time zone. @param {number} unixMs @param {"long" | "medium"} timeStyle */
+export const dateAndTime = (unixMs, timeStyle = "medium") =>
+  new Date(unixMs).toLocaleString("en", { dateStyle: "medium", timeStyle, hourCycle: "h23" });
+
 /** @param {Child[]} children */
 export const span = (...children) => html("span", {}, ...children);
 

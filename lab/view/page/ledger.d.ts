@@ -74,11 +74,15 @@ export interface Overview {
   wallets: Owner[];
   /** Newest first. `next` is the `before` of the next page. Light clients list no blocks. */
   groups: Group<{ tip: BlockName; blocks: BlockRow[]; next: number | null }>[];
+  /** For each chain that has left the highest one: a node of either, and their last common block. */
+  splits: { nodes: [string, string]; common: BlockName }[];
   absent: Absent[];
 }
 
 /** `GET /v1/ledger/search?text=TEXT`. `nodes` know the block or transaction. */
 export interface Matches {
+  /** The node of that name, and who gets its rewards. */
+  node: { name: string; miner: Owner | null } | null;
   addresses: Owner[];
   /** `height` is given if the block was found by it. */
   blocks: Group<{ id: string; height: number | null }>[];

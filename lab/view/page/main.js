@@ -2,6 +2,7 @@
 
 import { attacks } from "./attacks.js";
 import { chain } from "./chain.js";
+import { devnet } from "./devnet.js";
 import { diagram } from "./diagram.js";
 import { part, say } from "./dom.js";
 import { explorer } from "./explorer.js";
@@ -26,7 +27,7 @@ import { count, engineName } from "./words.js";
 const UPDATE_MS = 200;
 /** With more nodes, a lecture does not draw each frame between two steps. */
 const MOVING_NODES_MAX = 200;
-const TABS = ["faults", "payments", "attacks", "search"];
+const TABS = ["faults", "payments", "devnet", "attacks", "search"];
 
 /** Takes the choice and the time from the page's address. @param {Page} page */
 function readAddress(page) {
@@ -113,6 +114,7 @@ function start(header) {
   const tabs = {
     faults: [nodePanel(page), faults(page)],
     payments: [payments(page)],
+    devnet: [devnet(page)],
     attacks: [attacks(page)],
     search: [search(page)],
   };

@@ -30,8 +30,8 @@ export const capitalised = (text) => text.replace(/^[a-z](?![a-z]*\d)/, (letter)
 /** @param {string} text @param {number} max */
 export const clipped = (text, max) => (text.length > max ? `${text.slice(0, max - 1)}…` : text);
 
-/** Six digits of an id, after the zeros of a proof of work. @param {string} id */
-export const short = (id) => id.slice(0, 6 + Math.max(0, id.search(/[^0]/)));
+/** The beginning of an id, as the command line shows it. @param {string} id */
+export const short = (id) => id.slice(0, 12);
 
 /** @param {number} ms */
 export function duration(ms) {

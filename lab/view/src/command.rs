@@ -1,5 +1,7 @@
 //! What the page can ask of a network, and how it is said in words and in a scenario.
 
+mod devnet;
+
 use serde::Deserialize;
 use synod_collections::Collect;
 use synod_consensus::engine;
@@ -8,6 +10,7 @@ use synod_localnet::description::selection::selection;
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 
+use self::devnet::Order;
 use crate::record::CONFIRMATIONS_MAX;
 
 /// The body of `POST /v1/commands`. Nodes are named by their index.
@@ -31,6 +34,9 @@ pub(crate) enum Command {
     Delay {
         nodes: Vec<usize>,
         delay_ms: u32,
+    },
+    Devnet {
+        order: Order,
     },
     Heal,
     Kill {
@@ -93,6 +99,7 @@ impl Command {
             Self::Cut { nodes } | Self::Kill { nodes } | Self::Pause { nodes } => nodes,
             Self::Restart { nodes } | Self::Resume { nodes } => nodes,
             Self::Link { nodes, .. } => nodes,
+            Self::Devnet { order } => order.nodes(),
             Self::Pay { node, .. } | Self::Search { node, .. } => std::slice::from_ref(node),
         }
     }
@@ -107,6 +114,7 @@ impl Command {
             Self::Cut { nodes } | Self::Kill { nodes } | Self::Pause { nodes } => nodes,
             Self::Restart { nodes } | Self::Resume { nodes } => nodes,
             Self::Link { nodes, .. } => nodes,
+            Self::Devnet { order } => order.nodes_mut(),
             Self::Pay { node, .. } | Self::Search { node, .. } => std::slice::from_mut(node),
         }
     }
@@ -115,10 +123,11 @@ impl Command {
     pub(crate) fn check(&self, node_count: usize) -> Result<(), String> {
         let require =
             |is_met: bool, message: &str| if is_met { Ok(()) } else { Err(message.to_owned()) };
-        let names_nodes = !matches!(
-            self,
-            Self::Attack { .. } | Self::Heal | Self::Pace { .. } | Self::Switch { .. }
-        );
+        let names_nodes = match self {
+            Self::Attack { .. } | Self::Heal | Self::Pace { .. } | Self::Switch { .. } => false,
+            Self::Devnet { order } => matches!(order, Order::RemoveNodes { .. }),
+            _ => true,
+        };
         require(!names_nodes || !self.nodes().is_empty(), "choose a node first")?;
         require(
             self.nodes().iter().all(|node| *node < node_count),
@@ -177,6 +186,7 @@ impl Command {
             }
             Self::Cut { .. } => format!("Cut off {who}"),
             Self::Delay { delay_ms, .. } => format!("Delay {who} by {delay_ms} ms"),
+            Self::Devnet { order } => order.text(&who),
             Self::Heal => "Heal the network".to_owned(),
             Self::Kill { .. } => format!("Kill {who}"),
             Self::Link { cut: true, .. } => format!("Cut the link {who}"),
@@ -220,9 +230,11 @@ impl Command {
                 switch.engine = Some(engine.clone());
                 vec![Action::Switch(Box::new(switch))]
             }
-            Self::Attack { .. } | Self::Pace { .. } | Self::Pay { .. } | Self::Search { .. } => {
-                Vec::new()
-            }
+            Self::Attack { .. }
+            | Self::Devnet { .. }
+            | Self::Pace { .. }
+            | Self::Pay { .. }
+            | Self::Search { .. } => Vec::new(),
         }
     }
 }

@@ -11,10 +11,11 @@ use crate::Feed;
 const INDEX: &str = include_str!("../page/index.html");
 
 /// The page's own modules. The last one starts the page.
-const MODULES: [(&str, &str); 47] = [
+const MODULES: [(&str, &str); 48] = [
     ("attacks.js", include_str!("../page/attacks.js")),
     ("branches.js", include_str!("../page/branches.js")),
     ("chain.js", include_str!("../page/chain.js")),
+    ("devnet.js", include_str!("../page/devnet.js")),
     ("diagram.js", include_str!("../page/diagram.js")),
     ("dom.js", include_str!("../page/dom.js")),
     ("era.js", include_str!("../page/era.js")),

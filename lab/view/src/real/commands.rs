@@ -220,6 +220,7 @@ fn arguments(
         }
         Command::Cut { .. } => fault("partition", &[]),
         Command::Delay { delay_ms, .. } => fault("delay", &[format!("{delay_ms}ms")]),
+        Command::Devnet { order } => order.arguments(peers),
         Command::Heal => words("fault heal"),
         Command::Kill { .. } => fault("crash", &[]),
         Command::Link { cut: true, .. } => fault("link", &words("--cut")),

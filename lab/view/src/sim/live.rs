@@ -232,6 +232,9 @@ impl Simulation {
             Command::Attack { strategy, share, confirmations, tries } => {
                 self.attack(|plan| Attack::new(plan, strategy, *share, *confirmations, *tries))?;
             }
+            Command::Devnet { .. } => {
+                return Err("that needs real nodes; run `synod up`".to_owned());
+            }
             Command::Link { cut: true, .. }
                 if net.neighbours(peers[0]).all(|other| other != peers[1]) =>
             {
