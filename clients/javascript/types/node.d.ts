@@ -104,6 +104,20 @@ export class Node {
      */
     wait(id: string, confirmations?: number, timeoutMs?: number): Promise<any>;
     /**
+     * Waits until the node has a height, and returns its status. The node may restart meanwhile.
+     * Throws an error with the name `TimeoutError` after `timeoutMs`.
+     * @param {number} height
+     * @returns {Promise<any>}
+     */
+    waitHeight(height: number, timeoutMs?: number): Promise<any>;
+    /**
+     * Like `waitHeight`, until the block of that height is final. Throws a `RangeError` if the node's
+     * engine makes no block final.
+     * @param {number} height
+     * @returns {Promise<any>}
+     */
+    waitFinal(height: number, timeoutMs?: number): Promise<any>;
+    /**
      * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block
      * `after`, and then the new ones. Goes on after interruptions, without gaps. Ends with `signal`.
      * Without `after`, blocks until it has the tip.

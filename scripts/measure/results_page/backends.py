@@ -37,9 +37,9 @@ def measure(program: Program) -> Json:
 
 
 def blocks(measured: Json) -> list[str]:
-    setting = """One file, `lab/experiment/hosts.toml`, runs on real nodes and in the simulator. It has
-        ten nodes with the delays of five regions of AWS, which get 20 tx/s. Nothing is fitted: the
-        simulator knows the links, and no processor or disk times."""
+    setting = """One file, `lab/experiment/hosts.toml`, runs on real nodes and in the simulator.
+        It has ten nodes with the delays of five regions of AWS, which get 20 tx/s. Nothing is
+        fitted: the simulator knows the links, and no processor or disk times."""
     method = """The latency is the client's median in milliseconds, until the transaction is final
         or has three confirmations. Messages are counted for each transaction. Figures agree if they
         differ by at most 15 %. Where blocks come at random, overlapping intervals (95 %) of at most

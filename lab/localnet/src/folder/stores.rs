@@ -51,14 +51,18 @@ pub(crate) fn close_stores(folder: &Folder, dir: &Path) -> Result<(), LocalnetEr
 
 /// Returns the transactions and files that a revert to the snapshot in `dir` drops. Each block that
 /// is missing from any of the snapshot's stores is written to every node's [`DROPPED`] folder, for
-/// readers of events. All nodes must be stopped.
-pub(crate) fn record_dropped(folder: &Folder, dir: &Path) -> Result<Dropped, LocalnetError> {
+/// readers of events. All nodes must be stopped. `pending` is what their mempools last had.
+pub(crate) fn record_dropped(
+    folder: &Folder,
+    dir: &Path,
+    pending: BTreeSet<TxId>,
+) -> Result<Dropped, LocalnetError> {
     let mut saved = Vec::new();
     for (index, entry) in folder.nodes().iter() {
         saved.push(open_store(folder, index, dir.join(store_name(entry)), Store::preview)?);
     }
     let mut blocks = BTreeMap::new();
-    let mut payments = BTreeSet::new();
+    let mut payments = pending;
     let mut files = BTreeSet::new();
     for index in folder.indices() {
         // A damaged store must not prevent the revert that replaces it.

@@ -5,12 +5,15 @@
 //! interrupted, the next command that starts a node completes it, even if the snapshot is gone. If
 //! the genesis changes too, the rename is part of the change that replaces it.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::TxId;
 use synod_node::config::load_genesis;
 
+use crate::control::handover::Mempool;
 use crate::control::restart::{self, start_by_command};
 use crate::control::{change, faults};
 use crate::description::NodeId;
@@ -21,7 +24,7 @@ use crate::folder::snapshots::{self, Draft, REVERTING, SavedEra, Snapshot, compl
 use crate::folder::{configs, lock, stores};
 use crate::network::Network;
 use crate::process::{PeerState, system};
-use crate::query::{processes, side};
+use crate::query::{processes, reach, side};
 
 /// The result of [`revert`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -75,13 +78,14 @@ pub async fn revert(
     let draft = snapshots::draft(network)?;
     let (about, era) = snapshots::copy_checked(network, &folder, draft.path())?;
     synod_crash::point("revert/copied");
+    let pending = pending(network).await;
     let mut running = network.indices();
     running.retain(|index| network.state(*index) != PeerState::Stopped);
     for &index in &running {
         network.kill(index).await?;
     }
     synod_crash::point("revert/nodes-killed");
-    let dropped = match stores::record_dropped(network, draft.path()) {
+    let dropped = match stores::record_dropped(network, draft.path(), pending) {
         Ok(dropped) => dropped,
         Err(error) => {
             // Restart the nodes unchanged. The first error is the one to report.
@@ -130,6 +134,14 @@ pub async fn revert(
     returned.snapshot.height = status.height;
     returned.snapshot.tip = status.tip;
     Ok(returned)
+}
+
+/// The transactions in the mempools of the nodes that answer. One whose node has lost its store is
+/// on no disk.
+async fn pending(network: &Network) -> BTreeSet<TxId> {
+    let list = async |index| Mempool::of(&reach::reach(network, index).await?).await;
+    let mempools = join_all(network.ready(&network.nodes().full()).into_iter().map(list)).await;
+    mempools.iter().flatten().flat_map(Mempool::ids).collect()
 }
 
 /// Begins the revert. If the genesis changes too, both happen in one change, because a store is
