@@ -461,7 +461,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Peers(args) => overlay::peers(context, args).await,
         Command::Put(args) => discover::put(context, args).await,
         Command::Reorg(args) => unless_interrupted(play::reorg(context, args)).await,
-        Command::Fund(args) => unless_interrupted(play::fund(context, args)).await,
+        Command::Fund(args) => play::fund(context, args).await,
         Command::Time(command) => unless_interrupted(play::time(context, command)).await,
         Command::Scenario(command) => unless_interrupted(scenario::run(context, command)).await,
         Command::Snapshot(command) => unless_interrupted(play::snapshot(context, command)).await,

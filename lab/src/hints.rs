@@ -22,8 +22,10 @@ pub(crate) const ON_DEMAND: &str =
 pub(crate) const LOST_DISK: &str = "a validator that has lost its disk comes back without voting; \
                                     `synod switch` lets it vote again, and keeps the ledger";
 
-/// The hint for a command that needs blocks on demand.
-const NO_PLAY: &str = "`synod switch --mine on-demand` changes the pace, and keeps the ledger";
+const SWITCH_PACE: &str = "`synod switch --mine on-demand` changes the pace, and keeps the ledger";
+
+const SWITCH_PACE_AND_ENGINE: &str =
+    "`synod switch pow --mine on-demand` changes the engine and the pace, and keeps the ledger";
 
 const ALREADY_RUNNING: &str =
     "`synod status` shows its nodes; `synod fault restart NODE` starts a single one";
@@ -60,7 +62,8 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         }
         E::FaultsNeedTcp => "create a network with --transport tcp or --transport both",
         E::Funds { .. } => "`synod wallet balance` shows spendable and pending coins",
-        E::NoPlay { .. } => NO_PLAY,
+        E::NoPlay { needs_other_engine: false, .. } => SWITCH_PACE,
+        E::NoPlay { .. } => SWITCH_PACE_AND_ENGINE,
         E::SnapshotExists { name } => {
             return Some(format!("`synod snapshot remove {name}` removes it"));
         }

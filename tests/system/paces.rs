@@ -4,6 +4,8 @@ use std::fs;
 use std::process::Stdio;
 use std::time::{Duration, SystemTime};
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 use crate::outside::{NetDir, get, list, text};
@@ -123,7 +125,7 @@ fn what_needs_timed_blocks_keeps_a_network_from_blocks_on_demand() {
 
     net.run("switch tendermint --param empty_blocks=true --param commit_pause_ms=500");
     let warnings = net.run("switch --mine payments")["warnings"].clone();
-    assert_eq!(warnings, json!(["`empty_blocks` ends with timed blocks"]));
+    assert_eq!(warnings, json!(["`empty_blocks` is turned off for blocks on demand"]));
     assert!(net.refuse("invite").contains("accepts no other nodes"));
     confirm_a_transaction(&net);
 }
@@ -216,4 +218,39 @@ async fn an_external_node_cannot_bring_back_the_blocks_that_a_revert_has_dropped
     invite();
     let refusal = net.refuse(&join);
     assert!(refusal.contains("before the network was reverted"), "{refusal}");
+}
+
+#[test]
+fn blocks_on_demand_travel_by_synods_own_gossip() {
+    let net = NetDir::new();
+    net.up("--nodes 3 --gossip mesh --mine on-demand --block-time 1s");
+    assert_eq!(net.run("mine 2")["blocks"][1]["height"], 2);
+    net.run("switch --mine continuous");
+    let exported = net.run("scenario export").to_string();
+    assert!(!exported.contains("times the hash rate"), "{exported}");
+}
+
+#[tokio::test]
+async fn a_fund_outlasts_a_crash_and_names_its_transaction_after_a_signal() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 3 --hash-rate 1k --block-time 500ms");
+    let start_fund = async |pending: u64| {
+        let mut fund = net.command("fund bob 1 --json");
+        let fund = fund.stdout(Stdio::piped()).spawn().expect("it starts");
+        let is_sent = async || get(&apis[0], "/v1/status")["mempool"]["payments"] == pending;
+        wait("the transaction in the mempool", is_sent).await;
+        fund
+    };
+    net.run("fault rest all");
+    let fund = start_fund(1).await;
+    kill(Pid::from_raw(fund.id().cast_signed()), Signal::SIGINT).expect("it runs");
+    let output = fund.wait_with_output().expect("it ends");
+    let pending = get(&apis[0], "/v1/mempool");
+    let id = text(&pending["entries"][0]["id"]);
+    assert!(String::from_utf8_lossy(&output.stdout).contains(id), "{output:?}");
+
+    let fund = start_fund(2).await;
+    net.run("fault crash peer3");
+    net.run("fault heal");
+    assert!(fund.wait_with_output().expect("it ends").status.success());
 }

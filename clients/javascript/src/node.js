@@ -335,7 +335,7 @@ export class Node {
   }
 
   /**
-   * Makes blocks at once, on a network that was created with `--mine`.
+   * Makes blocks at once, on a network with blocks on demand.
    * @param {string} [to] who gets the rewards
    * @returns {Promise<Block[]>}
    */

@@ -129,7 +129,7 @@ export class Node {
         signal?: AbortSignal;
     }): AsyncGenerator<any, void, any>;
     /**
-     * Makes blocks at once, on a network that was created with `--mine`.
+     * Makes blocks at once, on a network with blocks on demand.
      * @param {string} [to] who gets the rewards
      * @returns {Promise<Block[]>}
      */

@@ -279,7 +279,7 @@ class Node:
         return follow(self._transport, last, address)
 
     def mine(self, blocks: int = 1, to: Address | None = None) -> list[Block]:
-        """Makes blocks at once, on a network that was created with `--mine`."""
+        """Makes blocks at once, on a network with blocks on demand."""
         request: dict[str, Any] = {"blocks": blocks} | ({"to": to} if to else {})
         return _blocks(self.send("POST", "/v1/mine", request))
 

@@ -112,6 +112,8 @@ pub enum LocalnetError {
     NoPlay {
         /// Why timed blocks do not allow it.
         reason: &'static str,
+        /// Whether the engine would not allow it with blocks on demand either.
+        needs_other_engine: bool,
     },
     /// There is no snapshot with this name.
     #[error("there is no snapshot called {name}; there are: {known}")]

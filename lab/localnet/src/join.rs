@@ -129,9 +129,8 @@ impl JoinTarget {
         if self.genesis.is_private() {
             return Err(LocalnetError::Setting {
                 name: "genesis",
-                expected: "it belongs to a devnet with known keys or with blocks on demand, which \
-                           accepts no other nodes; use a network that was created without `--seed` \
-                           and `--mine`, and has timed blocks",
+                expected: "it belongs to a private chain, which accepts no other nodes; use a chain \
+                           without `--seed` that has begun with timed blocks, and has them now",
             });
         }
         if self.payments.is_some() {

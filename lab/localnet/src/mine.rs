@@ -15,7 +15,7 @@ use synod_node::api::types::{ChainTime, MineRequest, MinedBlock};
 pub use self::fund::fund;
 pub use self::reorg::{Reorganised, reorganise};
 use crate::control::{change, handover};
-use crate::description::pace::Feature;
+use crate::description::pace::{Feature, Pace};
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::query::reach;
@@ -31,7 +31,12 @@ pub async fn lock(network: &mut Network, feature: Feature) -> Result<File, Local
         Some(what) if network.description().is_play() => {
             Err(LocalnetError::Check { what: what.to_owned() })
         }
-        Some(reason) => Err(LocalnetError::NoPlay { reason }),
+        Some(reason) => {
+            let engine = network.description().chain.consensus.about();
+            let refuses = |it: &Feature| it.refusal(Pace::OnDemand, engine).is_some();
+            let needs_other_engine = [feature, Feature::BlocksOnDemand].iter().any(refuses);
+            Err(LocalnetError::NoPlay { reason, needs_other_engine })
+        }
     }
 }
 

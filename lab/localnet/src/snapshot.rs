@@ -157,9 +157,9 @@ fn check_one_machine(network: &Network) -> Result<(), LocalnetError> {
 }
 
 /// Gives a chain that is reverted or copied a new instance, so that the nodes which have its other
-/// blocks cannot connect. A private chain needs none, because it accepts no such nodes.
+/// blocks cannot connect. A chain that is always private has no such nodes.
 fn with_new_instance(genesis: VersionedGenesis) -> Result<VersionedGenesis, LocalnetError> {
-    if genesis.is_private() {
+    if genesis.until_era(1).is_private() {
         return Ok(genesis);
     }
     let mut word = [0; 8];

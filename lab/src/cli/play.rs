@@ -69,6 +69,10 @@ pub(super) struct FundArgs {
     /// The amount in coins, such as 12.5
     #[arg(allow_negative_numbers = true)]
     amount: Amount,
+    /// A node on the side of a partition that gets the transaction [default: the side with a
+    /// quorum, or else the largest; with blocks on demand, that of the first node]
+    #[arg(long, value_name = "NODE")]
+    peer: Option<String>,
 }
 
 /// `synod time`.
@@ -168,18 +172,22 @@ pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), Comm
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
     let mut network = context.network()?;
-    let lock = change::lock_blocks(&network).await?;
-    network.refresh();
-    // Other commands need not wait for a timed block.
-    let _lock = network.description().is_play().then_some(lock);
-    let side = side_of(&network, None).await?;
+    let preparing = async {
+        let lock = change::lock_blocks(&network).await?;
+        network.refresh();
+        // Other commands need not wait for a timed block.
+        let lock = network.description().is_play().then_some(lock);
+        Ok((lock, side_of(&network, args.peer.as_deref()).await?))
+    };
+    let (_lock, side) = unless_interrupted(preparing).await?;
     let spinner = context.shell.spinner("waiting for a block");
-    let paid = mine::fund(&network, &side, to, args.amount).await;
+    let paid = mine::fund(&network, &side, to, args.amount, wait_for_signal()).await;
     spinner.finish_and_clear();
     if matches!(paid, Err(LocalnetError::Funds { .. })) && !context.shell.json {
         write_remark(
             "note",
-            "for more, create the network with richer `[[wallets]]` in `up --config`",
+            "coins that other commands are spending do not count. For more, create the network \
+             with richer `[[wallets]]` in `up --config`",
         );
     }
     let receipt = paid?;
@@ -348,7 +356,7 @@ fn returned_text(network: &Network, returned: &Returned) -> String {
     if !returned.removed_since.is_empty() {
         text += &format!("\nremoved since, and still gone: {}", returned.removed_since.join(", "));
     }
-    if !network.description().is_private() {
+    if !network.description().chain.is_always_private {
         text += "\nnodes that joined by an invitation need a new one, and a new folder";
     }
     text

@@ -121,7 +121,7 @@ impl Play {
     }
 
     /// A block is on disk.
-    pub(super) fn on_published(&mut self, id: &BlockId) {
+    pub(super) fn on_stored(&mut self, id: &BlockId) {
         if let Some((blocks, reply)) = self.made.remove(id) {
             // The caller may be gone.
             let _ = reply.send(Ok(blocks));

@@ -78,6 +78,7 @@ impl Driver {
             Effect::Persist { key, record } => {
                 self.early_reads.on_durable(&key);
                 if let Record::Replica(ReplicaRecord::Body(block)) = record {
+                    self.parts.play.on_stored(&block.id());
                     self.show_to_strangers(&block).await?;
                 }
             }
@@ -167,9 +168,6 @@ impl Driver {
     }
 
     async fn on_publish(&mut self, item: GossipItem) -> Result<(), DriverError> {
-        if let GossipItem::Block(block) = &item {
-            self.parts.play.on_published(&block.id());
-        }
         let (topic, bytes) = match item {
             GossipItem::Block(block) => (Topic::Blocks, wire::encode(&block)),
             GossipItem::Payment(tx) => (Topic::Transactions, wire::encode(&tx)),

@@ -32,7 +32,9 @@ pub(super) fn set_hash_rates(
     let work = Vec::from_iter(eras.iter().map(|era| era.genesis.engine.pow()));
     // A `rest` action would also stop a node from making blocks under other engines.
     let may_rest = work.iter().all(Option::is_some);
-    let Some(pow) = work.iter().flatten().next().filter(|_| !description.is_play()) else {
+    // Blocks on demand have the easiest target, whatever the hash rates are.
+    let mut timed = eras.iter().filter(|era| !era.genesis.is_play());
+    let Some(pow) = timed.find_map(|era| era.genesis.engine.pow()) else {
         return Ok(Vec::new());
     };
     let mut pausing = Vec::new();

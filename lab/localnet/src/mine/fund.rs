@@ -1,5 +1,8 @@
 //! Pays an address from the test wallets, and waits for the block. This works at any pace.
 
+use std::cell::RefCell;
+use std::pin::{Pin, pin};
+
 use synod_ledger::{Address, Amount, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::api::types::{MineRequest, TransactionInfo, TransactionStatus};
@@ -17,21 +20,28 @@ use crate::query::reach::ReachablePeer;
 use crate::query::side::Side;
 
 /// Pays `amount` from the test wallets, and waits until all nodes of the side have the transaction
-/// in a block. If an error occurs after the transaction was sent, the error includes its id.
+/// in a block. If an error occurs or `interrupt` completes after the transaction was sent, the
+/// error includes its id.
 pub async fn fund(
     network: &Network,
     side: &Side,
     to: Address,
     amount: Amount,
+    interrupt: impl Future<Output = ()>,
 ) -> Result<PaymentReceipt, LocalnetError> {
+    let mut interrupt = pin!(interrupt);
     // Other engines with validators also make blocks without a quorum.
     if network.description().chain.consensus.about().is_final() {
         side.check_quorum(network)?;
     }
-    let receipt = pay_from_any(network, side, to, amount).await?;
+    let receipt = pay_from_any(network, side, to, amount, interrupt.as_mut()).await?;
     let id = receipt.id;
+    let confirmed = tokio::select! {
+        confirmed = confirm(network, side, id) => confirmed,
+        () = interrupt => return Err(LocalnetError::InterruptedAfterSend { id }),
+    };
     let TransactionInfo { confirmations, is_final, block, height, .. } =
-        confirm(network, side, id).await.map_err(|error| match error {
+        confirmed.map_err(|error| match error {
             LocalnetError::Conflicted { .. } => error,
             error => LocalnetError::UnknownResult { id, reason: error.to_string() },
         })?;
@@ -45,6 +55,7 @@ async fn pay_from_any(
     side: &Side,
     to: Address,
     amount: Amount,
+    mut interrupt: Pin<&mut impl Future<Output = ()>>,
 ) -> Result<PaymentReceipt, LocalnetError> {
     let wallets = Wallets::of(network.dir());
     let reservations = Reservations::of(network.dir());
@@ -62,9 +73,7 @@ async fn pay_from_any(
         else {
             continue;
         };
-        match pay(peer, &wallet, &reservations, order, None, std::future::pending(), |_, _| {})
-            .await
-        {
+        match pay(peer, &wallet, &reservations, order, None, interrupt.as_mut(), |_, _| {}).await {
             Err(error @ LocalnetError::CoinsInUse { .. }) => in_use = Some(error),
             Err(LocalnetError::Funds { .. }) => {}
             paid => return paid,
@@ -75,19 +84,20 @@ async fn pay_from_any(
         let what = "the network has no other test wallet that could pay".to_owned();
         return Err(LocalnetError::Check { what });
     }
-    match (pay_together(peer, &payers, &reservations, to, amount).await, in_use) {
+    match (pay_together(peer, &payers, &reservations, to, amount, interrupt).await, in_use) {
         (Err(LocalnetError::Funds { .. }), Some(in_use)) => Err(in_use),
         (paid, _) => paid,
     }
 }
 
-/// Waits until all nodes have the transaction in a block. Requests blocks if the network mines only
-/// on demand.
+/// Waits until all running nodes have the transaction in a block. Requests blocks if the network
+/// mines only on demand.
 async fn confirm(
     network: &Network,
     side: &Side,
     id: TxId,
 ) -> Result<TransactionInfo, LocalnetError> {
+    let found = RefCell::new(None);
     let is_confirmed = async |peer: &ReachablePeer| match peer.client.transaction(id).await {
         // The transaction was sent to the first node. Another node may have seen a conflicting one
         // earlier, but that one will lose, so keep waiting.
@@ -98,10 +108,16 @@ async fn confirm(
                 Ok(false)
             }
         }
-        Ok(info) => Ok(info.confirmations > 0),
+        Ok(info) if info.confirmations == 0 => Ok(false),
+        Ok(info) => {
+            found.borrow_mut().get_or_insert(info);
+            Ok(true)
+        }
         // The node has not heard of the transaction yet, or is reorganising.
         Err(ClientError::Api(_)) => Ok(false),
-        Err(error) => Err(peer.error(error)),
+        // A node that has stopped is no longer on the side. A switch starts its nodes again.
+        Err(_) => Ok(!network.is_changing()
+            && network.find(&peer.name).map_or(true, |it| !network.state(it).is_active())),
     };
     let first = side.first();
     if network.description().mines_on_demand() {
@@ -115,7 +131,8 @@ async fn confirm(
         }
     }
     side.wait_all("the transaction in a block", is_confirmed).await?;
-    first.client.transaction(id).await.map_err(|error| first.error(error))
+    let last = "all nodes of the side have stopped".to_owned();
+    found.take().ok_or(LocalnetError::NoPeerAnswers { last })
 }
 
 /// The maximum number of blocks that are made to confirm one transaction.

@@ -1,5 +1,6 @@
 //! One transaction that spends the UTXOs of several wallets.
 
+use std::cell::Cell;
 use std::cmp::Reverse;
 
 use synod_collections::SharedSort as _;
@@ -10,48 +11,71 @@ use crate::error::LocalnetError;
 use crate::folder::reservations::{Reservations, Reserved, outpoint};
 use crate::folder::wallets::UnlockedWallet;
 use crate::pay::payments::PaymentReceipt;
-use crate::pay::spending::{self, inputs_max, is_spendable, spent_coins, take_until, to_coin};
+use crate::pay::spending::{
+    Refusal, inputs_max, is_spendable, spent_coins, submit_reserved, take_until, to_coin,
+    unanswered,
+};
 use crate::query::reach::ReachablePeer;
 
 /// Submits a transaction that pays `amount` from the largest UTXOs of all `wallets`, with the
-/// minimum fee. The owner of the last UTXO gets the change.
+/// minimum fee. The owner of the last UTXO gets the change. `interrupt` works as for
+/// [`pay`](crate::pay::payments::pay).
 pub(crate) async fn pay_together(
     peer: &ReachablePeer,
     wallets: &[UnlockedWallet],
     reservations: &Reservations,
     to: Address,
     amount: Amount,
+    interrupt: impl Future<Output = ()>,
 ) -> Result<PaymentReceipt, LocalnetError> {
-    let mut coins = Vec::new();
-    for wallet in wallets {
-        let utxos = peer.utxos(wallet.secret.address(), inputs_max(peer)).await?.utxos;
-        let spendable = utxos.into_iter().filter(is_spendable);
-        coins.extend(spendable.map(|coin| (wallet, coin)).enumerate());
-    }
-    // Among equal UTXOs the wallets take turns, so that none is emptied while others have coins.
-    coins.shared_sort_by_key(|(turn, (_, coin))| (Reverse(coin.amount), *turn));
-    let mut coins = Vec::from_iter(coins.into_iter().map(|(_, coin)| coin));
-    let choose = |reserved: &Reserved| {
-        coins.retain(|(wallet, coin)| reserved.is_free(&wallet.secret.address(), coin));
-        let tx = build(peer, &coins, to, amount)?;
-        Ok((spent_coins(&tx), tx))
-    };
-    let tx = reservations.reserve(choose).await?;
-    match spending::submit(peer, reservations, &tx).await {
-        Ok(_) => {}
-        Err(error @ LocalnetError::UnknownResult { .. }) => return Err(error),
-        Err(error) => {
-            // If the release fails, the reservation expires by itself.
-            let _ = reservations.release(&spent_coins(&tx)).await;
-            return Err(error);
+    let sent = Cell::new(None);
+    let paying = async {
+        let mut retries = 0;
+        loop {
+            let mut coins = spendable_coins(peer, wallets).await?;
+            let choose = |reserved: &Reserved| {
+                coins.retain(|(wallet, coin)| reserved.is_free(&wallet.secret.address(), coin));
+                let tx = build(peer, &coins, to, amount)?;
+                Ok((spent_coins(&tx), tx))
+            };
+            let tx = reservations.reserve(choose).await?;
+            sent.set(Some(tx.id()));
+            match submit_reserved(peer, reservations, &tx).await? {
+                Ok(_) => return Ok(tx),
+                Err((Refusal::Outdated, _)) if retries < RETRIES_MAX => retries += 1,
+                Err((_, error)) => return Err(error),
+            }
+            sent.set(None);
         }
-    }
+    };
+    let tx = tokio::select! {
+        tx = paying => tx?,
+        () = interrupt => return Err(sent.get().map_or(LocalnetError::Interrupted, unanswered)),
+    };
     let has_paid = |wallet: &&UnlockedWallet| {
         tx.inputs.iter().any(|input| input.key.address() == wallet.secret.address())
     };
     let from = Vec::from_iter(wallets.iter().filter(has_paid).map(|it| &*it.name)).join(", ");
     let fee = Some(peer.status.chain.fee_min);
     Ok(PaymentReceipt { from, fee, ..PaymentReceipt::new(peer, &tx, None) })
+}
+
+/// How often the UTXOs are read again, because another transaction has spent one meanwhile.
+const RETRIES_MAX: u32 = 10;
+
+/// The largest UTXOs first. Among equal ones the wallets take turns, so that none is emptied while
+/// others have coins.
+async fn spendable_coins<'a>(
+    peer: &ReachablePeer,
+    wallets: &'a [UnlockedWallet],
+) -> Result<Vec<(&'a UnlockedWallet, CoinInfo)>, LocalnetError> {
+    let mut coins = Vec::new();
+    for wallet in wallets {
+        let utxos = peer.utxos(wallet.secret.address(), inputs_max(peer)).await?.utxos;
+        coins.extend(utxos.into_iter().filter(is_spendable).map(|coin| (wallet, coin)).enumerate());
+    }
+    coins.shared_sort_by_key(|(turn, (_, coin))| (Reverse(coin.amount), *turn));
+    Ok(coins.into_iter().map(|(_, coin)| coin).collect())
 }
 
 /// Spends the first of `coins` that cover the amount and the fee.

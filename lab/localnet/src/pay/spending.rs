@@ -61,7 +61,7 @@ impl From<Quantity> for Need {
 }
 
 /// Why a node refused a transaction, which decides whether to retry.
-enum Refusal {
+pub(super) enum Refusal {
     /// Too many unconfirmed transactions depend on each other: the UTXOs cannot be spent before the
     /// next block.
     ChainTooLong,
@@ -138,7 +138,7 @@ impl Spender<'_> {
                     // A transaction that only combines UTXOs pays nobody, so its result does not
                     // matter.
                     sent.set(Some(tx.id()).filter(|_| is_last));
-                    let answer = match self.submit(&tx).await {
+                    let answer = match submit_reserved(self.peer, self.reservations, &tx).await {
                         Err(LocalnetError::UnknownResult { reason, .. }) if !is_last => {
                             Err(LocalnetError::NoPeerAnswers { last: reason })
                         }
@@ -249,23 +249,6 @@ impl Spender<'_> {
         error
     }
 
-    /// Submits a transaction whose UTXOs are reserved. Returns whether it is new to the node, or
-    /// the node's refusal.
-    async fn submit(
-        &self,
-        tx: &Tx,
-    ) -> Result<Result<bool, (Refusal, LocalnetError)>, LocalnetError> {
-        match submit(self.peer, self.reservations, tx).await {
-            Ok(submitted) => Ok(Ok(!submitted.known)),
-            Err(error @ LocalnetError::UnknownResult { .. }) => Err(error),
-            Err(error) => {
-                // If the release fails, the reservation expires by itself.
-                let _ = self.reservations.release(&spent_coins(tx)).await;
-                Ok(Err((refusal(&error), error)))
-            }
-        }
-    }
-
     /// A transaction from the wallet to itself that combines its `count` largest UTXOs. `count` is
     /// the most that one transaction can spend.
     fn combine(&self, coins: &[CoinInfo], count: usize) -> Result<Tx, LocalnetError> {
@@ -279,6 +262,24 @@ impl Spender<'_> {
 
     fn coins_in_use(&self) -> LocalnetError {
         LocalnetError::CoinsInUse { wallet: self.wallet.name.clone() }
+    }
+}
+
+/// Submits a transaction whose UTXOs are reserved. Returns whether it is new to the node, or the
+/// node's refusal.
+pub(super) async fn submit_reserved(
+    peer: &ReachablePeer,
+    reservations: &Reservations,
+    tx: &Tx,
+) -> Result<Result<bool, (Refusal, LocalnetError)>, LocalnetError> {
+    match submit(peer, reservations, tx).await {
+        Ok(submitted) => Ok(Ok(!submitted.known)),
+        Err(error @ LocalnetError::UnknownResult { .. }) => Err(error),
+        Err(error) => {
+            // If the release fails, the reservation expires by itself.
+            let _ = reservations.release(&spent_coins(tx)).await;
+            Ok(Err((refusal(&error), error)))
+        }
     }
 }
 

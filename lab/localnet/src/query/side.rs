@@ -7,7 +7,6 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use synod_collections::{Collect, SharedSort as _};
 use synod_consensus::engine::ValidatorId;
-use synod_load::ChainRank;
 use synod_node::api::types::{Faults, Shape, Status};
 
 use crate::description::NodeId;
@@ -38,7 +37,7 @@ pub struct Side {
 
 /// Returns the full nodes of the side on which commands act, once they are in sync. This is the
 /// side with a quorum of validators. Without validators, it is that of the first node that answers
-/// if blocks are made on demand, and otherwise that of the best chain.
+/// if blocks are made on demand, and otherwise the largest, whose branch is most likely to win.
 pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
     let mut sides = reach_sides(network).await?;
     for side in &mut sides {
@@ -49,8 +48,7 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
         return Err(LocalnetError::NoPeerAnswers { last: "only light clients run".to_owned() });
     }
     if !network.description().is_play() {
-        let best = |side: &Side| side.peers.iter().map(|peer| ChainRank::of(&peer.status)).max();
-        sides.shared_sort_by_key(|side| Reverse(best(side)));
+        sides.shared_sort_by_key(|side| Reverse(side.peers.len()));
     }
     let with_quorum = sides.iter().position(|side| side.check_quorum(network).is_ok());
     let side = sides.swap_remove(with_quorum.unwrap_or(0));
@@ -63,7 +61,12 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
 pub async fn acting_at(network: &Network, node: NodeId) -> Result<Side, LocalnetError> {
     let peer = reach::reach(network, node).await?;
     let side = reach_sides(network).await?.into_iter().find(|side| side.has(&peer.name));
-    let side = side.ok_or_else(|| LocalnetError::NotRunning { peer: peer.name.clone() })?;
+    let mut side = side.ok_or_else(|| LocalnetError::NotRunning { peer: peer.name.clone() })?;
+    if peer.status.light {
+        let message = format!("{} is a light client; name a full node", peer.name);
+        return Err(LocalnetError::InvalidRequest { message });
+    }
+    side.peers.retain(|peer| !peer.status.light);
     side.wait_in_step().await?;
     Ok(Side { maker: network.validators().is_empty().then_some(peer), ..side })
 }

@@ -126,7 +126,9 @@ impl Plan {
         if plan.new.is_play() {
             configs::check_loopback(&plan.configs)?;
         }
-        plan.warnings.extend(dropped_param.map(|name| format!("`{name}` ends with timed blocks")));
+        plan.warnings.extend(
+            dropped_param.map(|name| format!("`{name}` is turned off for blocks on demand")),
+        );
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
