@@ -36,6 +36,7 @@ pub struct Chain {
     payment_route: PaymentRoute,
     bundling: Bundling,
     trusted_block: Option<BlockId>,
+    replaces_by_fee: bool,
     has_finality: bool,
     is_simulated: bool,
     lies: Vec<Lie>,
@@ -200,6 +201,7 @@ impl Chain {
                 .is_some(),
             bundling: Bundling::NONE,
             trusted_block: None,
+            replaces_by_fee: false,
             is_simulated: true,
             lies: Vec::new(),
             selections: Arc::default(),
@@ -264,6 +266,31 @@ impl Chain {
             None => self,
             Some(_) => Arc::new(Self { trusted_block: block, ..Arc::unwrap_or_clone(self) }),
         }
+    }
+
+    /// The same chain for a node that lets a transaction replace others by a higher fee. That is a
+    /// policy of the node, and its peers may have another.
+    pub fn with_replace_by_fee(self: Arc<Self>, replaces_by_fee: bool) -> Arc<Self> {
+        if replaces_by_fee == self.replaces_by_fee {
+            return self;
+        }
+        Arc::new(Self { replaces_by_fee, ..Arc::unwrap_or_clone(self) })
+    }
+
+    /// See [`Self::with_replace_by_fee`].
+    pub const fn replaces_by_fee(&self) -> bool {
+        self.replaces_by_fee
+    }
+
+    /// Whether a transaction stays in the mempool until a block's maker chooses it. An engine that
+    /// spreads transactions itself takes them at once, unless they wait for a block on demand.
+    #[doc(hidden)]
+    pub fn can_replace(&self) -> bool {
+        !self.spreads_payments() || self.genesis.is_play()
+    }
+
+    pub(crate) fn spreads_payments(&self) -> bool {
+        self.other().is_some_and(|rule| rule.erased.spreads_payments())
     }
 
     /// The blocks that every followed branch must have: the era block, and the user's choice.

@@ -2,7 +2,8 @@
 //!
 //! An accepted transaction must survive a crash, and it must reach other peers although gossip may
 //! lose it. So it is on disk before it is acknowledged, and it is offered to the neighbours again
-//! until it is confirmed or conflicts with a confirmed transaction.
+//! until it is confirmed or conflicts with a confirmed transaction. That also holds for one that a
+//! higher fee has replaced: it returns to the mempool at the first tip that leaves its UTXOs free.
 
 mod arrivals;
 mod batches;
@@ -210,6 +211,10 @@ impl PaymentPool {
             Ok(evicted) => {
                 self.has_all_open &= evicted.is_empty();
                 out.emit(Event::Pooled(id));
+                if self.last_conflict() != last_conflict {
+                    let replaced = self.mempool.conflicts().filter(|it| it.kept == id);
+                    replaced.for_each(|conflict| out.emit(Event::Conflict(conflict.clone())));
+                }
                 if !pinned || !self.is_holding() {
                     self.note_arrival(store, id);
                 }

@@ -79,7 +79,8 @@ pub use keyed_hash::{accept_keyed_hashes, verify_every_signature};
 pub use keyfile::{KdfCost, KeyFile, KeyFileError, encrypt_key};
 pub use keys::{PublicKey, SecretKey, Signature, SignatureBatch};
 pub use mempool::{
-    Conflict, Mempool, MempoolCoinView, MempoolLimits, RemovedPayments, Revalidated,
+    Conflict, Mempool, MempoolCoinView, MempoolLimits, RemovedPayments, ReplacementError,
+    Revalidated,
 };
 pub use orphans::Orphans;
 pub use payment::{OutPoint, Output, OutputKind, Payment, TX_BYTES_MAX, Tx, TxInput};

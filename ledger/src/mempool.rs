@@ -1,13 +1,14 @@
 //! The mempool: transactions that wait for a block.
 //!
 //! The first transaction to spend a UTXO is kept. A later one that spends the same UTXO is
-//! rejected, whatever its fee (there is no replacement), and recorded as a double spend.
+//! rejected, unless the mempool [replaces by fee](Mempool::with_replacement). Either way, the
+//! double spend is recorded.
 //!
 //! A transaction may spend the outputs of unconfirmed transactions, up to a limit. When the mempool
 //! is full, it evicts the transaction with the lowest fee rate, together with those that depend on
 //! it. Pinned transactions are never evicted, nor are those on which they depend. A node pins the
-//! transactions that it has acknowledged to its user; they leave only when they are confirmed or
-//! become invalid.
+//! transactions that it has acknowledged to its user; they leave only when they are confirmed,
+//! replaced or invalid.
 
 mod chain_update;
 mod conflicts;
@@ -15,6 +16,7 @@ mod entries;
 mod fee;
 mod index;
 mod order;
+mod replacement;
 mod select;
 mod table;
 
@@ -26,6 +28,7 @@ pub use conflicts::Conflict;
 use conflicts::Conflicts;
 use fee::FeeRate;
 use order::Order;
+pub use replacement::ReplacementError;
 use table::{Entry, Table};
 
 use crate::check::{check_coins, check_form, check_signatures, check_signatures_batched};
@@ -59,6 +62,7 @@ impl Default for MempoolLimits {
 pub struct Mempool {
     limits: MempoolLimits,
     bundling: Bundling,
+    replaces: bool,
     entries: Table,
     /// `None` while the transactions are few, and sorted when that is needed.
     order: Option<Order>,
@@ -86,6 +90,7 @@ impl Mempool {
         Self {
             limits,
             bundling: Bundling::NONE,
+            replaces: false,
             entries: Table::new(),
             order: None,
             conflicts: Conflicts::new(limits.conflicts_max),
@@ -108,9 +113,9 @@ impl Mempool {
     }
 
     /// Adds a transaction if it would be valid in the next block after `state`, together with the
-    /// transactions in the mempool. Returns the transactions that were evicted to make room. If
-    /// `pinned` is true, the transaction is never evicted. If the mempool already contains the
-    /// transaction, this can only pin it.
+    /// transactions in the mempool. Returns the transactions that were replaced, or evicted to
+    /// make room. If `pinned` is true, the transaction is never evicted. If the mempool already
+    /// contains the transaction, this can only pin it.
     pub fn insert(
         &mut self,
         state: &State,
@@ -128,11 +133,9 @@ impl Mempool {
             return Ok(fee);
         }
         let (fee, _) = self.check_payment(state, rules, tx, Admission::New)?;
-        if let Some((coin, kept)) = self.first_conflict(tx) {
-            return Err(TxError::Conflict { coin, kept });
-        }
+        let originals = self.resolve_conflicts(rules, tx, fee, Admission::New)?;
         self.check_ancestors(tx)?;
-        self.find_room(tx, FeeRate::new(fee, tx.len(), self.arrivals)).map(|_| fee)
+        self.find_room(tx, FeeRate::new(fee, tx.len(), self.arrivals), &originals).map(|_| fee)
     }
 
     /// Verifies the signatures of transactions that are about to be inserted. It verifies them in
@@ -296,13 +299,15 @@ impl Mempool {
         // Signatures are verified before the search for conflicts, so that only transactions signed
         // by the owner are recorded as double spends.
         let (fee, spent_stakes) = self.check_payment(state, rules, &tx, admission)?;
-        if let Some((coin, kept)) = self.first_conflict(&tx) {
-            self.conflicts.push(Conflict { coin, kept, seen: tx });
-            return Err(TxError::Conflict { coin, kept });
-        }
+        let originals =
+            self.resolve_conflicts(rules, &tx, fee, admission).inspect_err(|error| {
+                if let TxError::Conflict { coin, kept } = *error {
+                    self.conflicts.push(Conflict { coin, kept, seen: tx.clone() });
+                }
+            })?;
         let rate = FeeRate::new(fee, tx.len(), self.arrivals);
         let (ancestors_bound, evicted) = match admission {
-            Admission::New => (self.check_ancestors(&tx)?, self.make_room(&tx, rate)?),
+            Admission::New => (self.check_ancestors(&tx)?, self.make_room(&tx, rate, originals)?),
             Admission::Disconnected => (self.ancestors_bound(&tx), Vec::new()),
         };
         self.arrivals += 1;
@@ -348,22 +353,33 @@ impl Mempool {
         }
     }
 
-    /// Evicts transactions with a lower fee rate until `tx` fits. If that is not possible, evicts
-    /// nothing and returns an error.
-    fn make_room(&mut self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
+    /// Removes the `originals` that `tx` replaces, and evicts transactions with a lower fee rate
+    /// until it fits. If that is not possible, removes nothing and returns an error.
+    fn make_room(
+        &mut self,
+        tx: &Tx,
+        rate: FeeRate,
+        originals: Vec<TxId>,
+    ) -> Result<Vec<TxId>, TxError> {
         if !self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
             self.keep_order();
         }
-        let evicted = self.find_room(tx, rate)?;
+        let mut evicted = self.find_room(tx, rate, &originals)?;
+        evicted.retain(|id| !originals.contains(id));
+        self.remove_originals(tx, &originals);
         for payment in &evicted {
             self.remove_entry(payment);
         }
+        evicted.extend(originals);
         Ok(evicted)
     }
 
-    /// Returns the transactions that must be evicted so that `tx` fits.
-    fn find_room(&self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
-        if self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
+    /// Returns the transactions that must be evicted so that `tx` fits in place of its `originals`.
+    fn find_room(&self, tx: &Tx, rate: FeeRate, originals: &[TxId]) -> Result<Vec<TxId>, TxError> {
+        let freed: usize = originals.iter().map(|id| self.entry(id).tx.len()).sum();
+        if self
+            .has_room(self.len() - originals.len(), (self.bytes - freed).saturating_add(tx.len()))
+        {
             return Ok(Vec::new());
         }
         let ancestors = self.ancestors(tx)?;

@@ -68,7 +68,7 @@ impl Step<'_> {
     fn spreads_itself(&self) -> bool {
         self.chain.payment_route() == PaymentRoute::Leader
             && self.leader.is_some_and(|leader| self.links.me == Some(leader))
-            && self.chain.other().is_some_and(|rule| rule.erased.spreads_payments())
+            && self.chain.spreads_payments()
     }
 }
 

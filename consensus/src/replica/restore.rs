@@ -65,7 +65,9 @@ impl Replica {
         }
         let mut store = ChainStore::restore(headers, &params.limits, snapshot);
         store.play_time = play_time;
-        let mempool = Mempool::new(params.limits.mempool).with_bundling(params.chain.bundling());
+        let mempool = Mempool::new(params.limits.mempool)
+            .with_bundling(params.chain.bundling())
+            .with_replacement(params.chain.replaces_by_fee() && params.chain.can_replace());
         let mut pool = PaymentPool::restore(mempool, local_txs, relayed);
         // The host tells when transactions may go, and none may go before.
         pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());

@@ -1,6 +1,6 @@
 //! Accepts transactions from the node's user and from neighbours, and disseminates them.
 
-use synod_ledger::{Tx, TxId};
+use synod_ledger::{Block, ReplacementError, Tx, TxError, TxId};
 use synod_machine::{Out, PeerId, Time};
 
 use crate::PaymentRoute;
@@ -9,6 +9,29 @@ use crate::engine::ChainEvent;
 use super::{Replica, SubmitError};
 
 impl Replica {
+    /// Why a transaction of this node's user does not replace those with which it conflicts. `None`
+    /// if it does, or has no conflict.
+    #[doc(hidden)]
+    pub fn replacement_refusal(&self, tx: &Tx) -> Option<ReplacementError> {
+        let spenders = || tx.inputs.iter().filter_map(|input| self.mempool().spender(&input.coin));
+        let original = match self.mempool().originals(self.state(), self.store.rules(), tx) {
+            Ok(originals) => originals.into_iter().find(|id| self.is_taken(id)),
+            Err(ReplacementError::Off) if self.chain().replaces_by_fee() => spenders().next(),
+            Err(error) => return Some(error),
+        };
+        original.map(|original| ReplacementError::Taken { original })
+    }
+
+    /// Whether the engine has taken a transaction from the mempool, for a block that others vote on.
+    fn is_taken(&self, id: &TxId) -> bool {
+        if self.chain().spreads_payments() {
+            return self.pool.released().contains(id);
+        }
+        let has_it = |block: &Block| block.payments().iter().any(|tx| tx.id() == *id);
+        self.engine.proposals().iter().any(|block| has_it(block))
+            || self.decided().into_iter().any(has_it)
+    }
+
     /// Accepts a transaction of this node's user and sends it to others.
     pub(super) fn submit(
         &mut self,
@@ -17,6 +40,16 @@ impl Replica {
         out: &mut Out<Self>,
     ) -> Result<TxId, SubmitError> {
         let id = tx.id();
+        if self.chain().replaces_by_fee()
+            && self.pool.local().status(&id).is_none()
+            && let Some(ReplacementError::Taken { .. }) = self.replacement_refusal(&tx)
+            && let Some((coin, kept)) = tx
+                .inputs
+                .iter()
+                .find_map(|input| Some((input.coin, self.mempool().spender(&input.coin)?)))
+        {
+            return Err(TxError::Conflict { coin, kept }.into());
+        }
         if self.pool.submit(&self.store, &tx, out)? && !self.pool.is_holding() {
             self.spread(now, tx, None, out);
         }

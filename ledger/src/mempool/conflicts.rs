@@ -9,7 +9,7 @@ use crate::{OutPoint, Tx, TxId};
 pub struct Conflict {
     /// The UTXO.
     pub coin: OutPoint,
-    /// The transaction that was kept, because it came first or was confirmed.
+    /// The transaction that was kept, because it came first, paid more or was confirmed.
     pub kept: TxId,
     /// The other transaction, which was seen but rejected or removed. Its signatures are valid.
     pub seen: Tx,
