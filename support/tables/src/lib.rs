@@ -1,5 +1,5 @@
-//! Reads the tables that users bring: [`latencies`], [`edges`], [`stakes`], the times of
-//! [`arrivals`] and the calls of a [`history`].
+//! Reads the tables that users bring: [`latencies`], [`edges`], [`stakes`], [`recipients`],
+//! the times of [`arrivals`] and the calls of a [`history`].
 //!
 //! One reader settles separators, titles, headers, gaps and numbers for all of them. It goes
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
@@ -18,6 +18,7 @@ mod header;
 pub mod history;
 pub mod latencies;
 mod number;
+pub mod recipients;
 mod rows;
 pub mod stakes;
 mod table;
