@@ -20,6 +20,7 @@
 //! Censorship involves no chain, and is no `Strategy`: see `overlay::censorship`.
 //! `docs/decisions/0031-attacks.md` has the reasons for this design.
 
+mod balance;
 mod case;
 mod compat;
 mod delay;
@@ -45,6 +46,7 @@ mod validators;
 
 use serde::Serialize;
 
+pub use self::balance::{Balance, BreakEven, Prices};
 pub use self::case::{Case, Parameter, PlotAxis, Value};
 pub use self::compat::root::*;
 pub use self::findings::{Finding, Findings};

@@ -120,6 +120,10 @@ pub struct Scenario {
     /// transactions to submit.
     #[serde(default = "PeerSelection::no_peers", skip_serializing_if = "is_nobody")]
     pub light: PeerSelection,
+    /// The nodes that let a transaction replace a pending one by a higher fee. The others keep the
+    /// one that they saw first.
+    #[serde(default = "PeerSelection::no_peers", skip_serializing_if = "is_nobody")]
+    pub replace_by_fee: PeerSelection,
     /// The blockchain: its consensus engine, blocks and genesis.
     #[serde(default)]
     pub chain: ChainConfig,
@@ -196,6 +200,7 @@ impl Scenario {
             confirmations: six_blocks(),
             absent: PeerSelection::no_peers(),
             light: PeerSelection::no_peers(),
+            replace_by_fee: PeerSelection::no_peers(),
             chain: ChainConfig::default(),
             mining: MiningConfig::default(),
             gossip: GossipConfig::default(),
@@ -338,6 +343,12 @@ impl Scenario {
         let coins = self.coins_for(&drawn.load, &workload, &mut warnings);
         let chain = with_stakes.draw_chain(seed, self.chain.coins, workload.bundle)?;
         warnings.extend(self.bundle_warning(&chain));
+        if !drawn.replacing.is_empty() && !chain.can_replace() {
+            let engine = chain.about().name;
+            warnings.push(format!(
+                "`replace-by-fee` has no effect on {engine}, which takes each transaction at once"
+            ));
+        }
         let plan = ScenarioPlan {
             name: self.name.clone(),
             seed,
@@ -362,7 +373,11 @@ impl Scenario {
             adversaries: drawn.adversaries,
             schedule: self.schedule.clone(),
             stall_max: self.stall_max.map(Span::duration),
-            roster: Roster { has_chain: self.chain.enabled, light: drawn.light },
+            roster: Roster {
+                has_chain: self.chain.enabled,
+                light: drawn.light,
+                replacing: drawn.replacing,
+            },
             overlays: drawn.overlays,
             eras: drawn.eras.with_bundling(self.bundling(workload.bundle)),
             workload,
@@ -446,6 +461,7 @@ impl Scenario {
         Ok(Drawn {
             power,
             light,
+            replacing: self.replace_by_fee.draw(self.peers, seed, "replace-by-fee")?.collect_set(),
             overlays: self.draw_overlays(seed)?,
             load,
             actions,
@@ -495,6 +511,7 @@ impl Scenario {
             (self.load.is_some(), "`load`"),
             (!self.adversaries.is_empty(), "`adversaries`"),
             (!is_nobody(&self.light), "`light`"),
+            (!is_nobody(&self.replace_by_fee), "`replace-by-fee`"),
             (self.stop.blocks.is_some(), "`stop.blocks`"),
             (self.switches().next().is_some(), "a `switch`"),
         ];
@@ -516,6 +533,7 @@ fn is_nobody(peers: &PeerSelection) -> bool {
 struct Drawn {
     power: Vec<u64>,
     light: BTreeSet<PeerId>,
+    replacing: BTreeSet<PeerId>,
     overlays: Option<OverlayPlan>,
     load: Load,
     actions: Vec<Action>,

@@ -15,10 +15,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::Replica;
 use synod_ledger::{
-    Address, Amount, Block, Coin, Coinbase, CompactTarget, Header, Height, OutPoint, Output,
-    Payment, PaymentBuilder, Seal, SecretKey, Signature, Tx, TxId, TxInput,
+    Address, Amount, Block, Coin, Coinbase, CompactTarget, Header, Height, INPUTS_MAX, OutPoint,
+    Output, Payment, PaymentBuilder, Seal, SecretKey, Signature, Tx, TxId, TxInput,
 };
 use synod_machine::{Bytes, PeerId, Time};
+
+use crate::attack::script::Order;
 
 pub(crate) use self::flood::flood;
 pub(crate) use self::neighbour::{CheapBranch, repeated_greeting};
@@ -203,18 +205,31 @@ pub(crate) fn spend_rewards(replica: &Replica, keys: &[SecretKey], max: usize) -
 /// A transaction that spends a random UTXO that the replica's next block may spend and that no
 /// transaction in its mempool spends.
 pub(crate) fn spend_confirmed(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<Tx> {
-    spend_twice(replica, keys, draw).map(|(payment, _)| payment)
+    let draft = BlockDraft::new(replica, keys, Time::ZERO, draw);
+    let OwnCoin { outpoint, coin, owner } = draft.spendable_coins().next()?;
+    draft.pay(outpoint, coin, owner, FEE)
 }
 
-/// Like [`spend_confirmed`], and a second transaction that spends the same UTXO.
-pub(crate) fn spend_twice(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<(Tx, Tx)> {
-    let draft = BlockDraft::new(replica, keys, Time::ZERO, draw);
-    let rules = replica.chain().rules();
-    let next = replica.state().height().next();
-    let is_spendable =
-        |coin: &Coin| coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX);
-    let OwnCoin { outpoint, coin, owner } = draft.coins(is_spendable).next()?;
-    draft.pay(outpoint, coin, owner, FEE).zip(draft.pay(outpoint, coin, owner, FEE + 1))
+/// The two transactions of a double spend, from such UTXOs. The last key is the merchant's. It gets
+/// less than the order's amount if the others have too little.
+pub(crate) fn spend_twice(
+    replica: &Replica,
+    keys: &[SecretKey],
+    draw: u64,
+    order: Order,
+) -> Option<[Tx; 2]> {
+    let (merchant, buyers) = keys.split_last()?;
+    let mut coins = Vec::new();
+    let mut sum = Amount::ZERO;
+    for own in BlockDraft::new(replica, buyers, Time::ZERO, draw).spendable_coins() {
+        sum = sum.checked_add(own.coin.output.amount)?;
+        coins.push((own.outpoint, own.coin, own.owner));
+        if sum >= order.cost() || coins.len() == INPUTS_MAX {
+            break;
+        }
+    }
+    let amount = order.amount.min(sum.checked_sub(order.rival_fee)?);
+    Order { amount, ..order }.sign(replica.chain().rules().chain, &coins, merchant.address()).ok()
 }
 
 /// The parts of a block that is valid unless one of them is changed.
@@ -283,6 +298,15 @@ impl<'a> BlockDraft<'a> {
         let first = self.draw.checked_rem(coins.len() as u64).unwrap_or_default() as usize;
         coins.rotate_left(first);
         coins.into_iter()
+    }
+
+    /// Those of [`coins`](Self::coins) that the next block may spend, and that can pay a fee.
+    fn spendable_coins(&self) -> impl Iterator<Item = OwnCoin<'a>> {
+        let rules = self.replica.chain().rules();
+        let next = self.replica.state().height().next();
+        self.coins(move |coin| {
+            coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX)
+        })
     }
 
     /// A suitable UTXO that the next block may spend. If there is none, a suitable UTXO that it may

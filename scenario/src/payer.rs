@@ -26,6 +26,9 @@ pub const CONFLICT_DELAY: Duration = Duration::from_millis(1);
 /// The number of random nodes that a user tries until one is online.
 pub const SUBMISSION_DRAWS: usize = 8;
 
+/// Fees differ by less than this, so that a full mempool can rank the transactions.
+const FEE_SPREAD: u64 = 100;
+
 /// The key of a user, the same on every simulated chain.
 pub fn key(user: u8) -> SecretKey {
     static KEYS: [OnceLock<SecretKey>; PEOPLE as usize] = [const { OnceLock::new() }; _];
@@ -74,6 +77,8 @@ pub struct Payer {
     /// A user with fewer UTXOs lets another one pay, so that transactions keep their shape. It is 1
     /// if the scenario makes UTXOs scarce on purpose.
     inputs_min: usize,
+    /// The share of the transactions that a replacement follows.
+    replacements: f64,
     /// The size to which transactions are padded.
     padded_bytes: Option<u32>,
     rng: Rng,
@@ -90,6 +95,7 @@ impl Payer {
     pub(crate) fn new(plan: &crate::ScenarioPlan) -> Self {
         let keys = std::array::from_fn(|user| plan.simulated(key(user as u8)));
         Self::with_keys(keys, plan.seed, &plan.chain, &plan.load)
+            .with_replacements(plan.replacements())
     }
 
     /// The users that have these keys, with their UTXOs in the genesis of `chain`.
@@ -119,6 +125,7 @@ impl Payer {
             conflicts: load.conflicts,
             hot: load.hot,
             inputs_min: if are_scarce { 1 } else { load.inputs },
+            replacements: 0.0,
             padded_bytes: None,
             rng,
         }
@@ -128,6 +135,13 @@ impl Payer {
     #[must_use]
     pub const fn padded_to(mut self, bytes: Option<u32>) -> Self {
         self.padded_bytes = bytes;
+        self
+    }
+
+    /// Lets a double spend with a higher fee follow this share of the transactions.
+    #[must_use]
+    pub const fn with_replacements(mut self, share: f64) -> Self {
+        self.replacements = share;
         self
     }
 
@@ -165,15 +179,22 @@ impl Payer {
     fn order(&mut self, chain: &Chain, user: usize) -> Option<PaymentOrder> {
         let count = self.inputs.max(1).min(self.coins_of[user].len());
         let coins: Vec<(OutPoint, Coin)> = self.coins_of[user].drain(..count).collect();
-        let is_double_spend = (self.rng.next_u64() as f64) < self.conflicts * 2_f64.powi(64);
-        let tx = self.payment(chain, user, &coins)?;
-        let conflicting = if is_double_spend { self.payment(chain, user, &coins) } else { None };
+        let draw = self.rng.next_u64() as f64 / 2_f64.powi(64);
+        let fee_min = chain.rules().params.fee_min.0.max(1);
+        let tx = self.payment(chain, user, &coins, fee_min)?;
+        let conflicting = if draw < self.conflicts {
+            self.payment(chain, user, &coins, fee_min)
+        } else if draw < self.conflicts + self.replacements {
+            self.payment(chain, user, &coins, fee_min.saturating_mul(2).saturating_add(FEE_SPREAD))
+        } else {
+            None
+        };
         // It is unknown which of two conflicting transactions will be confirmed, so their outputs
         // are never spent.
         if conflicting.is_none() {
             self.unanswered.insert(tx.id(), SpentCoins { user, coins });
         }
-        Some(PaymentOrder { tx, conflicting: conflicting.filter(|_| is_double_spend) })
+        Some(PaymentOrder { tx, conflicting })
     }
 
     /// Draws the user who sends next. If this user has no UTXOs, the next user with UTXOs sends.
@@ -214,10 +235,15 @@ impl Payer {
 
     /// Creates a transaction that spends all of these UTXOs and pays equal parts to random users.
     /// The last part returns to the payer as change.
-    fn payment(&mut self, chain: &Chain, user: usize, coins: &[(OutPoint, Coin)]) -> Option<Tx> {
+    fn payment(
+        &mut self,
+        chain: &Chain,
+        user: usize,
+        coins: &[(OutPoint, Coin)],
+        fee_min: u64,
+    ) -> Option<Tx> {
         let sum = Amount::checked_sum(coins.iter().map(|(_, coin)| coin.output.amount))?;
-        // A random fee, so that a full mempool can rank the transactions.
-        let fee = chain.rules().params.fee_min.0.max(1) + self.rng.below(100);
+        let fee = fee_min.saturating_add(self.rng.below(FEE_SPREAD));
         let part = sum.0.checked_sub(fee)? / self.outputs as u64;
         if part == 0 {
             return None;

@@ -111,6 +111,16 @@ impl ScenarioPlan {
         self.roster.is_full(peer)
     }
 
+    /// Whether a node lets a transaction replace a pending one by a higher fee.
+    pub fn replaces_by_fee(&self, peer: PeerId) -> bool {
+        self.roster.replacing.contains(&peer)
+    }
+
+    /// The share of the transactions that a replacement follows.
+    pub const fn replacements(&self) -> f64 {
+        self.workload.replacements
+    }
+
     /// Which nodes are the chain's validators.
     #[doc(hidden)]
     pub fn validators(&self) -> ValidatorNodes {
@@ -162,10 +172,13 @@ pub(crate) struct Roster {
     pub(crate) has_chain: bool,
     /// The nodes that store headers only.
     pub(crate) light: BTreeSet<PeerId>,
+    /// The nodes that replace by fee.
+    pub(crate) replacing: BTreeSet<PeerId>,
 }
 
 impl Roster {
-    pub(crate) const ALL_FULL: Self = Self { has_chain: true, light: BTreeSet::new() };
+    pub(crate) const ALL_FULL: Self =
+        Self { has_chain: true, light: BTreeSet::new(), replacing: BTreeSet::new() };
 
     pub(crate) fn is_full(&self, peer: PeerId) -> bool {
         self.has_chain && !self.light.contains(&peer)
@@ -227,11 +240,13 @@ pub(crate) struct Workload {
     pub(crate) pace: Pace,
     pub(crate) bundle: u32,
     pub(crate) transaction_bytes: Option<u32>,
+    pub(crate) replacements: f64,
 }
 
 impl Workload {
     /// Single transactions of their own size, at a steady rate.
-    pub(crate) const PLAIN: Self = Self { pace: Pace::Steady, bundle: 1, transaction_bytes: None };
+    pub(crate) const PLAIN: Self =
+        Self { pace: Pace::Steady, bundle: 1, transaction_bytes: None, replacements: 0.0 };
 }
 
 /// A closed loop of clients: each submits a transaction after its previous one is committed.

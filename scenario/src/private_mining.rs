@@ -20,7 +20,7 @@ use synod_machine::{PeerId, Time};
 
 use crate::payer::key;
 use crate::run::direct_replica::{
-    BLOCK_TIME, BLOCKS_MAX, DirectReplica, chain, exchange_chains, race,
+    BLOCK_TIME, BLOCKS_MAX, DirectReplica, LEDGER, chain, exchange_chains, race,
 };
 use crate::run::mining_process::Race;
 
@@ -85,12 +85,21 @@ impl DuelSetup {
 
     /// Creates the two transactions on a chain whose genesis gives coins to the simulated users.
     pub(crate) fn on(chain: Arc<Chain>) -> Self {
+        Self::with_rival_fee(chain, FEE)
+    }
+
+    /// Like [`new`](Self::new), with a conflicting transaction whose fee replaces the payment.
+    pub(crate) fn outbidding() -> Self {
+        Self::with_rival_fee(chain("duel"), Amount(2 * FEE.0))
+    }
+
+    fn with_rival_fee(chain: Arc<Chain>, rival_fee: Amount) -> Self {
         let coins = chain.state().coins();
         let buyer = key(0);
         let coin = coins.into_iter().find(|(_, coin)| coin.output.to == buyer.address());
         let coin = coin.expect("the genesis gives every user a coin");
-        let payment = pay(&chain, &buyer, coin, &key(1));
-        let conflicting_payment = pay(&chain, &buyer, coin, &buyer);
+        let payment = pay(&chain, &buyer, coin, &key(1), FEE);
+        let conflicting_payment = pay(&chain, &buyer, coin, &buyer, rival_fee);
         Self { chain, payment, conflicting_payment }
     }
 
@@ -153,9 +162,17 @@ impl Default for DuelSetup {
     }
 }
 
+/// The minimum fee of a duel's chain.
+const FEE: Amount = LEDGER.fee_min;
+
 /// A payment of a whole UTXO, minus the fee, to one user.
-fn pay(chain: &Chain, buyer: &SecretKey, (outpoint, coin): (OutPoint, Coin), to: &SecretKey) -> Tx {
-    let fee = Amount(1);
+fn pay(
+    chain: &Chain,
+    buyer: &SecretKey,
+    (outpoint, coin): (OutPoint, Coin),
+    to: &SecretKey,
+    fee: Amount,
+) -> Tx {
     let amount = Amount(coin.output.amount.0 - fee.0);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(outpoint, coin, buyer).fee(fee);
     builder

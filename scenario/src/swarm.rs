@@ -10,6 +10,7 @@ pub(crate) mod overlay;
 mod pbft;
 mod pos;
 mod pow;
+mod replacements;
 mod runner;
 mod switches;
 mod trees;
@@ -107,11 +108,11 @@ pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
     run_with_budget(plan_of(scenario, seed), u64::MAX)
 }
 
-/// Gives some scenarios real signatures, a light client or another gossip.
+/// Gives some scenarios real signatures, replacements, a light client or another gossip.
 fn vary(mut scenario: Scenario, gossip: Option<&GossipConfig>) -> Scenario {
     let is_small = scenario.peers <= REAL_SIGNATURES_PEERS_MAX && !scenario.codec;
     scenario.real_signatures = is_small && scenario.seed.is_multiple_of(SEEDS_PER_REAL_SIGNATURES);
-    trees::vary(scenario, gossip)
+    trees::vary(replacements::add(scenario), gossip)
 }
 
 pub(crate) fn plan_of(scenario: &Scenario, seed: u64) -> ScenarioPlan {

@@ -33,6 +33,8 @@ pub struct Case {
     pub merchant_share: f64,
     /// The share of the honest hash rate that mines on the attacker's block in a tie.
     pub gamma: f64,
+    /// The share of the hash rate that replaces by fee.
+    pub replacing: f64,
     /// The branches on which a staker mints.
     pub branches: Branches,
     /// Whether stakes that sign two blocks of one height are slashed.
@@ -65,6 +67,7 @@ impl Default for Case {
             span: 0.0,
             merchant_share: 0.0,
             gamma: 0.0,
+            replacing: 0.0,
             branches: Branches::Secret,
             slasher: true,
             lottery: Lottery::Epoch,
@@ -154,6 +157,7 @@ impl Parameter {
     });
     pub(super) const MERCHANT_SHARE: Self =
         Self::new("merchant_share", |it| Value::Number(it.merchant_share));
+    pub(super) const REPLACING: Self = Self::new("replacing", |it| Value::Number(it.replacing));
     /// All of the hash rate would leave the honest side without blocks.
     pub(super) const SHARE: Self =
         Self::new("share", |it| Value::Number(it.share)).within(0.0, 0.999_999);

@@ -55,6 +55,8 @@ pub enum Axis {
     Lottery(Vec<Lottery>),
     /// Those of [`Case::merchant_share`].
     MerchantShare(Vec<f64>),
+    /// Those of [`Case::replacing`].
+    Replacing(Vec<f64>),
     /// Those of [`Case::share`].
     Share(Vec<f64>),
     /// Those of [`Case::slasher`].
@@ -128,6 +130,7 @@ impl Axis {
             Self::InHand(values) => study.over(values, |case, it| case.in_hand = it),
             Self::Lottery(values) => study.over(values, |case, it| case.lottery = it),
             Self::MerchantShare(values) => study.over(values, |case, it| case.merchant_share = it),
+            Self::Replacing(values) => study.over(values, |case, it| case.replacing = it),
             Self::Share(values) => study.over(values, |case, it| case.share = it),
             Self::Slasher(values) => study.over(values, |case, it| case.slasher = it),
             Self::Span(values) => study.over(values, |case, it| case.span = it),

@@ -56,6 +56,8 @@ impl Model {
     pub const MAJORITY: &Self = &double_spend::MODEL;
     /// A miner withholds blocks by the best policy.
     pub const OPTIMAL_SELFISH_MINING: &Self = &optimal_selfish::MODEL;
+    /// A higher fee replaces the payment at some miners.
+    pub const OUTBID: &Self = &strategy::OUTBID;
     /// Two sides mine apart, and one loses its blocks.
     pub const PARTITION: &Self = &depth::MODEL;
     /// A double spend with a secret branch that was begun long before.

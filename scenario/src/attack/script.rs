@@ -11,6 +11,8 @@ mod grinding;
 mod long_range;
 mod majority;
 mod nothing_at_stake;
+mod order;
+mod outbid;
 mod partition;
 mod play;
 mod pre_mining;
@@ -36,10 +38,11 @@ use synod_consensus::engine::{Makers, ValidatorId};
 use synod_ledger::Amount;
 use synod_text::{counted, list};
 
+pub use self::order::Order;
 pub use self::play::{Play, Step};
 pub use self::request::{
-    Answer, BlocksFound, Branch, NodeState, PaymentStatus, Payments, Power, Request, Spend, Stake,
-    Standing, Votes,
+    Answer, BlocksFound, Branch, Forfeit, NodeState, PaymentStatus, Payments, Power, Request,
+    Spend, Stake, Standing, Votes,
 };
 pub use self::rewards::Rewards;
 pub use self::share::Share;
@@ -61,6 +64,10 @@ pub struct Target {
     pub merchant: usize,
     /// Whether all nodes mine at the same rate, as some formulas assume.
     pub has_equal_miners: bool,
+    /// The nodes that replace by fee.
+    pub replacing: Vec<usize>,
+    /// Their share of the hashes, if a try has measured it.
+    replacing_share: Option<f64>,
     /// The nodes that a try has found to make no blocks and cast no votes.
     idle: Vec<usize>,
     /// The merchant's share of the honest hashes, if a try has measured it.
@@ -75,6 +82,8 @@ impl Target {
             names,
             merchant,
             has_equal_miners: false,
+            replacing: Vec::new(),
+            replacing_share: None,
             idle: Vec::new(),
             merchant_share: None,
         }
@@ -127,6 +136,8 @@ impl Target {
 pub struct Params {
     /// The attacker's share of the hash rate or stake.
     pub share: f64,
+    /// What the merchant is paid in a double spend.
+    pub amount: Amount,
     /// The number of confirmations after which the merchant delivers. Against twins, it waits for a
     /// final block instead.
     pub confirmations: u64,
@@ -152,6 +163,7 @@ impl Params {
     pub fn of(chain: &Chain) -> Self {
         Self {
             share: 0.51,
+            amount: Order::on(chain).amount,
             // Bitcoin's custom. A minority of the validators takes many slots for each block.
             confirmations: if chain.about().makers() == Makers::Validators { 2 } else { 6 },
             // An attacker with less than half of the hash rate rarely catches up from there.
@@ -164,6 +176,12 @@ impl Params {
             duration: Duration::from_secs(600),
             blocks: 100,
         }
+    }
+
+    /// The defaults for a strategy against a chain.
+    pub fn of_strategy(strategy: &Strategy, chain: &Chain) -> Self {
+        let defaults = Self::of(chain);
+        if strategy.outbids() { Self { confirmations: 0, ..defaults } } else { defaults }
     }
 
     /// How long the preparations of any attack may take, and the wait until the nodes agree
@@ -244,6 +262,12 @@ impl Attack {
         }
     }
 
+    /// The amounts of the two transactions of a double spend.
+    pub fn order(&self) -> Order {
+        let order = Order { amount: self.params.amount, ..Order::on(&self.target.chain) };
+        if self.strategy.outbids() { order.outbidding() } else { order }
+    }
+
     /// Whether the attack can make two conflicting blocks final, which halts a network for good.
     pub fn forks_final_blocks(&self) -> bool {
         self.strategy.name == Strategy::TWINS.name
@@ -252,7 +276,8 @@ impl Attack {
     /// The share of the hash rate, the stake or the validators that the attacker is given.
     pub fn share(&self) -> f64 {
         match self.target.chain.stakes().total() {
-            0 => self.params.share,
+            0 if self.needs.makes_blocks => self.params.share,
+            0 => 0.0,
             total => self.target.stake_of(&self.needs.colluders) as f64 / total as f64,
         }
     }
@@ -274,6 +299,8 @@ pub struct Ended {
     pub reorganisation: u64,
     /// The number of blocks that the attacker has found.
     pub blocks: u64,
+    /// The attacker's blocks that are not in the final chain.
+    pub forfeit: Forfeit,
     /// What the watched nodes see in the end.
     pub sights: Vec<NodeState>,
     /// The validators that two certificates prove to have voted twice in one round.

@@ -190,21 +190,30 @@ fn play(case: &Case, seed: u64) -> Tally {
                 break;
             }
             if public_height - secret_height >= case.give_up {
-                return tally(&merchant, &secret, false);
+                return tally(case, &merchant, &secret, false);
             }
         }
         now = advance(&mut merchant, &mut secret, public.as_mut());
     }
+    let attacker = signer(SECRET).address();
+    let replaced = merchant.miners().filter(|miner| *miner == attacker).count() as u64;
     let is_reversed = setup.publish_branch(now, &mut secret, &mut merchant);
     // The next block includes the evidence.
     merchant.mint_up_to(merchant.height() + 1);
-    tally(&merchant, &secret, is_reversed)
+    Tally { attacker_blocks_lost: replaced, ..tally(case, &merchant, &secret, is_reversed) }
 }
 
-fn tally(merchant: &DirectReplica, secret: &DirectReplica, is_reversed: bool) -> Tally {
+fn tally(
+    case: &Case,
+    merchant: &DirectReplica,
+    secret: &DirectReplica,
+    is_reversed: bool,
+) -> Tally {
     let attacker = signer(SECRET).address();
+    let state = merchant.replica().state();
     Tally {
-        culprits: merchant.replica().state().last_slashed_at(&attacker).is_some().into(),
+        culprits: state.last_slashed_at(&attacker).is_some().into(),
+        slashed: (case.attacker() * STAKE_PER_PART).saturating_sub(state.stake_of(&attacker).0),
         attacker_blocks_paid: merchant.miners().filter(|miner| *miner == attacker).count() as u64,
         ..Tally::of_race(is_reversed.then_some(merchant.depth), secret.height())
     }

@@ -9,6 +9,7 @@
 //! smaller one. Cells that differ only in the duration or the delay use the same block times.
 
 mod eclipse;
+mod outbid;
 mod race;
 mod vector76;
 
@@ -22,6 +23,7 @@ use super::theory;
 use crate::private_mining::DuelSetup;
 
 pub(super) use self::eclipse::MODEL as ECLIPSE;
+pub(super) use self::outbid::MODEL as OUTBID;
 pub(super) use self::race::MODEL as RACE;
 pub(super) use self::vector76::MODEL as VECTOR76;
 
@@ -90,7 +92,12 @@ impl AttackParams {
             let outcome = play(&setup, seed, &self);
             let depth = (outcome.is_delivered && outcome.is_undone).then_some(outcome.depth);
             let delivered = u64::from(outcome.is_delivered);
-            Some(Tally { delivered, ..Tally::of_race(depth, outcome.attacker_blocks) })
+            let attacker_blocks_lost = outcome.attacker_blocks - outcome.attacker_blocks_paid;
+            Some(Tally {
+                delivered,
+                attacker_blocks_lost,
+                ..Tally::of_race(depth, outcome.attacker_blocks)
+            })
         })
     }
 }
@@ -104,4 +111,6 @@ struct AttackOutcome {
     /// The depth of the deepest reorganisation of the merchant's replica, in blocks.
     depth: u64,
     attacker_blocks: u64,
+    /// Those on the merchant's chain in the end.
+    attacker_blocks_paid: u64,
 }

@@ -25,12 +25,16 @@ pub(super) struct Tally {
     pub(super) attacker_blocks: u64,
     /// Those that earn no reward.
     pub(super) attacker_blocks_lost: u64,
+    /// The sum of each run's square of those. [`run_cells`] counts it.
+    pub(super) lost_squares: u64,
     /// Those on the main chain.
     pub(super) attacker_blocks_paid: u64,
     pub(super) honest_blocks: u64,
     pub(super) honest_blocks_stale: u64,
     /// The keys that were proved to have signed for both branches.
     pub(super) culprits: u64,
+    /// The attacker's stake that was slashed, in base units.
+    pub(super) slashed: u64,
     pub(super) duration: Duration,
     /// The time from the payment to the delivery.
     pub(super) merchant_wait: Duration,
@@ -80,10 +84,12 @@ impl Tally {
         }
         self.attacker_blocks += other.attacker_blocks;
         self.attacker_blocks_lost += other.attacker_blocks_lost;
+        self.lost_squares += other.lost_squares;
         self.attacker_blocks_paid += other.attacker_blocks_paid;
         self.honest_blocks += other.honest_blocks;
         self.honest_blocks_stale += other.honest_blocks_stale;
         self.culprits += other.culprits;
+        self.slashed += other.slashed;
         self.duration += other.duration;
         self.merchant_wait += other.merchant_wait;
         self.ties.others_on_others += other.ties.others_on_others;
@@ -143,7 +149,12 @@ pub(super) fn run_cells(
                 if is_over.load(Ordering::Relaxed) {
                     return None;
                 }
-                sum.add(Tally { runs: 1, ..work(batch.cell, run, is_over)? });
+                let tally = work(batch.cell, run, is_over)?;
+                sum.add(Tally {
+                    runs: 1,
+                    lost_squares: tally.attacker_blocks_lost.pow(2),
+                    ..tally
+                });
             }
             Some((batch, sum))
         },

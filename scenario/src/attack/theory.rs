@@ -54,10 +54,12 @@
 //! **Selfish mining.** Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable",
 //! section 4.
 
+mod break_even;
 mod pre_mining;
 
 use statrs::function::gamma::gamma_lr;
 
+pub use self::break_even::{best_give_up, break_even, safe_confirmations};
 pub use self::pre_mining::{confirmations_against_pre_mining, pre_mining, time_to_lead};
 use crate::private_mining::{DuelParams, Wait};
 
@@ -144,18 +146,21 @@ pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
 
 /// The fewest confirmations with which an attacker's `success` is at most `risk`.
 fn fewest_confirmations(share: f64, risk: f64, success: impl Fn(u64) -> f64) -> Option<u64> {
-    let is_enough = |confirmations| success(confirmations) <= risk;
     if risk >= 1.0 {
         return Some(0);
     }
     if share >= 0.5 || risk <= 0.0 {
         return None;
     }
+    fewest(|confirmations| success(confirmations) <= risk)
+}
+
+/// The fewest confirmations that are enough, up to [`CONFIRMATIONS_MAX`].
+fn fewest(is_enough: impl Fn(u64) -> bool) -> Option<u64> {
     let powers_of_two =
         (0..).map(|power| 1_u64 << power).take_while(|number| *number < CONFIRMATIONS_MAX);
     let upper_bound = powers_of_two.chain([CONFIRMATIONS_MAX]).find(|number| is_enough(*number))?;
-    // The probability decreases with each confirmation, so a binary search finds the smallest
-    // number.
+    // Each confirmation adds to the safety, so a binary search finds the smallest number.
     let mut low = 0;
     let mut high = upper_bound;
     while low < high {

@@ -70,6 +70,10 @@ pub struct LoadConfig {
     /// transactions that spend the same UTXOs, submitted to two nodes.
     #[serde(default)]
     pub conflicts: f64,
+    /// The share of the transactions that a double spend with a higher fee follows, from 0 to 1.
+    /// It replaces the transaction at the nodes of `replace-by-fee`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub replacements: f64,
     /// The earliest time of a transaction. The default is late enough for all nodes to have
     /// started, which takes one second.
     #[serde(default = "after_start")]
@@ -122,6 +126,7 @@ impl Default for LoadConfig {
             transaction_bytes: None,
             bundle: None,
             conflicts: 0.0,
+            replacements: 0.0,
             from: after_start(),
             until: None,
         }
@@ -156,7 +161,26 @@ impl LoadConfig {
             _ => self.bundle_size(),
         };
         self.check_sizes(bundle).map_err(|error| error.within("load"))?;
-        Ok(Workload { pace, bundle, transaction_bytes: self.transaction_bytes })
+        let Self { transaction_bytes, replacements, .. } = *self;
+        Ok(Workload { pace, bundle, transaction_bytes, replacements })
+    }
+
+    fn check_double_spends(&self) -> Result<(), ScenarioError> {
+        for (field, share) in [("conflicts", self.conflicts), ("replacements", self.replacements)] {
+            if !(0.0..=1.0).contains(&share) {
+                return Err(ScenarioError::field(field, "a share from 0 to 1", share));
+            }
+            if self.clients.is_some() && share > 0.0 {
+                let expected = "0 with `clients`, because a client would wait for a transaction \
+                                that is never confirmed";
+                return Err(ScenarioError::field(field, expected, share));
+            }
+        }
+        if self.conflicts + self.replacements > 1.0 {
+            let expected = "a share that adds up to at most 1 with `conflicts`";
+            return Err(ScenarioError::field("replacements", expected, self.replacements));
+        }
+        Ok(())
     }
 
     pub(super) fn load(&self, stop: &StopConfig) -> Result<Load, ScenarioError> {
@@ -193,14 +217,7 @@ impl LoadConfig {
                 self.outputs,
             ));
         }
-        if !(0.0..=1.0).contains(&self.conflicts) {
-            return Err(ScenarioError::field("conflicts", "a share from 0 to 1", self.conflicts));
-        }
-        if clients.is_some() && self.conflicts > 0.0 {
-            let expected = "0 with `clients`, because a client would wait for a transaction that \
-                            is never confirmed";
-            return Err(ScenarioError::field("conflicts", expected, self.conflicts));
-        }
+        self.check_double_spends()?;
         if !(0.0..=HOT_MAX).contains(&self.hot) {
             return Err(ScenarioError::field(
                 "hot",
@@ -294,6 +311,10 @@ const RATE_OR_CLIENTS: &str = "either `rate` (open loop) or `clients` (closed lo
 
 const fn a_second() -> Span {
     Span::from_millis(1_000)
+}
+
+fn is_zero(share: &f64) -> bool {
+    *share == 0.0
 }
 
 const fn one_input() -> u32 {

@@ -15,7 +15,7 @@ mod switch;
 mod work;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use synod_collections::Collect;
@@ -94,6 +94,8 @@ pub struct Acknowledged {
 pub struct Trial {
     pub(crate) plan: Arc<ScenarioPlan>,
     pub(crate) released_plan: ReleasedPlan,
+    /// The plan's chain for the nodes that replace by fee, which share it.
+    replacing_chain: OnceLock<Arc<Chain>>,
     pub(crate) overlays: Option<OverlayHost>,
     /// `None` unless the run is measured.
     pub(crate) reach: Option<Reach>,
@@ -225,6 +227,7 @@ impl Trial {
             is_cut: false,
             plan: Arc::new(plan),
             released_plan: ReleasedPlan::default(),
+            replacing_chain: OnceLock::new(),
         }
     }
 

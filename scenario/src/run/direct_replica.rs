@@ -167,8 +167,13 @@ impl DirectReplica {
         self.outbox.clear();
     }
 
-    pub(crate) fn submit(&mut self, now: Time, tx: &Tx) {
+    /// Submits a transaction, which the replica may refuse.
+    pub(crate) fn offer(&mut self, now: Time, tx: &Tx) {
         self.step(now, Input::Command(Command::Submit { ticket: 0, tx: tx.clone() }));
+    }
+
+    pub(crate) fn submit(&mut self, now: Time, tx: &Tx) {
+        self.offer(now, tx);
         assert!(
             self.replica().mempool().contains(&tx.id()),
             "the mempool must accept the transaction"
@@ -198,6 +203,12 @@ impl DirectReplica {
     pub(crate) fn has_confirmed(&self, tx: &Tx) -> bool {
         let state = self.replica().state();
         tx.created_outputs().any(|(name, _)| state.coin(&name).is_some())
+    }
+
+    /// The number of blocks on the replica's chain that this miner has found.
+    pub(crate) fn blocks_of(&self, miner: PeerId) -> u64 {
+        let address = unspendable_reward_address(miner.0);
+        self.miners().filter(|paid| *paid == address).count() as u64
     }
 
     /// The address that each block's coinbase pays, from the tip down.

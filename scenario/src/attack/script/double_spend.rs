@@ -55,6 +55,7 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         (Some(_), false) if matches!(end, End::GaveUp | End::Stalled { .. }) => Outcome::GaveUp,
         (Some(_), false) => Outcome::Kept,
     };
+    let forfeit = stage.forfeit().await;
     stage.complete_measurement().await;
     let share = stage.share();
     let expected = stage.expected();
@@ -66,6 +67,7 @@ pub(super) async fn run(mut stage: Stage, steps: Steps<End>) -> Result<Ended, Ti
         merchant_wait,
         reorganisation,
         blocks,
+        forfeit,
         sights: states,
         culprits,
         share,

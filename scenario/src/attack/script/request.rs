@@ -17,6 +17,9 @@ pub enum Request {
     Connect,
     /// Count the attacker's blocks above this height on its own chain: [`Answer::Count`].
     CountBlocks(u64),
+    /// Add up the attacker's blocks above this height that are not on its own chain:
+    /// [`Answer::Forfeit`].
+    CountForfeit(u64),
     /// Count the blocks above this height that the attacker's node has had, on any branch:
     /// [`Answer::Found`]. A real node lists only recent branches, so ask it every second.
     CountFound(u64),
@@ -69,6 +72,8 @@ pub enum Answer {
     Done,
     /// Yes or no.
     Flag(bool),
+    /// The attacker's stale blocks.
+    Forfeit(Forfeit),
     /// The blocks of both sides.
     Found(BlocksFound),
     /// For each block, from the lowest up, whether it pays the attacker.
@@ -114,6 +119,25 @@ impl Branch {
             branch.work = branch.work.saturating_add(work);
         }
         branch
+    }
+}
+
+/// Blocks that are not in the chain, and so pay nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Forfeit {
+    /// Their number.
+    pub blocks: u64,
+    /// The sum of their coinbases.
+    pub rewards: Amount,
+}
+
+impl Forfeit {
+    /// Adds a block whose coinbase has these outputs.
+    pub fn add_block(&mut self, outputs: impl IntoIterator<Item = Amount>) {
+        self.blocks += 1;
+        self.rewards =
+            Amount::checked_sum(outputs.into_iter().chain([self.rewards])).unwrap_or(Amount::MAX);
     }
 }
 

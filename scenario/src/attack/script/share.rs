@@ -178,6 +178,7 @@ impl Stage {
         attack.params.share = self.share()?.measured.min(1.0 - 1.0 / PARTS as f64);
         let honest = 1.0 - attack.params.share;
         attack.target.merchant_share = Some((meter.share_of(&[self.merchant])? / honest).min(1.0));
+        attack.target.replacing_share = meter.share_of(&attack.target.replacing);
         attack.target.idle = (0..meter.work.len()).filter(|it| meter.work[*it] == 0.0).collect();
         attack.expected()
     }

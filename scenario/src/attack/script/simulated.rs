@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::engine::{About, Makers};
-use synod_consensus::{Command as ReplicaCommand, PowRule, Replica, TxStatus};
+use synod_consensus::{Command as ReplicaCommand, PowRule, Record, Replica, TxStatus};
 use synod_ledger::{Address, SharedHeader, Tx};
 use synod_machine::{PeerId, Time};
 use synod_peer::{Behaviour, Command, Peer};
@@ -12,8 +12,8 @@ use synod_sim::model::Span;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites, World};
 
 use super::{
-    Answer, Attack, BlocksFound, Branch, Ended, Family, NodeState, PaymentStatus, Payments, Play,
-    Power, Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
+    Answer, Attack, BlocksFound, Branch, Ended, Family, Forfeit, NodeState, Order, PaymentStatus,
+    Payments, Play, Power, Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
 use crate::payer::signer;
@@ -47,7 +47,11 @@ pub fn validators(
 /// A scenario's network as a target. Its nodes have the names that traces give them.
 pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioError> {
     let names = (0..scenario.peers).map(|peer| format!("p{peer}")).collect();
-    Ok(Target::new(scenario.chain()?, names, merchant))
+    let mut target = Target::new(scenario.chain()?, names, merchant);
+    let replacing =
+        scenario.replace_by_fee.draw(scenario.peers, scenario.seed, "replace-by-fee")?;
+    target.replacing = replacing.iter().map(|peer| peer.0 as usize).collect();
+    Ok(target)
 }
 
 /// The hash rate with which each node of a plan begins, or its stake under proof of stake.
@@ -124,6 +128,7 @@ pub struct SimulatedTry {
     started_at: Time,
     merchant: usize,
     attackers: Vec<usize>,
+    order: Order,
     /// The second copies of the colluders, which are down outside a split.
     copies: Vec<PeerId>,
     /// The payment to the merchant, and the conflicting one.
@@ -156,6 +161,7 @@ impl SimulatedTry {
             started_at: now,
             merchant: attack.target.merchant,
             attackers,
+            order: attack.order(),
             copies: Vec::new(),
             pair: None,
             stakers: Vec::new(),
@@ -219,6 +225,9 @@ impl SimulatedTry {
                 return Some(Answer::Branches(branches));
             }
             Request::CountBlocks(_) => return own_blocks(net, self.attackers[0], self.merchant),
+            Request::CountForfeit(above) => {
+                return self.forfeit(trial, net, *above).map(Answer::Forfeit);
+            }
             Request::CountOwnBlocks(node, other) => return own_blocks(net, *node, *other),
             Request::CountFound(above) => {
                 let found = trial.observed().found().iter();
@@ -305,7 +314,7 @@ impl SimulatedTry {
     }
 
     fn begin(&mut self, trial: &mut Trial, net: &NetOf<Trial>) -> Option<Payments> {
-        let (payment, rival) = trial.conflicting_payments(net, peer(self.merchant))?;
+        let [payment, rival] = trial.double_spend(net, peer(self.merchant), self.order)?;
         // The run's own transactions may be spending the same UTXO.
         for node in self.attackers.iter().take(1).chain([&self.merchant]) {
             let mempool = replica(net, *node)?.mempool();
@@ -355,6 +364,25 @@ impl SimulatedTry {
     fn owners<'a>(&self, blocks: impl Iterator<Item = &'a Found>, above: u64) -> Vec<bool> {
         let counted = blocks.filter(|block| block.height.0 > above);
         counted.map(|block| self.attackers.contains(&(block.by.0 as usize))).collect()
+    }
+
+    fn forfeit(&self, trial: &Trial, net: &NetOf<Trial>, above: u64) -> Option<Forfeit> {
+        let attacker = replica(net, self.attackers[0])?;
+        let mut forfeit = Forfeit::default();
+        for found in trial.observed().found() {
+            let is_own = self.attackers.contains(&(found.by.0 as usize));
+            if !is_own
+                || found.height.0 <= above
+                || attacker.tree().is_on_chain(&found.id, &attacker.tip())
+            {
+                continue;
+            }
+            let record = net.disk(found.by).get(&Record::body_key(found.id));
+            if let Some(synod_peer::Record::Replica(Record::Body(block))) = record {
+                forfeit.add_block(block.coinbase().outputs.iter().map(|output| output.amount));
+            }
+        }
+        Some(forfeit)
     }
 
     fn stake(&self, replica: &Replica) -> Stake {

@@ -13,8 +13,8 @@ use super::play::Mailbox;
 use super::share::Meter;
 use super::words::{branch, time};
 use super::{
-    Answer, Attack, Branch, NodeState, Params, PaymentStatus, Payments, Request, Spend, Split,
-    TimelineEntry, Timeout,
+    Answer, Attack, Branch, Forfeit, NodeState, Params, PaymentStatus, Payments, Request, Spend,
+    Split, TimelineEntry, Timeout,
 };
 use crate::attack::merchant::{DeliveryBook, MerchantEvent, PaymentObservation};
 
@@ -62,7 +62,10 @@ pub(super) struct Stage {
     pub(super) wait_max: Duration,
     pub(super) meter: RefCell<Meter>,
     book: DeliveryBook,
+    /// The height at which the steps began.
     first_height: u64,
+    /// The same for the first false start.
+    earliest_height: Option<u64>,
     mailbox: Rc<RefCell<Mailbox>>,
 }
 
@@ -93,6 +96,7 @@ impl Stage {
             culprits: Vec::new(),
             meter: RefCell::default(),
             first_height: 0,
+            earliest_height: None,
             mailbox,
         }
     }
@@ -248,6 +252,18 @@ impl Stage {
         }
     }
 
+    /// The attacker's blocks of this try that the chain has left, with those of false starts.
+    pub(super) async fn forfeit(&self) -> Forfeit {
+        if self.attackers.is_empty() {
+            return Forfeit::default();
+        }
+        match self.ask(Request::CountForfeit(self.earliest_height.unwrap_or_default())).await {
+            Answer::Forfeit(forfeit) => forfeit,
+            // The backend of another program may not know this request.
+            _ => Forfeit::default(),
+        }
+    }
+
     async fn count(&self, request: Request) -> u64 {
         let Answer::Count(count) = self.ask(request).await else { panic!("{WRONG_ANSWER}") };
         count
@@ -295,6 +311,7 @@ impl Stage {
         self.payments = payments;
         self.run_meter().await;
         self.first_height = self.look(self.merchant).await.height;
+        self.earliest_height.get_or_insert(self.first_height);
         let now = self.now();
         self.mailbox.borrow_mut().began_at = now;
         self.timeline.clear();

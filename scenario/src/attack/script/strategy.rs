@@ -11,7 +11,8 @@ use synod_consensus::engine::Makers;
 use super::stage::{End, Stage};
 use super::{
     Attack, Needs, Params, Rewards, Target, Timeout, eclipse, finney, grinding, long_range,
-    majority, nothing_at_stake, partition, pre_mining, race, selfish_mining, twins, vector76,
+    majority, nothing_at_stake, outbid, partition, pre_mining, race, selfish_mining, twins,
+    vector76,
 };
 use crate::attack::Model;
 
@@ -84,6 +85,7 @@ impl Strategy {
         &eclipse::STRATEGY,
         &finney::STRATEGY,
         &majority::STRATEGY,
+        &outbid::STRATEGY,
         &partition::STRATEGY,
         &pre_mining::STRATEGY,
         &race::STRATEGY,
@@ -111,6 +113,8 @@ impl Strategy {
     pub const MAJORITY: &Self = &majority::STRATEGY;
     /// A staker mints on every branch.
     pub const NOTHING_AT_STAKE: &Self = &nothing_at_stake::STRATEGY;
+    /// A higher fee replaces the payment.
+    pub const OUTBID: &Self = &outbid::STRATEGY;
     /// A pool withholds blocks by Eyal and Sirer's algorithm.
     pub const SELFISH_MINING: &Self = &selfish_mining::STRATEGY;
     /// Validators that run twice make two conflicting blocks final.
@@ -133,6 +137,11 @@ impl Strategy {
             Makers::Validators => &partition::STRATEGY,
             _ => Self::MAJORITY,
         }
+    }
+
+    /// Whether the conflicting transaction pays a higher fee than the payment.
+    pub fn outbids(&self) -> bool {
+        std::ptr::eq(self, Self::OUTBID)
     }
 
     /// Its model for the chains whose blocks these make.

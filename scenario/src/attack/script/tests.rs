@@ -97,6 +97,42 @@ fn each_strategy_for_miners_takes_a_payment_back_in_the_simulator() {
 }
 
 #[test]
+fn a_failed_attacker_forfeits_its_secret_blocks_and_a_successful_one_none() {
+    let failed = against_miners("majority", 3, 6, 1);
+    assert_eq!((failed.outcome, failed.loss()), (Outcome::GaveUp, Amount::ZERO));
+    assert!(failed.blocks > 0 && failed.forfeit.blocks >= failed.blocks, "{failed:#?}");
+    // The first block has the fee of the conflicting transaction.
+    assert_eq!(failed.forfeit.rewards.0, failed.forfeit.blocks * 50 * Amount::COIN + 1_000);
+
+    let succeeded = against_miners("majority", 8, 2, 1);
+    assert_eq!(succeeded.loss(), Amount::from_coins(1));
+    assert_eq!(succeeded.forfeit, Forfeit::default());
+}
+
+#[test]
+fn outbidding_succeeds_as_often_as_replacing_miners_find_the_next_block() {
+    const TRIES: u64 = 200;
+    for (replacing, share) in [("[1]", 0.25), ("[1, 2, 3]", 0.75)] {
+        let text =
+            MINERS.replace("peers = 10", &format!("peers = 4\nreplace-by-fee = {replacing}"));
+        let scenario = Scenario::parse(&text).expect("the scenario is valid");
+        let target = simulated::target(&scenario, 0).expect("the chain is valid");
+        let mut params = Params::of_strategy(Strategy::OUTBID, &target.chain);
+        params.amount = Amount::from_coins(500);
+        params.limit = Duration::from_secs(100_000);
+        let attack = Attack::new(Strategy::OUTBID, target, params).expect("it applies");
+        let mut successes = 0;
+        for seed in 1..=TRIES {
+            let news = play(&scenario, &attack, Vec::new(), seed);
+            let News::Ended(Ok(ended)) = news else { panic!("{news:?}") };
+            assert_eq!((ended.payments.price, ended.expected), (params.amount, Some(share)));
+            successes += u64::from(ended.outcome == Outcome::Undone);
+        }
+        assert!(crate::stats::probability(successes, TRIES, 0.01).contains(share), "{successes}");
+    }
+}
+
+#[test]
 fn a_tenth_of_the_miners_gives_up_against_six_confirmations() {
     assert_eq!(against_miners("majority", 1, 6, 1).outcome, Outcome::GaveUp);
 }

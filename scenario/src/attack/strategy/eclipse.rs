@@ -100,7 +100,14 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     let is_delivered = merchant.height() >= params.confirmations;
     exchange_chains(end, &mut merchant, &mut others);
     let is_undone = merchant.has_confirmed(&setup.conflicting_payment);
-    AttackOutcome { is_delivered, is_undone, depth: merchant.depth, attacker_blocks }
+    let attacker_blocks_paid = merchant.blocks_of(ATTACKER);
+    AttackOutcome {
+        is_delivered,
+        is_undone,
+        depth: merchant.depth,
+        attacker_blocks,
+        attacker_blocks_paid,
+    }
 }
 
 #[cfg(test)]
@@ -119,7 +126,13 @@ mod tests {
         let outcome = run(&DuelSetup::new(), 1, &params);
         assert_eq!(
             outcome,
-            AttackOutcome { is_delivered: true, is_undone: true, depth: 3, attacker_blocks: 3 }
+            AttackOutcome {
+                is_delivered: true,
+                is_undone: true,
+                depth: 3,
+                attacker_blocks: 3,
+                attacker_blocks_paid: 0
+            }
         );
     }
 

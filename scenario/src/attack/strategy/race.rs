@@ -94,6 +94,7 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
                 is_undone,
                 depth: merchant.depth,
                 attacker_blocks,
+                attacker_blocks_paid: merchant.blocks_of(PeerId(ATTACKER as u32)),
             };
         }
     }

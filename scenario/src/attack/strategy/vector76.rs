@@ -99,7 +99,13 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     };
     let attacker_blocks = secret_blocks.len() as u64;
     let Some(last) = last.filter(|_| attacker_blocks == confirmations) else {
-        return AttackOutcome { is_delivered: false, is_undone: true, depth: 0, attacker_blocks };
+        return AttackOutcome {
+            is_delivered: false,
+            is_undone: true,
+            depth: 0,
+            attacker_blocks,
+            attacker_blocks_paid: 0,
+        };
     };
     for block in &secret_blocks {
         merchant.receive_block(now, ATTACKER, block);
@@ -128,7 +134,14 @@ fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> AttackOutcome {
     }
     assert_eq!(merchant.tip(), others.tip(), "both replicas must follow the branch with more work");
     let is_undone = merchant.has_confirmed(&setup.conflicting_payment);
-    AttackOutcome { is_delivered, is_undone, depth: merchant.depth, attacker_blocks }
+    let attacker_blocks_paid = merchant.blocks_of(ATTACKER);
+    AttackOutcome {
+        is_delivered,
+        is_undone,
+        depth: merchant.depth,
+        attacker_blocks,
+        attacker_blocks_paid,
+    }
 }
 
 #[cfg(test)]
@@ -154,6 +167,7 @@ mod tests {
                     is_undone: true,
                     depth: confirmations,
                     attacker_blocks: confirmations,
+                    attacker_blocks_paid: 0,
                 };
                 assert_eq!(*outcome, expected);
             }

@@ -13,6 +13,7 @@ use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
+use crate::attack::script::Order;
 use crate::config::{Action, PeerSelection};
 use crate::forge::{
     CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
@@ -129,13 +130,23 @@ impl Trial {
         Some(standing)
     }
 
-    /// Creates two transactions that spend one UTXO that is confirmed on a node's chain, and
-    /// submits neither. Returns `None` if the node is offline or synchronising, or if there is no
-    /// such UTXO.
+    /// Creates two transactions that spend the same UTXOs, confirmed on a node's chain, and
+    /// submits neither. Returns `None` if the node is offline or synchronising, or if there are no
+    /// such UTXOs.
     pub fn conflicting_payments(&mut self, net: &NetOf<Self>, peer: PeerId) -> Option<(Tx, Tx)> {
+        self.double_spend(net, peer, Order::on(self.chain())).map(Into::into)
+    }
+
+    /// Like [`conflicting_payments`](Self::conflicting_payments), for any order.
+    pub(crate) fn double_spend(
+        &mut self,
+        net: &NetOf<Self>,
+        peer: PeerId,
+        order: Order,
+    ) -> Option<[Tx; 2]> {
         let replica =
             net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
-        spend_twice(replica, self.payer.keys(), self.rng.next_u64())
+        spend_twice(replica, self.payer.keys(), self.rng.next_u64(), order)
     }
 
     pub(super) fn crash(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], tail: UnsyncedWrites) {

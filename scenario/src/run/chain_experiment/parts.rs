@@ -1,9 +1,10 @@
 //! What each node of a trial is made of.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use synod_consensus::engine::Makers;
-use synod_consensus::light;
+use synod_consensus::{Chain, light};
 use synod_dht::{Identity, neighbours};
 use synod_machine::{Bytes, PeerId, Rng};
 use synod_peer::{ChainNodeParams, Gossip, GossipParams, Params, Parts};
@@ -45,7 +46,7 @@ impl Trial {
                 rng: self.rng_of(peer, "neighbours"),
             },
             keeper: ChainNodeParams::Full(synod_consensus::Params {
-                chain: plan.chain.clone(),
+                chain: self.chain_of(peer).clone(),
                 limits: plan.limits.clone(),
                 miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
                 signer: (plan.chain.about().makers() != Makers::Miners)
@@ -54,6 +55,13 @@ impl Trial {
                 extra: u64::from(peer.0),
             }),
         }
+    }
+
+    fn chain_of(&self, peer: PeerId) -> &Arc<Chain> {
+        if !self.plan.replaces_by_fee(peer) {
+            return &self.plan.chain;
+        }
+        self.replacing_chain.get_or_init(|| self.plan.chain.clone().with_replace_by_fee(true))
     }
 
     fn rng_of(&self, peer: PeerId, role: &str) -> Rng {

@@ -147,6 +147,7 @@ impl Trial {
         Arc::make_mut(&mut self.plan).enter(era);
         self.released_plan = Default::default();
         self.observed.on_switch(net, &self.plan, dropped);
+        self.replacing_chain.take();
         self.engine_log.on_switch(&self.plan.chain);
         self.limits.has_derived_blocks = false;
         let (rate, target) = mining_pace(&self.plan);
