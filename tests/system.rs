@@ -5,6 +5,8 @@
 //! ends every process that it started. Tests do not sleep for a fixed time to reach a state: they
 //! poll it until a timeout.
 
+#[path = "system/accounts.rs"]
+mod accounts;
 #[path = "system/added_engines.rs"]
 mod added_engines;
 #[path = "system/adversaries.rs"]
@@ -107,12 +109,16 @@ mod payments;
 mod play;
 #[path = "system/play_with_faults.rs"]
 mod play_with_faults;
+#[path = "system/profits.rs"]
+mod profits;
 #[path = "system/readiness.rs"]
 mod readiness;
 #[path = "system/reading.rs"]
 mod reading;
 #[path = "system/released.rs"]
 mod released;
+#[path = "system/replacements.rs"]
+mod replacements;
 #[path = "system/searches.rs"]
 mod searches;
 #[path = "system/selfish.rs"]

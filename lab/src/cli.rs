@@ -482,6 +482,10 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
 /// Prints clap's error, which can also be a requested help text or version, and returns the exit
 /// code.
 fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
+    if let Some(tip) = attack::strategy_tip(&error, arguments) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
     if error.use_stderr() && wants_json(arguments) {
         let value = error_value(
             "usage",

@@ -37,6 +37,11 @@ pub(crate) fn positive_amount(text: &str) -> Result<Amount, String> {
     }
 }
 
+/// Formats base units as coins, with a minus for a loss.
+pub(crate) fn signed_coins(units: i64) -> String {
+    format!("{}{}", if units < 0 { "-" } else { "" }, Amount(units.unsigned_abs()))
+}
+
 /// Parses a rate in bytes per second, such as `500000`, `500k` or `20 Mbit/s`.
 pub(crate) fn byte_rate(text: &str) -> Result<u64, ModelError> {
     text.parse().map(Rate::bytes_per_sec)

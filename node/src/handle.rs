@@ -290,9 +290,16 @@ pub trait RecentBlocks {
 
     /// Whether a transaction is in a block that is decided, but has no certificate yet.
     fn is_decided(&self, id: &TxId) -> bool;
+
+    /// Why a transaction does not replace those with which it conflicts.
+    fn replacement_refusal(&self, tx: &Tx) -> Option<synod_ledger::ReplacementError>;
 }
 
 impl RecentBlocks for Replica {
+    fn replacement_refusal(&self, tx: &Tx) -> Option<synod_ledger::ReplacementError> {
+        Self::replacement_refusal(self, tx)
+    }
+
     fn open_transactions(&self) -> Vec<Tx> {
         Self::open_transactions(self)
     }

@@ -7,6 +7,7 @@
 mod attacked_network;
 mod attacker;
 mod attacker_node;
+mod balance;
 mod censor;
 mod double_spend;
 mod equivocation;
@@ -21,6 +22,7 @@ mod rewards;
 
 pub use self::attacked_network::{AttackedNetwork, Roles};
 pub use self::attacker_node::running_attacker;
+pub use self::balance::AttackBalance;
 pub use self::censor::{CensorOptions, CensorReport, CensoredOverlay, SYBILS_MAX, censor};
 pub use self::double_spend::{DoubleSpendOptions, double_spend};
 pub use self::equivocation::{EquivocationReport, equivocate};

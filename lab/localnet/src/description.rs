@@ -33,7 +33,7 @@ pub use self::nodes::{
 pub(crate) use self::nodes::{MINER_PREFIX, listen_addresses};
 pub use self::overlay_params::{OverlayFields, check_overlay_param};
 use self::pace::{Feature, Pace};
-use self::settings::Transport;
+use self::settings::{Replacing, Transport};
 pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
 use crate::description::settings::Gossip;
@@ -84,6 +84,8 @@ pub struct Deployment {
     pub gossip: Gossip,
     /// Regions of Amazon Web Services, assigned to the nodes round-robin.
     pub regions: Vec<String>,
+    /// The nodes that replace by fee.
+    pub replace_by_fee: Replacing,
     /// Whether the full nodes delete old blocks.
     pub prune: bool,
     /// The hashes per second of each full node that has no rate of its own.

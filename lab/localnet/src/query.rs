@@ -10,6 +10,7 @@ pub(crate) mod conflicts;
 pub mod connectivity;
 pub mod election;
 pub mod fork;
+pub mod history;
 pub mod ids;
 pub mod liveness;
 pub mod machines;

@@ -14,9 +14,11 @@ mod selfish;
 mod simulation;
 mod story;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::error::{ContextKind, ContextValue};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
@@ -66,6 +68,24 @@ pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exi
         AttackCommand::Search(args) => search::run(context.shell, &args),
         AttackCommand::SelfishMining(args) => selfish::run(context, *args).await,
     }
+}
+
+/// The command to use, if a strategy was given in place of an attack.
+pub(super) fn strategy_tip(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
+    let ContextValue::String(name) = error.get(ContextKind::InvalidSubcommand)? else {
+        return None;
+    };
+    if !arguments.iter().any(|argument| argument == "attack") {
+        return None;
+    }
+    let mut strategies =
+        Strategy::of(Family::DoubleSpend).chain(Strategy::of(Family::SelfishMining));
+    let strategy = strategies.find(|strategy| strategy.name == name)?;
+    let sim = if strategy.lacks_script().is_some() { " --sim" } else { "" };
+    Some(format!(
+        "that is a strategy: `synod attack {} --strategy {name}{sim}`",
+        strategy.family.name()
+    ))
 }
 
 /// The parser of `--strategy`.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use synod_localnet::description::settings::Consensus;
-use synod_localnet::pay::merchant::{Merchant, MerchantEvent, is_peer_away};
+use synod_localnet::pay::merchant::{Change, Merchant, MerchantEvent, Notice, is_peer_away};
 use synod_localnet::query::reach::ReachablePeer;
 use synod_localnet::query::witness::CATCH_UP_TIME;
 use synod_scenario::attack::theory;
@@ -205,7 +205,23 @@ async fn trade_at(
     Ok(())
 }
 
-fn text(event: &MerchantEvent) -> String {
+fn text(notice: &Notice) -> String {
+    match notice {
+        Notice::Change(Change::Confirmed { id, confirmations }) => {
+            format!("confirmed  {}  {}", short(id), counted(*confirmations, "confirmation"))
+        }
+        Notice::Change(Change::Foiled { id, amount }) => {
+            let amount = counted(amount, "coin");
+            format!("foiled     {}  {amount} double-spent before the delivery", short(id))
+        }
+        Notice::Change(Change::Pending { id }) => {
+            format!("pending    {}  it waits for a block again", short(id))
+        }
+        Notice::Event(event) => event_text(event),
+    }
+}
+
+fn event_text(event: &MerchantEvent) -> String {
     match event {
         MerchantEvent::Delivered { id, amount, confirmations } => {
             let confirmations = counted(*confirmations, "confirmation");

@@ -100,6 +100,7 @@ shown with their defaults:
                          mesh, flood, chord, kadcast or plumtree
   # payments = \"gossip\"                # or announce, batches or leader, on all nodes; \
                          default: the engine's own
+  replace_by_fee = false               # a higher fee replaces a pending transaction
   # trusted_block = \"ID\"               # a new node follows no chain that lacks this block
   gossip_signed = true                 # whether it signs its gossip messages
   kad_public = true                    # whether it answers the public Kademlia protocol \

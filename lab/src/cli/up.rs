@@ -163,6 +163,14 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
 fn remark_on_options(context: &Context, args: &UpArgs, network: &Network, is_new: bool) {
     let description = network.description();
     warn_once(args.warnings(description));
+    if !description.deployment.replace_by_fee.is_none()
+        && network.chain().is_ok_and(|chain| !chain.can_replace())
+    {
+        let engine = description.chain.consensus.about().name;
+        warn_once([format!(
+            "`--replace-by-fee` has no effect on {engine}, which takes each transaction at once"
+        )]);
+    }
     if !is_new || args.scenario.is_some() {
         return;
     }

@@ -1,5 +1,7 @@
-//! `synod wallet`: creates, lists, imports and exports wallets, and shows their balances and
-//! UTXOs.
+//! `synod wallet`: creates, lists, imports and exports wallets, and shows their balances,
+//! UTXOs and histories.
+
+mod history;
 
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
@@ -80,6 +82,15 @@ A UTXO is named by the transaction that created it and the index of the output. 
         #[command(flatten)]
         peer: PeerArg,
     },
+    /// Show all changes of a balance, or write them as CSV
+    #[command(after_help = "\
+Example:
+  synod wallet history alice
+  synod wallet history alice --csv alice.csv
+
+The amounts add up to the confirmed balance. Transactions that are pending, conflicted or reversed
+come last, and have their amount in the column `unconfirmed_amount`.")]
+    History(history::HistoryArgs),
     /// Import a wallet from an encrypted key file or an unencrypted secret key
     #[command(after_help = "\
 Example:
@@ -139,6 +150,7 @@ pub(super) async fn run(context: &Context, command: WalletCommand) -> Result<Exi
         WalletCommand::New { name, passphrase } => new(context, &name, &passphrase),
         WalletCommand::Show { name } => show(context, &name),
         WalletCommand::Utxos { name, limit, peer } => utxos(context, &name, limit, &peer).await,
+        WalletCommand::History(args) => history::run(context, args).await,
         WalletCommand::Import { name, key_file, secret_file, passphrase } => {
             import(context, &name, key_file.as_deref(), secret_file.as_deref(), &passphrase)
         }

@@ -55,10 +55,10 @@ pub use records::{RecordRef, StoredRecords};
 pub use spenders::{Spender, Spenders};
 pub use transactions::{
     AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,
-    CoinInfo, CoinPage, CoinRef, ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo,
-    MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo,
-    RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo,
-    TransactionStatus,
+    CoinInfo, CoinPage, CoinRef, ConflictInfo, ConflictingTransaction, HistoryEntry, HistoryPage,
+    HistoryQuery, InputInfo, MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo,
+    PaymentInfo, ProofInfo, RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted,
+    TransactionInfo, TransactionStatus,
 };
 
 /// The time limit for a request's headers, from the start of the connection or the end of the

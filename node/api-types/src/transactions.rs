@@ -156,6 +156,36 @@ pub struct TransactionInfo {
     /// Blocks that confirmed it until this node's chain left them, the highest last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_back: Vec<AbandonedBlock>,
+    /// If it is conflicted: the pending or confirmed transaction that spends one of its UTXOs, if
+    /// the node has noticed that double spend.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub conflicts_with: Option<ConflictingTransaction>,
+}
+
+/// The transaction to which another has lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ConflictingTransaction {
+    /// Its id.
+    #[schema(value_type = String)]
+    pub id: TxId,
+    /// Whether it pays the same recipients the same amounts, and so differs only in its fee. Whoever
+    /// waits for the other transaction should wait for this one.
+    pub pays_the_same: bool,
+}
+
+impl PaymentInfo {
+    /// The outputs that do not return to a payer as change.
+    pub fn paid(&self) -> impl Iterator<Item = &OutputInfo> {
+        let payers = Vec::from_iter(self.inputs.iter().map(|input| input.key.address()));
+        self.outputs.iter().filter(move |output| !output.is_change(&payers))
+    }
+}
+
+impl OutputInfo {
+    /// Whether it returns plain coins to one of the transaction's payers.
+    pub fn is_change(&self, payers: &[Address]) -> bool {
+        self.kind == OutputKind::Plain && payers.contains(&self.to)
+    }
 }
 
 /// A block that was on a node's main chain and no longer is.

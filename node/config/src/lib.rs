@@ -215,6 +215,9 @@ pub struct NetworkConfig {
     /// engine has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
+    /// Whether a transaction may replace pending ones by a higher fee.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub replace_by_fee: bool,
     /// The id of a block. A new node follows no chain that lacks it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trusted_block: Option<BlockId>,
@@ -237,6 +240,7 @@ impl Default for NetworkConfig {
             gossip_signed: true,
             kad_public: true, // Lets other libp2p clients query the DHT.
             payments: None,
+            replace_by_fee: false,
             trusted_block: None,
         }
     }

@@ -96,6 +96,7 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
             gossip_signed: false,
             kad_public: false,
             payments: None,
+            replace_by_fee: false,
             trusted_block: None,
         },
         overlays: OverlaysConfig {
@@ -140,6 +141,7 @@ fn only_name_and_genesis_are_required() {
             gossip_signed: true,
             kad_public: true,
             payments: None,
+            replace_by_fee: false,
             trusted_block: None,
         },
         overlays: OverlaysConfig {

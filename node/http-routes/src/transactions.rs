@@ -198,7 +198,9 @@ pub(crate) async fn mempool(
         ChainView::Full(full) => Ok(views::mempool(full, view.chain, query, limit)),
         ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
     };
-    Ok(LongAnswer::Mempool(api.handle.query(read_view).await??))
+    let mut info = api.handle.query(read_view).await??;
+    info.conflicts = lookup::correct_conflicts(&api, info.conflicts).await?;
+    Ok(LongAnswer::Mempool(info))
 }
 
 /// Lists transactions that are neither confirmed nor pending, although a stale block has them or
@@ -300,7 +302,9 @@ pub(crate) async fn check(
                         } else {
                             None
                         };
-                        (fee, Some(Failure::from(error).into_body().error))
+                        let failure =
+                            synod_node::api::submit::explain(&api, &tx, error.into()).await;
+                        (fee, Some(failure.into_body().error))
                     }
                 };
                 return Ok(Json(CheckedPayment {

@@ -6,7 +6,7 @@ use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use synod_consensus::play::DraftError;
 use synod_dht::search::TextError;
-use synod_ledger::{Height, TxError};
+use synod_ledger::{Height, ReplacementError, TxError};
 use synod_machine::{Reject, WireError};
 
 use super::client::ErrorCode;
@@ -26,6 +26,15 @@ pub struct Failure {
 }
 
 impl Failure {
+    /// Explains a conflict by the rule of replacement that the transaction has missed.
+    pub(super) fn unreplaced(mut self, refusal: ReplacementError) -> Self {
+        if refusal != ReplacementError::Off {
+            self.detail.message += &format!("; {refusal}");
+            self.detail.hint = Some("one with other UTXOs would be a second payment".to_owned());
+        }
+        self
+    }
+
     /// An error without a hint.
     pub fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
         Self {
@@ -148,8 +157,8 @@ impl From<TxError> for Failure {
             TxError::Conflict { .. } => (
                 StatusCode::CONFLICT,
                 Some(
-                    "a node keeps the transaction that it saw first, and has no replace-by-fee; \
-                     one with other UTXOs would be a second payment",
+                    "a node keeps the transaction that it saw first, unless it runs with \
+                     `--replace-by-fee`; one with other UTXOs would be a second payment",
                 ),
             ),
             TxError::Full { .. } => {

@@ -4,6 +4,8 @@
 //! In neither case may a transaction appear lost. A lookup therefore searches recent blocks in
 //! memory, too, and reports a transaction as unknown only while the ledger is settled.
 
+mod winner;
+
 use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +15,7 @@ use synod_collections::SharedSort as _;
 use synod_consensus::TxStatus;
 use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId, Undo};
 
+pub use self::winner::correct_conflicts;
 use super::client::ErrorCode;
 use super::error::Failure;
 use super::types::{AbandonedBlock, BlockRef, RepliesInfo, TransactionInfo, TransactionStatus};
@@ -150,7 +153,13 @@ struct TxState {
 
 /// Looks a transaction up. Returns `Ok(None)` if this node does not know it.
 pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<TransactionInfo>, Failure>> {
-    Box::pin(find_transaction(api, id))
+    Box::pin(async move {
+        let Some(mut info) = find_transaction(api, id).await? else { return Ok(None) };
+        if let (TransactionStatus::Conflicted, Some(payment)) = (info.status, &info.payment) {
+            info.conflicts_with = winner::of(api, id, payment).await?;
+        }
+        Ok(Some(info))
+    })
 }
 
 async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
@@ -350,6 +359,7 @@ pub fn conflicted(tx: &Tx) -> TransactionInfo {
         fee: None,
         bytes: tx.len() as u64,
         taken_back: Vec::new(),
+        conflicts_with: None,
     }
 }
 

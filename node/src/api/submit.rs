@@ -5,13 +5,14 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::http::StatusCode;
 use axum::routing::{MethodRouter, post};
 use futures::future::join_all;
-use synod_ledger::{Tx, TxError, TxId};
+use synod_ledger::{Tx, TxError};
 
+use super::client::ErrorCode;
 use super::error::Failure;
 use super::extract::Body;
 use super::types::{BatchOutcome, BatchRequest, SubmitRequest, Submitted, hex};
 use super::{Api, BATCH_BYTES_MAX, lookup};
-use crate::handle::{Acknowledged, SubmitError};
+use crate::handle::{Acknowledged, ChainView, SubmitError};
 
 /// The handler of `POST /v1/transactions`.
 pub fn post_one() -> MethodRouter<Api> {
@@ -43,9 +44,8 @@ async fn submit(
     let result = async {
         let _admission = api.admit()?;
         let tx = decode(&request.transaction)?;
-        let id = tx.id();
-        let result = api.handle.submit(tx).await;
-        accept_if_confirmed(&api, id, result).await
+        let result = api.handle.submit(tx.clone()).await;
+        accept_if_confirmed(&api, &tx, result).await
     };
     let result = result.await;
     count_result(&api, &result);
@@ -69,11 +69,10 @@ async fn submit_batch(
     let mut results = api.handle.submit_all(txs).await.into_iter();
     // At once, because each look-up takes up to a second while the node reorganises.
     let outcomes = join_all(decoded.into_iter().map(|tx| {
-        let submitted =
-            tx.map(|tx| (tx.id(), results.next().expect("each transaction has one result")));
+        let submitted = tx.map(|tx| (tx, results.next().expect("each transaction has one result")));
         async {
             let result = match submitted {
-                Ok((id, result)) => accept_if_confirmed(&api, id, result).await,
+                Ok((tx, result)) => accept_if_confirmed(&api, &tx, result).await,
                 Err(failure) => Err(failure),
             };
             count_result(&api, &result);
@@ -90,7 +89,7 @@ async fn submit_batch(
 /// such a transaction because its UTXOs are spent, but the transaction itself has spent them.
 async fn accept_if_confirmed(
     api: &Api,
-    id: TxId,
+    tx: &Tx,
     result: Result<Acknowledged, SubmitError>,
 ) -> Result<Submitted, Failure> {
     let coin_is_spent = |error: &SubmitError| {
@@ -102,17 +101,34 @@ async fn accept_if_confirmed(
             ))
         )
     };
+    let id = tx.id();
     match result {
         Err(error) if coin_is_spent(&error) => {
             // Boxed, because a batch has a thousand of these futures, and few get here.
             if Box::pin(lookup::is_confirmed(api, id)).await? {
                 Ok(Submitted { id, known: true })
             } else {
-                Err(error.into())
+                Err(Box::pin(explain(api, tx, error.into())).await)
             }
         }
         Ok(Acknowledged { id, is_known }) => Ok(Submitted { id, known: is_known }),
         Err(error) => Err(error.into()),
+    }
+}
+
+/// Adds to the refusal of a conflicting transaction why it replaces nothing.
+pub async fn explain(api: &Api, tx: &Tx, failure: Failure) -> Failure {
+    if !failure.is(ErrorCode::TxConflict) {
+        return failure;
+    }
+    let tx = tx.clone();
+    let refusal = api.handle.query(move |view| match &view.chain_view {
+        ChainView::Full(full) => full.recent.replacement_refusal(&tx),
+        ChainView::Light(_) => None,
+    });
+    match refusal.await {
+        Ok(Some(refusal)) => failure.unreplaced(refusal),
+        Ok(None) | Err(_) => failure,
     }
 }
 

@@ -280,6 +280,7 @@ fn load_chain(config: &Config) -> Result<Arc<Chain>, StartError> {
     let chain = Chain::real(genesis)
         .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
         .with_payment_route(config.network.payments)?
+        .with_replace_by_fee(config.network.replace_by_fee)
         .with_trusted_block(config.network.trusted_block);
     check_adversary(config, &chain)?;
     play::check(config, &chain)?;

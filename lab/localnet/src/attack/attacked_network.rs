@@ -19,7 +19,7 @@ use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
 use synod_node::config::load_genesis;
 use synod_scenario::attack::script::Target;
 
-pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
+pub(super) use self::conflicting_payments::ConflictingPayments;
 use crate::control::{change, reconfigure, restart};
 use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
@@ -129,6 +129,9 @@ impl AttackedNetwork {
         let mut target = Target::new(self.network.chain()?, names, self.merchant_peer);
         target.has_equal_miners =
             self.paused_miners.is_empty() && self.hash_rates().min() == self.hash_rates().max();
+        let replaces =
+            |number: &usize| self.network.description().replaces_by_fee(self.index(*number));
+        target.replacing = self.full_peers.iter().copied().filter(replaces).collect();
         Ok(target)
     }
 

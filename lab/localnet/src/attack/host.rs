@@ -1,5 +1,6 @@
 //! The backend that runs an attack's [script](synod_scenario::attack::script) on real nodes.
 
+mod forfeit;
 mod power;
 mod rewards;
 
@@ -21,7 +22,7 @@ use synod_scenario::attack::script::{
 
 pub(super) use self::rewards::Played;
 use crate::attack::attacked_network::{
-    AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, PRICE, set_faults, wait_until, work,
+    AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, set_faults, wait_until, work,
 };
 use crate::attack::attacker::{Attacker, AttackerResources};
 use crate::attack::attacker_node::NAME;
@@ -156,6 +157,7 @@ impl<'a> Host<'a> {
                 status::status(&self.network.network).await.violation().map(|it| it.proof);
         }
         run.costs = AttackCosts { blocks: run.costs.blocks, ..self.costs().await? };
+        run.balance.slashed = run.costs.stake;
         Ok(run)
     }
 
@@ -184,6 +186,7 @@ impl<'a> Host<'a> {
                 }
             }
             Request::CountBlocks(above) => return self.attacker_blocks(above).await,
+            Request::CountForfeit(above) => return self.forfeit(above).await.map(Answer::Forfeit),
             Request::CountFound(above) => return self.count_found(above).await.map(Answer::Found),
             Request::CountOwnBlocks(node, other) => {
                 return Ok(Answer::Count(self.branches(node, other).await?[0].blocks));
@@ -239,8 +242,9 @@ impl<'a> Host<'a> {
     }
 
     async fn begin(&mut self) -> Result<Payments, LocalnetError> {
-        let pair = self.network.conflicting_payments(self.attack.params.wait_max()).await?;
-        let payments = Payments::new([pair.payment.id(), pair.rival.id()], PRICE);
+        let order = self.attack.order();
+        let pair = self.network.conflicting_payments(order, self.attack.params.wait_max()).await?;
+        let payments = Payments::new([pair.payment.id(), pair.rival.id()], order.amount);
         if let Some(journal) = &mut self.journal {
             journal.step.set_payments(payments);
         }

@@ -12,6 +12,7 @@ pub(super) use synod_scenario::attack::script::TimelineEntry;
 use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus, Share};
 use synod_scenario::stats;
 
+use crate::attack::balance::AttackBalance;
 use crate::attack::double_spend::DoubleSpendOptions;
 
 /// The significance level of the confidence interval.
@@ -91,6 +92,8 @@ pub struct DoubleSpendRun {
     pub expected: Option<f64>,
     /// The amount that the merchant lost.
     pub lost: Amount,
+    /// What the attacker has gained and lost.
+    pub balance: AttackBalance,
     /// The depth of the reorganisation that reverts the payment, in blocks.
     pub reorganisation: u64,
     /// The attacker's costs.
@@ -131,6 +134,12 @@ impl DoubleSpendRun {
             measured: ended.share,
             expected: ended.expected,
             lost: ended.loss(),
+            balance: AttackBalance {
+                stolen: ended.loss(),
+                forfeited_blocks: ended.forfeit.blocks,
+                forfeited: ended.forfeit.rewards,
+                slashed: Amount::ZERO,
+            },
             reorganisation: ended.reorganisation,
             costs: AttackCosts { blocks: ended.blocks, ..AttackCosts::default() },
             pair_statuses: ended.sights.iter().map(status).collect(),
@@ -168,6 +177,8 @@ pub struct DoubleSpendReport {
     pub corrupted_peers: Vec<String>,
     /// The share of the hash rate, the stake or the validators that the attacker was given.
     pub share: f64,
+    /// What the merchant is paid in each attack.
+    pub amount: Amount,
     /// The attacker's mean measured share over the completed attacks.
     #[serde(flatten, serialize_with = "share_fields")]
     pub measured: Option<Share>,
@@ -196,6 +207,11 @@ pub struct DoubleSpendReport {
     pub expected: Option<f64>,
     /// The merchant's total loss.
     pub lost: Amount,
+    /// The sum of the attacks' balances.
+    pub balance: AttackBalance,
+    /// Whether validators make the blocks, so that the attacker forfeits no reward.
+    #[serde(skip)]
+    pub has_validators: bool,
     /// The role in which the attacker makes blocks, if it makes any. The role determines which
     /// costs apply.
     #[serde(skip)]
@@ -236,6 +252,7 @@ impl DoubleSpendReport {
             peers: names.len() - corrupted_peers.len(),
             corrupted_peers,
             share: attack.share(),
+            amount: attack.params.amount,
             measured: Share::mean(&shares),
             confirmations: if attack.forks_final_blocks() {
                 1
@@ -252,6 +269,11 @@ impl DoubleSpendReport {
             probability_high: interval.high,
             expected: successes.filter(|_| tried > 0).map(|sum| sum / tried as f64),
             lost: Amount::checked_sum(runs.iter().map(|run| run.lost)).unwrap_or(Amount::MAX),
+            balance: runs
+                .iter()
+                .map(|run| run.balance)
+                .fold(AttackBalance::default(), AttackBalance::plus),
+            has_validators: attack.target.validators() > 0,
             makes_blocks_as: attack
                 .needs
                 .makes_blocks

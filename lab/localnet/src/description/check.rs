@@ -9,7 +9,7 @@ use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
 use crate::description::pace::Feature;
-use crate::description::settings::{Consensus, NODES_MAX, Transport};
+use crate::description::settings::{Consensus, NODES_MAX, Replacing, Transport};
 use crate::description::{Description, NodeId, links_between};
 use crate::error::LocalnetError;
 
@@ -33,6 +33,7 @@ impl Description {
         self.check_adversaries()?;
         self.check_seed_and_ports()?;
         self.check_regions()?;
+        self.check_replacing()?;
         self.check_dht()?;
         self.check_overlay_params()?;
         let mut names: Vec<&str> =
@@ -100,6 +101,16 @@ impl Description {
                 )
             }
             Consensus::Pbft | Consensus::Pos | Consensus::Pow => self.chain_config().map(drop),
+        }
+    }
+
+    fn check_replacing(&self) -> Result<(), LocalnetError> {
+        let Replacing::Nodes(names) = &self.deployment.replace_by_fee else { return Ok(()) };
+        match names.iter().find(|name| self.nodes.ever().all(|(_, node)| node.name != **name)) {
+            Some(name) => Err(LocalnetError::InvalidRequest {
+                message: format!("`--replace-by-fee`: there is no node `{name}`"),
+            }),
+            None => Ok(()),
         }
     }
 

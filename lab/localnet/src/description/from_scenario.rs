@@ -11,7 +11,9 @@ use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::description::chain::ChainDescription;
 use crate::description::nodes::{Node, Nodes};
-use crate::description::settings::{Consensus, Gossip, LedgerSettings, Transport, WalletSettings};
+use crate::description::settings::{
+    Consensus, Gossip, LedgerSettings, Replacing, Transport, WalletSettings,
+};
 use crate::description::validators::Validators;
 use crate::description::{Deployment, Description, NodeId, Overlays};
 
@@ -33,6 +35,7 @@ impl Description {
                 transport: Transport::Tcp,
                 gossip,
                 regions: Vec::new(),
+                replace_by_fee: replacing(&nodes, plan),
                 prune: false,
                 hash_rate: HASH_RATE,
                 seed: None,
@@ -114,6 +117,12 @@ fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
         ..Node::new(NodeId(peer as usize))
     };
     (0..scenario.peers).map(node).collect()
+}
+
+fn replacing(nodes: &Nodes, plan: &ScenarioPlan) -> Replacing {
+    let replacing = nodes.ever().filter(|(index, _)| plan.replaces_by_fee(index.peer()));
+    let names = Vec::from_iter(replacing.map(|(_, node)| node.name.clone()));
+    if names.is_empty() { Replacing::NONE } else { Replacing::Nodes(names) }
 }
 
 fn overlays(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Overlays {

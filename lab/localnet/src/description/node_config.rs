@@ -11,6 +11,11 @@ use crate::description::nodes::listen_addresses;
 use crate::description::{Description, NodeId, Overlays};
 
 impl Description {
+    /// Whether a node lets a transaction replace a pending one by a higher fee.
+    pub fn replaces_by_fee(&self, index: NodeId) -> bool {
+        self.deployment.replace_by_fee.includes(&self.nodes[index].name)
+    }
+
     /// The configuration of a node.
     pub fn node_config(&self, index: NodeId) -> Config {
         let node = &self.nodes[index];
@@ -39,8 +44,8 @@ impl Description {
             light: node.light,
             prune: self.deployment.prune && !node.light,
             network: match node.neighbours {
-                Some(_) => with_fixed_neighbours(self.network_config(), known.len()),
-                None => self.network_config(),
+                Some(_) => with_fixed_neighbours(self.network_config(index), known.len()),
+                None => self.network_config(index),
             },
             overlays: self.overlays_config(),
         }
@@ -103,7 +108,7 @@ impl Description {
     /// validators connect to all other validators. With overlays, a node has room for connections
     /// to all nodes, up to a limit: lookups can go to any node, and opening a connection costs far
     /// more than sending a message.
-    fn network_config(&self) -> NetworkConfig {
+    fn network_config(&self, index: NodeId) -> NetworkConfig {
         let defaults = NetworkConfig::default();
         let gossip = self.deployment.gossip;
         // A node begins to close connections at five eighths of its limit.
@@ -113,7 +118,13 @@ impl Description {
             0
         };
         let connections_max = defaults.connections_max.max(for_overlays) + self.validators.count();
-        NetworkConfig { gossip, payments: self.chain.payments, connections_max, ..defaults }
+        NetworkConfig {
+            gossip,
+            payments: self.chain.payments,
+            replace_by_fee: self.replaces_by_fee(index),
+            connections_max,
+            ..defaults
+        }
     }
 }
 

@@ -7,6 +7,7 @@ mod consensus;
 mod convert;
 mod file;
 mod overlay;
+mod replacing;
 mod units;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ pub(crate) use self::change::first_difference;
 pub use self::consensus::Consensus;
 pub use self::file::SettingsFile;
 pub(crate) use self::file::decode;
+pub use self::replacing::Replacing;
 use crate::description::overlay_params::OverlayFields;
 use crate::description::pace::Pace;
 use crate::description::settings::units::{coins, duration, hash_rate};
@@ -91,6 +93,9 @@ pub struct Settings {
     /// How transactions reach the block producers. `None` leaves the choice to the engine.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
+    /// The nodes that let a higher fee replace a pending transaction.
+    #[serde(skip_serializing_if = "Replacing::is_none")]
+    pub replace_by_fee: Replacing,
     /// The distributed hash tables that all nodes join.
     pub dht: Vec<DhtKind>,
     /// The number of nodes that store a provider record in `chord` and `kademlia-lab`, from 1 to
@@ -199,6 +204,7 @@ impl Default for Settings {
             transport: Transport::Tcp, // Delays, losses and bandwidth limits need TCP.
             gossip: Gossip::Gossipsub, // Other libp2p programs support it.
             payments: None,
+            replace_by_fee: Replacing::NONE,
             regions: Vec::new(),
             dht: Vec::new(), // Overlays cost maintenance traffic, so they are optional.
             replicas: None,

@@ -41,6 +41,8 @@ impl Description {
             Scenario::minimal(self.chain.name.clone(), peers as u32, topology, links, DURATION);
         let light = self.nodes.ever().filter(|(_, node)| node.light);
         scenario.light = selection(&Vec::from_iter(light.map(|(index, _)| index)));
+        let replacing = self.nodes.ever().filter(|(index, _)| self.replaces_by_fee(*index));
+        scenario.replace_by_fee = selection(&Vec::from_iter(replacing.map(|(index, _)| index)));
         scenario.chain = self.chain_config()?;
         if self.total_hash_rate() == 0 {
             scenario.mining.hash_rate = 0.0;

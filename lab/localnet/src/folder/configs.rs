@@ -226,6 +226,11 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     );
     set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
     set(&mut config.network.payments, &old.network.payments, new.network.payments);
+    set(
+        &mut config.network.replace_by_fee,
+        &old.network.replace_by_fee,
+        new.network.replace_by_fee,
+    );
     set(&mut config.overlays.defences, &old.overlays.defences, new.overlays.defences);
     set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
     set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);

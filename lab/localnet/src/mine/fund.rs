@@ -14,10 +14,11 @@ use crate::folder::wallets::Wallets;
 use crate::mine::{mine, wait_followed};
 use crate::network::Network;
 use crate::pay::joint::pay_together;
-use crate::pay::payments::{PaymentOrder, PaymentReceipt, pay};
-use crate::pay::sweep::Quantity;
+use crate::pay::order::{PaymentOrder, Payout, Recipient};
+use crate::pay::payments::{PaymentReceipt, pay};
 use crate::query::reach::ReachablePeer;
 use crate::query::side::Side;
+use crate::query::transaction_report::transaction_or_bump;
 
 /// Pays `amount` from the test wallets, and waits until all nodes of the side have the transaction
 /// in a block. If an error occurs or `interrupt` completes after the transaction was sent, the
@@ -64,7 +65,7 @@ async fn pay_from_any(
         // Transactions at other nodes may spend the wallets' UTXOs.
         handover::gather(side, peer).await?;
     }
-    let order = PaymentOrder { to, amount: Quantity::Exactly(amount), fee: None };
+    let order = PaymentOrder { payout: Payout::Exactly(vec![Recipient { to, amount }]), fee: None };
     let mut payers = Vec::new();
     let mut in_use = None;
     for payer in &network.description().chain.wallets {
@@ -73,7 +74,7 @@ async fn pay_from_any(
         else {
             continue;
         };
-        match pay(peer, &wallet, &reservations, order, None, interrupt.as_mut(), |_, _| {}).await {
+        match pay(peer, &wallet, &reservations, &order, None, interrupt.as_mut(), |_, _| {}).await {
             Err(error @ LocalnetError::CoinsInUse { .. }) => in_use = Some(error),
             Err(LocalnetError::Funds { .. }) => {}
             paid => return paid,
@@ -98,27 +99,28 @@ async fn confirm(
     id: TxId,
 ) -> Result<TransactionInfo, LocalnetError> {
     let found = RefCell::new(None);
-    let is_confirmed = async |peer: &ReachablePeer| match peer.client.transaction(id).await {
-        // The transaction was sent to the first node. Another node may have seen a conflicting one
-        // earlier, but that one will lose, so keep waiting.
-        Ok(info) if info.status == TransactionStatus::Conflicted => {
-            if peer.name == side.first().name {
-                Err(LocalnetError::Conflicted { id })
-            } else {
-                Ok(false)
+    let is_confirmed =
+        async |peer: &ReachablePeer| match transaction_or_bump(&peer.client, id).await {
+            // The transaction was sent to the first node. Another node may have seen a conflicting one
+            // earlier, but that one will lose, so keep waiting.
+            Ok(info) if info.status == TransactionStatus::Conflicted => {
+                if peer.name == side.first().name {
+                    Err(LocalnetError::Conflicted { id })
+                } else {
+                    Ok(false)
+                }
             }
-        }
-        Ok(info) if info.confirmations == 0 => Ok(false),
-        Ok(info) => {
-            found.borrow_mut().get_or_insert(info);
-            Ok(true)
-        }
-        // The node has not heard of the transaction yet, or is reorganising.
-        Err(ClientError::Api(_)) => Ok(false),
-        // A node that has stopped is no longer on the side. A switch starts its nodes again.
-        Err(_) => Ok(!network.is_changing()
-            && network.find(&peer.name).map_or(true, |it| !network.state(it).is_active())),
-    };
+            Ok(info) if info.confirmations == 0 => Ok(false),
+            Ok(info) => {
+                found.borrow_mut().get_or_insert(info);
+                Ok(true)
+            }
+            // The node has not heard of the transaction yet, or is reorganising.
+            Err(ClientError::Api(_)) => Ok(false),
+            // A node that has stopped is no longer on the side. A switch starts its nodes again.
+            Err(_) => Ok(!network.is_changing()
+                && network.find(&peer.name).map_or(true, |it| !network.state(it).is_active())),
+        };
     let first = side.first();
     if network.description().mines_on_demand() {
         // Other pending transactions may fill several blocks first.

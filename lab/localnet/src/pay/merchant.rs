@@ -7,6 +7,8 @@
 //! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one
 //! node and updates the book.
 
+mod changes;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -14,12 +16,16 @@ use synod_collections::Collect;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
-    AddressQuery, MempoolQuery, Status, TransactionInfo, TransactionStatus,
+    AbandonedBlock, AddressQuery, BlockRef, ConflictedQuery, MempoolQuery, NodeStatus, Status,
+    TransactionInfo, TransactionStatus,
 };
 use synod_scenario::attack::merchant::PaymentObservation;
 pub use synod_scenario::attack::merchant::{DeliveryBook, MerchantEvent, MerchantTotals};
 
+use self::changes::States;
+pub use self::changes::{Change, Notice};
 use crate::error::LocalnetError;
+use crate::query::transaction_report::transaction_or_bump;
 
 /// The maximum number of UTXOs and of conflicts to request.
 const LIST_MAX: u32 = 10_000;
@@ -42,6 +48,7 @@ pub struct Merchant {
     ignored: BTreeSet<TxId>,
     /// When the node last failed to answer.
     away_at: Option<Instant>,
+    states: States,
     /// The merchant's payments and deliveries.
     pub book: DeliveryBook,
 }
@@ -62,6 +69,7 @@ impl Merchant {
             trusts_finality: false,
             ignored: BTreeSet::new(),
             away_at: None,
+            states: States::default(),
             book: DeliveryBook::new(confirmations),
         };
         merchant.ignored = merchant.paid().await?.into_keys().collect_set();
@@ -82,7 +90,8 @@ impl Merchant {
         self.away_at = Some(Instant::now());
     }
 
-    /// The payments to the address, confirmed or not, with their amounts.
+    /// The payments to the address with their amounts, also those that have lost to a double spend,
+    /// which may have come and gone between two polls.
     async fn paid(&self) -> Result<BTreeMap<TxId, Amount>, LocalnetError> {
         let info = self.client.address(self.address, AddressQuery { coins: Some(LIST_MAX) }).await;
         let info = info.map_err(|error| LocalnetError::api(&self.peer, error))?;
@@ -91,12 +100,21 @@ impl Merchant {
             let sum = paid.entry(coin.tx).or_default();
             *sum = sum.checked_add(coin.amount).unwrap_or(Amount::MAX);
         }
+        let query = ConflictedQuery { address: Some(self.address), ..ConflictedQuery::default() };
+        // A node of an earlier release lacks the route, and a reorganising one answers later.
+        for info in self.client.conflicted(query).await.unwrap_or_default().transactions {
+            let outputs = info.payment.iter().flat_map(|payment| &payment.outputs);
+            let own = outputs.filter(|output| output.to == self.address).map(|it| it.amount);
+            if let Some(amount) = Amount::checked_sum(own).filter(|sum| *sum > Amount::ZERO) {
+                paid.insert(info.id, amount);
+            }
+        }
         Ok(paid)
     }
 
     /// Polls the node once and returns the new events. After an error the merchant can go on
     /// polling: it misses no payment while the node is unavailable ([`is_peer_away`]).
-    pub async fn poll(&mut self) -> Result<Vec<MerchantEvent>, LocalnetError> {
+    pub async fn poll(&mut self) -> Result<Vec<Notice>, LocalnetError> {
         let mut events = Vec::new();
         let result = self.observe_payments(&mut events).await;
         if result.as_ref().is_err_and(is_peer_away) {
@@ -110,10 +128,7 @@ impl Merchant {
         Ok(events)
     }
 
-    async fn observe_payments(
-        &mut self,
-        events: &mut Vec<MerchantEvent>,
-    ) -> Result<(), LocalnetError> {
+    async fn observe_payments(&mut self, events: &mut Vec<Notice>) -> Result<(), LocalnetError> {
         let is_back = self.away_at.is_some_and(|at| at.elapsed() < RETURN_GRACE);
         let mut paid = self.paid().await?;
         paid.retain(|id, _| !self.ignored.contains(id) && !self.book.is_final(id));
@@ -122,9 +137,20 @@ impl Merchant {
         }
         let trusts_finality =
             self.trusts_finality || (!paid.is_empty() && self.status().await?.era.is_some());
-        for (id, amount) in paid {
-            let info = match self.client.transaction(id).await {
-                Ok(info) => Some(info),
+        // Known payments come first, so that their replacements are not taken for new ones.
+        let known = self.book.ids().collect_set();
+        let (old, new): (Vec<_>, Vec<_>) = paid.into_iter().partition(|(id, _)| known.contains(id));
+        for (id, amount) in old.into_iter().chain(new) {
+            if self.ignored.contains(&id) {
+                continue;
+            }
+            let info = match transaction_or_bump(&self.client, id).await {
+                Ok(info) if info.id == id => Some(info),
+                Ok(bump) if known.contains(&id) => {
+                    self.ignored.insert(bump.id);
+                    Some(bump)
+                }
+                Ok(_) => continue,
                 Err(ClientError::Api(error))
                     if error.is(ErrorCode::UnknownTransaction) && is_back =>
                 {
@@ -142,20 +168,55 @@ impl Merchant {
             let is_lost =
                 info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
             let is_final = trusts_finality && info.as_ref().is_some_and(|info| info.is_final);
-            let confirmations = info.map_or(0, |info| info.confirmations);
-            let seen = PaymentObservation { id, amount, confirmations, is_lost };
-            events.extend(if is_final {
-                self.observe_final(seen)
-            } else {
-                self.book.observe(seen)
-            });
+            let confirmations = info.as_ref().map_or(0, |info| info.confirmations);
+            let now = PaymentObservation { id, amount, confirmations, is_lost };
+            for block in info.iter().flat_map(|info| &info.taken_back) {
+                if self.states.is_new(id, block.block) {
+                    // The payment was in this block, although no poll may have seen that.
+                    let confirmations = self.depth_reached(*block).await;
+                    let before = PaymentObservation { confirmations, is_lost: false, ..now };
+                    events.extend(self.observe(before, false));
+                    events.extend(
+                        self.observe(PaymentObservation { confirmations: 0, ..now }, false),
+                    );
+                }
+            }
+            events.extend(self.observe(now, is_final));
         }
         let mempool = self.client.mempool(MempoolQuery { limit: Some(LIST_MAX) }).await;
         let mempool = mempool.map_err(|error| LocalnetError::api(&self.peer, error))?;
         for conflict in mempool.conflicts {
-            events.extend(self.book.add_conflict(conflict.kept, conflict.seen));
+            for (id, other) in [(conflict.kept, conflict.seen), (conflict.seen, conflict.kept)] {
+                events.extend(self.book.add_conflict(id, other).map(Notice::Event));
+            }
         }
         Ok(())
+    }
+
+    fn observe(&mut self, seen: PaymentObservation, is_final: bool) -> Vec<Notice> {
+        let events = if is_final { self.observe_final(seen) } else { self.book.observe(seen) };
+        self.states.notices(seen, events)
+    }
+
+    /// The confirmations that a block had before the node left its branch, up to those that a
+    /// delivery needs. A block is valid only once the node has connected it.
+    async fn depth_reached(&self, block: AbandonedBlock) -> u64 {
+        let mut depth = 0;
+        let mut level = vec![block.block];
+        while !level.is_empty() && depth < self.confirmations_min {
+            let mut children = Vec::new();
+            let mut was_connected = false;
+            for id in level {
+                let headers = self.client.headers(BlockRef::Id(id)).await.unwrap_or_default();
+                for header in headers.into_iter().filter(|it| it.status == NodeStatus::Valid) {
+                    was_connected = true;
+                    children.extend(header.children);
+                }
+            }
+            depth += u64::from(was_connected);
+            level = children;
+        }
+        depth.max(1)
     }
 
     /// Whether a transaction spends only the merchant's UTXOs, so that the merchant receives only

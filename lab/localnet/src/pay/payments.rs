@@ -6,7 +6,7 @@ use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_ledger::{Address, Amount, BlockId, ChainId, Height, Output, PaymentBuilder, Tx, TxId};
+use synod_ledger::{Address, Amount, BlockId, ChainId, Height, PaymentBuilder, Tx, TxId};
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
@@ -16,26 +16,17 @@ use crate::error::LocalnetError;
 use crate::folder::reservations::{Reservations, outpoint};
 use crate::folder::wallets::UnlockedWallet;
 use crate::network::Network;
+use crate::pay::order::{PaymentOrder, Recipient};
 use crate::pay::spending::{
     self, Spender, Spending, inputs_max, is_spendable, take_until, to_coin,
 };
-use crate::pay::sweep::{Quantity, Remainder};
+use crate::pay::sweep::Remainder;
 use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
+use crate::query::transaction_report::transaction_or_bump;
 use crate::query::utxos::{UtxoName, find_named};
 use crate::query::witness::CATCH_UP_TIME;
 use crate::query::{side, waiting};
-
-/// A requested transaction.
-#[derive(Clone, Copy, Debug)]
-pub struct PaymentOrder {
-    /// The recipient's address.
-    pub to: Address,
-    /// The amount, or the wallet's whole spendable balance minus the fee.
-    pub amount: Quantity,
-    /// The fee; `None` for the network's minimum fee.
-    pub fee: Option<Amount>,
-}
 
 /// What to wait for after a transaction was accepted.
 #[derive(Clone, Copy, Debug)]
@@ -55,10 +46,15 @@ pub struct PaymentReceipt {
     pub id: TxId,
     /// The wallets that paid, or the address of one that is not known.
     pub from: String,
-    /// The recipient's address.
+    /// The first recipient's address.
     pub to: Address,
-    /// The amount.
+    /// The amount for all recipients.
     pub amount: Amount,
+    /// Who gets how much, without the change.
+    pub recipients: Vec<Recipient>,
+    /// The transaction that was submitted, if one with a higher fee has replaced it during the wait.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<TxId>,
     /// The fee, if known. A signed transaction does not state its fee, and a node may not know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fee: Option<Amount>,
@@ -88,7 +84,7 @@ pub struct PaymentReceipt {
     /// The total fee of the transactions that first combined small UTXOs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub combining_fees: Option<Amount>,
-    /// What stays in the wallet after [`Quantity::All`].
+    /// What stays in the wallet after a sweep.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remainder: Option<Remainder>,
 }
@@ -97,11 +93,13 @@ pub struct PaymentReceipt {
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SignedPayment {
-    /// The transaction. Its first output pays the recipient, and the second, if any, is the change.
+    /// The transaction.
     pub tx: Tx,
+    /// Who gets how much, without the change.
+    pub recipients: Vec<Recipient>,
     /// The fee.
     pub fee: Amount,
-    /// What would stay in the wallet after [`Quantity::All`], unless the UTXOs were named.
+    /// What would stay in the wallet after a sweep, unless the UTXOs were named.
     pub remainder: Option<Remainder>,
 }
 
@@ -111,27 +109,26 @@ pub async fn sign(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
     reservations: &Reservations,
-    order: PaymentOrder,
+    order: &PaymentOrder,
     spend: &[UtxoName],
 ) -> Result<SignedPayment, LocalnetError> {
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     if spend.is_empty() {
         let spender = Spender { peer, wallet, reservations, fee };
         let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
-        let Spending { tx, remainder, .. } = spender.sign(order.amount.into(), build).await?;
-        return Ok(SignedPayment { tx, fee, remainder });
+        let Spending { tx, remainder, .. } = spender.sign(order.need(), build).await?;
+        return Ok(SignedPayment { recipients: order.recipients_in(&tx), tx, fee, remainder });
     }
     let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
     let named = find_named(&wallet.name, &list.utxos, spend)?;
-    let amount = order.amount.of(worth(named.iter().copied()), fee);
-    let needed = amount.checked_add(fee).unwrap_or(Amount::MAX);
+    let recipients = order.recipients(worth(named.iter().copied()), fee);
+    let needed = Recipient::total(&recipients).checked_add(fee).unwrap_or(Amount::MAX);
     take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
         wallet: wallet.name.clone(),
         reason: format!("needs {needed} coins with the fee, but these UTXOs are worth {got}"),
     })?;
-    let tx =
-        build_from(peer.status.chain.id, wallet, Output::plain(amount, order.to), fee, &named)?;
-    Ok(SignedPayment { tx, fee, remainder: None })
+    let tx = build_from(peer.status.chain.id, wallet, &recipients, fee, &named)?;
+    Ok(SignedPayment { recipients, tx, fee, remainder: None })
 }
 
 /// Submits a signed transaction to `peer`, even if another transaction spends the same UTXOs.
@@ -163,7 +160,7 @@ pub async fn submit(
     let found = found.ok();
     let (peer, awaited) =
         wait_unless_interrupted(peer, tx, wait, interrupt, on_confirmations).await?;
-    let fee = found.iter().chain(&awaited).find_map(|info| info.fee);
+    let fee = awaited.iter().chain(&found).find_map(|info| info.fee);
     // Without a wait, a new transaction is `accepted`, however fast its block comes. A light client
     // cannot tell whether a transaction is new.
     let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
@@ -181,7 +178,7 @@ pub async fn pay(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
     reservations: &Reservations,
-    order: PaymentOrder,
+    order: &PaymentOrder,
     wait: Option<ConfirmationWait>,
     interrupt: impl Future<Output = ()>,
     on_confirmations: impl FnMut(&ReachablePeer, u64),
@@ -191,13 +188,13 @@ pub async fn pay(
     let spender = Spender { peer, wallet, reservations, fee };
     let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
     let Spending { tx, combining_fees, remainder } =
-        spender.spend(order.amount.into(), build, interrupt.as_mut()).await?;
+        spender.spend(order.need(), build, interrupt.as_mut()).await?;
     let (peer, info) =
         wait_unless_interrupted(peer, &tx, wait, interrupt, on_confirmations).await?;
-    let receipt = PaymentReceipt::new(&peer, &tx, info);
+    let receipt = PaymentReceipt::with(&peer, &tx, order.recipients_in(&tx), info);
     Ok(PaymentReceipt {
         from: wallet.name.clone(),
-        fee: Some(fee),
+        fee: receipt.fee.or(Some(fee)),
         combining_fees,
         remainder,
         ..receipt
@@ -207,13 +204,23 @@ pub async fn pay(
 impl PaymentReceipt {
     /// The receipt for a transaction that `peer` has accepted. `info` is the result of the wait.
     pub(crate) fn new(peer: &ReachablePeer, tx: &Tx, info: Option<TransactionInfo>) -> Self {
+        Self::with(peer, tx, Recipient::all_of(tx), info)
+    }
+
+    fn with(
+        peer: &ReachablePeer,
+        tx: &Tx,
+        recipients: Vec<Recipient>,
+        info: Option<TransactionInfo>,
+    ) -> Self {
         let from = tx.inputs.first().map(|input| input.key.address()).unwrap_or_default();
-        let Output { to, amount, .. } = tx.outputs.first().copied().unwrap_or_default();
         let mut receipt = Self {
             id: tx.id(),
             from: from.to_string(),
-            to,
-            amount,
+            to: recipients.first().map(|first| first.to).unwrap_or_default(),
+            amount: Recipient::total(&recipients),
+            recipients,
+            replaces: None,
             fee: None,
             peer: peer.name.clone(),
             status: "accepted",
@@ -227,6 +234,11 @@ impl PaymentReceipt {
             remainder: None,
         };
         let Some(info) = info else { return receipt };
+        if info.id != receipt.id {
+            receipt.replaces = Some(receipt.id);
+            receipt.id = info.id;
+            receipt.fee = info.fee;
+        }
         receipt.confirmations = info.confirmations;
         receipt.is_final = Some(info.is_final || info.replies.is_some());
         receipt.block = info.block;
@@ -259,18 +271,18 @@ pub async fn lack_of_quorum(network: &Network, name: &str) -> Option<String> {
 fn build(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
-    order: PaymentOrder,
+    order: &PaymentOrder,
     fee: Amount,
     coins: &[CoinInfo],
 ) -> Result<Tx, LocalnetError> {
-    let amount = order.amount.of(worth(coins.iter().filter(|coin| is_spendable(coin))), fee);
-    let needed = amount.checked_add(fee).unwrap_or(Amount::MAX);
+    let recipients = order.recipients(worth(coins.iter().filter(|coin| is_spendable(coin))), fee);
+    let needed = Recipient::total(&recipients).checked_add(fee).unwrap_or(Amount::MAX);
     let chosen = choose(coins, needed, inputs_max(peer)).map_err(|got| LocalnetError::Funds {
         wallet: wallet.name.clone(),
         expected: needed,
         got,
     })?;
-    build_from(peer.status.chain.id, wallet, Output::plain(amount, order.to), fee, &chosen)
+    build_from(peer.status.chain.id, wallet, &recipients, fee, &chosen)
 }
 
 fn worth<'a>(coins: impl Iterator<Item = &'a CoinInfo>) -> Amount {
@@ -281,12 +293,15 @@ fn worth<'a>(coins: impl Iterator<Item = &'a CoinInfo>) -> Amount {
 fn build_from(
     chain: ChainId,
     wallet: &UnlockedWallet,
-    paid: Output,
+    recipients: &[Recipient],
     fee: Amount,
     chosen: &[&CoinInfo],
 ) -> Result<Tx, LocalnetError> {
     let from = wallet.secret.address();
-    let mut builder = PaymentBuilder::new(chain).pay(paid.to, paid.amount).fee(fee);
+    let mut builder = PaymentBuilder::new(chain).fee(fee);
+    for recipient in recipients {
+        builder = builder.pay(recipient.to, recipient.amount);
+    }
     for coin in chosen {
         builder = builder.spend(outpoint(coin), to_coin(coin, from), &wallet.secret);
     }
@@ -353,7 +368,7 @@ async fn wait_at(
 ) -> Result<TransactionInfo, LocalnetError> {
     let id = tx.id();
     loop {
-        let reason = match peer.client.transaction(id).await {
+        let reason = match transaction_or_bump(&peer.client, id).await {
             Ok(info) if info.status == TransactionStatus::Conflicted => {
                 return Err(LocalnetError::Conflicted { id });
             }
@@ -446,6 +461,8 @@ mod tests {
             from: "alice".into(),
             to: Address(Bytes([1; 20])),
             amount: Amount(1_250_000_000),
+            recipients: Vec::new(),
+            replaces: None,
             fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",

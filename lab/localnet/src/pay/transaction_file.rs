@@ -1,7 +1,7 @@
 //! Files with one signed transaction.
 //!
 //! Such a file has the JSON that `POST /v1/transactions` takes, so any HTTP client can submit it.
-//! It needs no checksum, because the signatures cover all of the transaction.
+//! Bare hexadecimal is read too. A file needs no checksum, because the signatures cover all of it.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -45,14 +45,35 @@ impl TransactionFile {
     }
 
     /// Reads a file, whatever encoding and line endings an editor has given it, and checks the
-    /// signatures.
+    /// signatures. The path `-` is standard input, and a path that is itself a transaction in
+    /// hexadecimal is that transaction.
     pub fn read(path: &Path) -> Result<Self, LocalnetError> {
+        let read = match path.to_str() {
+            Some("-") => input::read(Path::new("/dev/stdin"), FILE_BYTES_MAX),
+            Some(text) if Self::is_hexadecimal(text) => Ok(text.as_bytes().to_vec()),
+            Some(_) | None => input::read(path, FILE_BYTES_MAX),
+        };
+        let path = match path.to_str() {
+            Some("-") => Path::new("standard input"),
+            Some(text) if Self::is_hexadecimal(text) => Path::new("the argument"),
+            Some(_) | None => path,
+        };
         let invalid = |reason| LocalnetError::TransactionFile { path: path.to_owned(), reason };
-        let bytes = input::read(path, FILE_BYTES_MAX).map_err(|error| match error.kind() {
+        let bytes = read.map_err(|error| match error.kind() {
             io::ErrorKind::FileTooLarge => invalid(error.to_string()),
             _ => LocalnetError::io(path, error),
         })?;
         Ok(Self { path: path.to_owned(), tx: parse(&bytes).map_err(invalid)? })
+    }
+
+    /// Whether a text has only hexadecimal digits, and more of them than an id.
+    pub fn is_hexadecimal(text: &str) -> bool {
+        text.len() > 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    /// The transaction, for whichever chain it was signed.
+    pub const fn transaction(&self) -> &Tx {
+        &self.tx
     }
 
     /// The transaction, if it was signed for the chain of `peer`.
@@ -71,9 +92,13 @@ impl TransactionFile {
 
 fn parse(bytes: &[u8]) -> Result<Tx, String> {
     let text = text::decode(bytes).map_err(|error| error.to_string())?;
-    let request: SubmitRequest = synod_formats::from_json(&text)
-        .map_err(|error| format!("the file is damaged, or is no transaction file: {error}"))?;
-    let tx = submit::decode(&request.transaction)
+    let mut digits = String::from_iter(text.split_whitespace());
+    if !TransactionFile::is_hexadecimal(&digits) {
+        let request: SubmitRequest = synod_formats::from_json(&text)
+            .map_err(|error| format!("the file is damaged, or is no transaction file: {error}"))?;
+        digits = request.transaction;
+    }
+    let tx = submit::decode(&digits)
         .map_err(|failure| format!("the file is damaged: {}", failure.into_body().error.message))?;
     let id = tx.id();
     let is_signed =

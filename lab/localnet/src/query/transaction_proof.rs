@@ -191,6 +191,7 @@ mod tests {
             fee: None,
             bytes: 0,
             taken_back: Vec::new(),
+            conflicts_with: None,
         };
         (info, merkle::root(&leaves))
     }

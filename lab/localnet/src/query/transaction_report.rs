@@ -179,6 +179,27 @@ impl<'a> Inquiry<'a> {
     }
 }
 
+/// Looks up a transaction, or the one that has replaced it and pays the same.
+pub(crate) async fn transaction_or_bump(
+    client: &Client,
+    id: TxId,
+) -> Result<TransactionInfo, ClientError> {
+    let info = client.transaction(id).await?;
+    match info.conflicts_with {
+        Some(other) if other.pays_the_same => {
+            let bump = client.transaction(other.id).await?;
+            // It may have been replaced in turn, which the next lookup shows.
+            Ok(match bump.status {
+                TransactionStatus::Conflicted => {
+                    TransactionInfo { status: TransactionStatus::Pending, ..bump }
+                }
+                TransactionStatus::Confirmed | TransactionStatus::Pending => bump,
+            })
+        }
+        Some(_) | None => Ok(info),
+    }
+}
+
 impl ReachablePeer {
     /// Reports on a transaction that this node knows.
     pub(crate) async fn report_known(

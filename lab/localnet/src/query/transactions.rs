@@ -152,7 +152,8 @@ impl ReachablePeer {
     ) -> Result<Option<TransactionList>, LocalnetError> {
         let mut list = TransactionList::default();
         let mut last_read = None;
-        let mut page = self.history_page(address, None).await?;
+        let mut page =
+            self.history_page(address, &HistoryQuery { limit: None, before: None }).await?;
         loop {
             if let Some(height) = page.pruned_up_to.filter(|height| height.0 > end) {
                 list = list.pruned_up_to(height);
@@ -186,20 +187,21 @@ impl ReachablePeer {
             if page.next.is_none() {
                 return Ok(Some(list));
             }
-            page = self.history_page(address, page.next).await?;
+            page = self
+                .history_page(address, &HistoryQuery { limit: None, before: page.next })
+                .await?;
         }
     }
 
     /// A page of an address's history. Waits while the node builds its index.
-    async fn history_page(
+    pub(super) async fn history_page(
         &self,
         address: Address,
-        before: Option<String>,
+        query: &HistoryQuery,
     ) -> Result<HistoryPage, LocalnetError> {
-        let query = HistoryQuery { limit: None, before };
         let deadline = Instant::now() + INDEXING_TIME_MAX;
         loop {
-            match self.client.history(address, &query).await {
+            match self.client.history(address, query).await {
                 // The node indexes only during a request, so a pause would not help.
                 Err(ClientError::Api(error))
                     if error.is(ErrorCode::Indexing) && Instant::now() < deadline => {}

@@ -18,6 +18,7 @@ use crate::poll::Poll;
 use crate::query::fork::Fork;
 use crate::query::quorum::{self, NextBlock};
 use crate::query::reach::{self, ReachablePeer};
+use crate::query::transaction_report::transaction_or_bump;
 use crate::query::{liveness, status, waiting};
 
 /// A state of a network's nodes.
@@ -299,5 +300,5 @@ async fn transaction_at(
     id: &IdBeginning,
 ) -> Result<TransactionInfo, LocalnetError> {
     let id = peer.transaction_id(id).await?;
-    peer.client.transaction(id).await.map_err(|error| peer.error(error))
+    transaction_or_bump(&peer.client, id).await.map_err(|error| peer.error(error))
 }

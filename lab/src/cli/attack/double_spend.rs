@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use synod_ledger::Amount;
 use synod_localnet::attack::{self, AttackProgress, DoubleSpendOptions, DoubleSpendReport};
 use synod_localnet::description::settings::Consensus;
 use synod_localnet::folder::files;
@@ -33,8 +34,10 @@ Example:
   synod attack double-spend                  # the default attack on the network's engine
   synod attack double-spend --colluders 1    # too few validators: the defence holds
   synod attack double-spend --view           # watch both branches in the browser
-  synod attack double-spend --strategy majority --share 0.6 --confirmations 2
+  synod attack double-spend --amount 500 --share 0.6 --confirmations 2
+  synod attack double-spend --strategy outbid   # after `synod up --replace-by-fee`
   synod attack double-spend --strategy race --share 0 -z 0 --runs 20 --html report.html
+  synod attack double-spend --sim --amount 5000 --share 0.2   # how many confirmations are safe?
   synod attack double-spend --sim --consensus pbft --nodes 7
   synod attack double-spend --sim --share 0.1,0.3 -z 1,3,6 --svg success.svg --depth-svg depth.svg
   synod attack double-spend --sim --strategy pre-mining --share 0.1 --gamma 0,1
@@ -45,15 +48,17 @@ With proof of work, the attacker is an additional node. With stake or validators
 nodes. A network with validators is copied for each attack, because a fork of final blocks halts it.
 Only the network in --dir is attacked, and all its nodes must listen on loopback. The exit
 code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
-theory. docs/how-to/mount-attacks.md describes the strategies.
-
-The amount of the payment cannot be set, and no profit is computed. For a table in CSV, use
-`synod compare double-spend --only engine=pow`.")]
+theory. docs/how-to/mount-attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack [default: majority against pow and pos, twins where blocks are
     /// final at once, and else partition]
     #[arg(long, value_name = "STRATEGY", value_parser = strategies(Family::DoubleSpend))]
     strategy: Option<&'static Strategy>,
+    /// What the merchant is paid, in coins. With --sim, this adds the attacker's balance, and for
+    /// majority the confirmations from which the amount is safe [default: 1]
+    #[arg(long, value_name = "COINS", value_parser = units::positive_amount)]
+    #[arg(allow_negative_numbers = true)]
+    amount: Option<Amount>,
     /// The attacker's share of the total hash rate or stake; with --sim a list [default: 0.51, with
     /// --sim 0.1 to 0.4]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = share)]
@@ -63,7 +68,7 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// The number of confirmations after which the merchant delivers; with --sim a list [default:
-    /// 6, with validators 2, with --sim several that suit the strategy]
+    /// 6, with validators 2, for outbid 0, with --sim several that suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
     confirmations: Vec<u64>,
     /// With validators: attack the network itself instead of a copy; twins may halt it
@@ -86,6 +91,15 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
     #[arg(requires = "sim", help_heading = "Simulated model")]
     gamma: Vec<f64>,
+    /// With --sim: the shares of the hash rate that replace by fee, for outbid [default: 0.25 to
+    /// 0.75]
+    #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim", help_heading = "Simulated model")]
+    replacing: Vec<f64>,
+    /// With --sim and --amount: what a block pays, in coins [default: 50]
+    #[arg(long, value_name = "COINS", value_parser = units::positive_amount)]
+    #[arg(requires = "sim", help_heading = "Simulated model")]
+    reward: Option<Amount>,
     /// With --sim: use stake instead of hash rate, minting in secret or on both branches, with and
     /// without slashing
     #[arg(long, requires = "sim", help_heading = "Simulated model")]
@@ -123,8 +137,13 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(long, value_name = "FILE", requires = "sim")]
     #[arg(help_heading = "Simulation")]
     depth_svg: Option<PathBuf>,
+    /// With --sim: write a plot of the safe amount against the confirmations to this SVG or PDF
+    /// file
+    #[arg(long, value_name = "FILE", requires = "sim")]
+    #[arg(help_heading = "Simulation")]
+    amount_svg: Option<PathBuf>,
     /// The number of blocks behind the honest chain at which the attacker gives up, once the
-    /// merchant has delivered [default: 10]
+    /// merchant has delivered [default: 10; with --sim and --amount, the best for the attacker]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     give_up: Option<u64>,
     /// The number of attacks; with --sim the minimum per cell [default: 1, with --sim 2000, for
@@ -215,7 +234,8 @@ impl DoubleSpendArgs {
             None if self.colluders.is_some() => Strategy::TWINS,
             None => Strategy::default_for(&target.chain),
         };
-        let mut params = Params::of(&target.chain);
+        let mut params = Params::of_strategy(strategy, &target.chain);
+        params.amount = self.amount.unwrap_or(params.amount);
         params.share = single_value(&self.share, "--share")?.unwrap_or(params.share);
         params.confirmations =
             single_value(&self.confirmations, "--confirmations")?.unwrap_or(params.confirmations);
@@ -232,6 +252,10 @@ impl DoubleSpendArgs {
         let is_twins = attack.forks_final_blocks();
         let without_effect = [
             (!is_twins && self.colluders.is_some(), "`--colluders` needs `--strategy twins`"),
+            (
+                strategy.outbids() && (!self.share.is_empty() || self.give_up.is_some()),
+                "`--share` and `--give-up` have no effect on outbid: the attacker mines nothing",
+            ),
             (is_twins && self.give_up.is_some(), "`--give-up` has no effect on twins"),
             (
                 attack.target.validators() > 0 && !self.share.is_empty(),
@@ -251,6 +275,9 @@ impl DoubleSpendArgs {
     fn finish(&self, shell: Shell, report: &DoubleSpendReport) -> Result<Exit, CommandError> {
         if let Some(path) = &self.html {
             files::write(path, page::double_spend_page(report).as_bytes())?;
+        }
+        if let Some(path) = &self.simulation.csv {
+            files::write(path, report::csv(report).as_bytes())?;
         }
         warn_once(report::share_warning(report));
         shell.result(report, || report::ending(shell, report));

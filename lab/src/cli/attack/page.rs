@@ -4,11 +4,14 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Map, Value};
 use synod_consensus::engine::Makers;
+use synod_ledger::Amount;
 use synod_text::{counted, escape};
 
 use crate::shell::{format_number, short};
-use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
-use synod_scenario::attack::script::Outcome;
+use synod_localnet::attack::{
+    AttackBalance, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun,
+};
+use synod_scenario::attack::script::{Outcome, coins};
 
 const STYLE: &str = "
 body { font: 15px/1.45 system-ui, sans-serif; color: #222 }
@@ -55,6 +58,30 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
         format_number(report.probability_low),
         format_number(report.probability_high),
     )
+}
+
+/// Says what the attacker has stolen, forfeited and gained.
+pub(super) fn balance(report: &DoubleSpendReport) -> String {
+    let AttackBalance { stolen, forfeited_blocks, forfeited, slashed } = report.balance;
+    let forfeit = match forfeited_blocks {
+        0 => "no reward forfeited".to_owned(),
+        blocks => format!("{} forfeited with {}", coins(forfeited), counted(blocks, "stale block")),
+    };
+    let slashing = match slashed {
+        Amount::ZERO => "no stake slashed".to_owned(),
+        slashed => format!("{} of stake slashed", coins(slashed)),
+    };
+    let gain = report.balance.gain();
+    let result = if gain < 0 { "lost" } else { "gained" };
+    let mut text = format!(
+        "Balance: {} stolen, {forfeit}, and {slashing}. The attacker has {result} {}.",
+        coins(stolen),
+        coins(Amount(gain.unsigned_abs()))
+    );
+    if report.has_validators {
+        text += " An attack on validators forfeits no reward, so a success pays at any amount.";
+    }
+    text
 }
 
 /// Says which share the attacker has had. Validators that had their votes need no mention.
@@ -150,6 +177,7 @@ fn params_table(report: &DoubleSpendReport) -> Markup {
             @if let Some(share) = measured_share(report) { tr { th { "measured" } td { (share) } } }
             tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
             tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
+            tr { th { "the attacker's result" } td { (balance(report)) } }
         }
     }
 }

@@ -1,7 +1,9 @@
 //! Runs a study of a simulated attack, and prints its findings. All attacks share these options.
 
+mod balances;
 mod depths;
 mod findings;
+mod spreadsheet;
 
 use std::path::{Path, PathBuf};
 
@@ -11,9 +13,10 @@ use synod_localnet::folder::files;
 use synod_plots::Plot;
 use synod_scenario::Watch;
 use synod_scenario::attack::script::Strategy;
-use synod_scenario::attack::{Axis, Grid, GridProgress, Model};
+use synod_scenario::attack::{Axis, Case, Grid, GridProgress, Model};
 use synod_scenario::stats::Interval;
 
+pub(super) use self::balances::{NO_BREAK_EVEN, Pricing};
 use crate::cli::signals::workers;
 use crate::cli::{COMMIT, limits};
 use crate::error::CommandError;
@@ -34,6 +37,9 @@ pub(in crate::cli) struct SimulationArgs {
     /// With --sim: write a plot of the results, with theory as lines, to this SVG or PDF file
     #[arg(long, value_name = "FILE", requires = "sim")]
     pub(super) svg: Option<PathBuf>,
+    /// With --sim: write the results to this CSV file
+    #[arg(long, value_name = "FILE", requires = "sim")]
+    pub(super) csv: Option<PathBuf>,
 }
 
 /// What a command's own options change in a model's default grid.
@@ -43,6 +49,7 @@ pub(super) struct Choices<'a> {
     pub(super) runs: Option<u64>,
     pub(super) runs_max: Option<u64>,
     pub(super) depth_svg: Option<&'a Path>,
+    pub(super) pricing: Option<Pricing<'a>>,
 }
 
 /// An option with the values of an axis.
@@ -74,7 +81,12 @@ impl SimulationArgs {
         choices: Choices<'_>,
     ) -> Result<Exit, CommandError> {
         let grid = self.grid(strategy, model, &choices)?;
-        let study = grid.study();
+        let mut study = grid.study();
+        let pricing = choices.pricing.as_ref();
+        if pricing.is_some_and(|pricing| pricing.chooses_give_up) {
+            study.check().map_err(CommandError::usage)?;
+            study.cases = study.cases.into_iter().map(Case::with_best_give_up).collect();
+        }
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         let jobs = self.jobs.map_or_else(cores, usize::from);
         let found = workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?;
@@ -82,14 +94,28 @@ impl SimulationArgs {
 
         let attack = strategy.family.name();
         write_plot(choices.depth_svg, || depths::plot(&found))?;
-        let output = Output { attack, commit: COMMIT, report: grid.report(&found) };
+        let prices = pricing.map(|pricing| pricing.prices);
+        if let Some(path) = &self.csv {
+            files::write(path, spreadsheet::csv(&found, prices).as_bytes())?;
+        }
+        let report = match pricing {
+            Some(pricing) => {
+                write_plot(pricing.svg, || balances::plot(&found, pricing))?;
+                balances::report(&found, pricing.prices)
+            }
+            None => grid.report(&found),
+        };
+        let output = Output { attack, commit: COMMIT, report };
         let is_refuted = if model.tests_depths {
             write_plot(self.svg.as_deref(), || depths::plot(&found))?;
-            shell.result(&output, || depths::text(shell, &found));
+            shell.result(&output, || depths::text(shell, &found, prices));
             depths::is_refuted(&found.depths())
         } else {
             write_plot(self.svg.as_deref(), || findings::plot(attack, &found))?;
-            shell.result(&output, || findings::text(shell, &found));
+            shell.result(&output, || match pricing {
+                Some(pricing) => balances::text(shell, &found, pricing),
+                None => findings::text(shell, &found),
+            });
             found.is_refuted()
         };
         // The tests against theory are made for the planned number of runs.

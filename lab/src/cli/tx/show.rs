@@ -7,7 +7,8 @@ use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
 use synod_collections::{Collect, SharedSort};
-use synod_ledger::{Address, TxId};
+use synod_ledger::{Address, Tx, TxId};
+use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::fork::Fork;
 use synod_localnet::query::reach::ReachablePeer;
 use synod_localnet::query::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
@@ -16,7 +17,6 @@ use synod_node::api::types::{
 };
 use synod_text::counted;
 
-use super::read_for;
 use crate::cli::context::{Context, PeerArg};
 use crate::cli::violation;
 use crate::error::CommandError;
@@ -25,7 +25,8 @@ use crate::shell::short;
 /// `synod tx show`.
 #[derive(Debug, Args)]
 pub(in crate::cli) struct ShowArgs {
-    /// The transaction's id or its beginning, or a file that `synod tx sign` has written
+    /// The transaction's id or its beginning, or the transaction itself: a file of `synod tx sign`,
+    /// - for standard input, or hexadecimal
     #[arg(value_name = "ID|FILE", value_parser = PathBufValueParser::new().try_map(Subject::parse))]
     transaction: Subject,
     #[command(flatten)]
@@ -46,7 +47,11 @@ impl Subject {
         if let Ok(id) = text.parse() {
             return Ok(Self::Id(id));
         }
-        if text.contains(['.', '/']) || path.exists() {
+        if text.contains(['.', '/'])
+            || text == "-"
+            || TransactionFile::is_hexadecimal(&text)
+            || path.exists()
+        {
             return Ok(Self::File(path));
         }
         Err("expected an id, its first hexadecimal digits, or a file")
@@ -58,7 +63,15 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     let network = if args.peer.peer.is_none() { context.network().ok() } else { None };
     let (report, peer) = match &args.transaction {
         Subject::File(path) => {
-            let (tx, peer) = read_for(path, context.reach_without_warning(&args.peer)).await?;
+            let file = TransactionFile::read(path)?;
+            let peer = match context.reach_without_warning(&args.peer).await {
+                Err(error) if args.peer.peer.is_none() => {
+                    decode(context, file.transaction(), &error);
+                    return Ok(());
+                }
+                peer => peer?,
+            };
+            let tx = file.on_chain_of(&peer)?;
             (Inquiry::new(&peer, network.as_ref()).by_content(&tx).await?, peer)
         }
         Subject::Id(id) => {
@@ -85,10 +98,31 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
             lines.push(("cause", text));
         }
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
-        let lines = lines.iter().map(|(label, text)| format!("{label:<15}{text}"));
-        violation::append(lines.collect::<Vec<_>>().join("\n"), fork.as_ref())
+        violation::append(labelled(&lines), fork.as_ref())
     });
     Ok(())
+}
+
+/// Shows the content of a transaction about which no node can be asked, for this `reason`.
+fn decode(context: &Context, tx: &Tx, reason: &CommandError) {
+    let info = synod_node::api::lookup::conflicted(tx);
+    let mut value = json!(info);
+    value["status"] = json!(Outcome::Unknown);
+    value["outcome"] = json!(Outcome::Unknown);
+    value["chain"] = json!(tx.chain);
+    context.shell.result(&value, || {
+        let mut lines = vec![
+            ("transaction", info.id.to_string()),
+            ("status", format!("unknown, because no node was asked: {reason}")),
+            ("chain", tx.chain.to_string()),
+        ];
+        lines.extend(content_lines(&info, &context.wallets().names_by_address()));
+        labelled(&lines)
+    });
+}
+
+fn labelled(lines: &[Line]) -> String {
+    Vec::from_iter(lines.iter().map(|(label, text)| format!("{label:<15}{text}"))).join("\n")
 }
 
 /// Finds the parent with which a transaction has lost, if it has no rival of its own.
@@ -189,6 +223,9 @@ fn status(report: &TransactionReport, node: &str, fork: Option<&Fork>) -> String
     });
     let text = match report.outcome {
         Outcome::Confirmed => "confirmed, but not final: a reorganisation could still reverse it",
+        Outcome::Conflicted if report.info.conflicts_with.is_some_and(|it| it.pays_the_same) => {
+            "conflicted: another transaction pays the same from the same UTXO"
+        }
         Outcome::Conflicted if report.conflict.is_some() => {
             "conflicted: another transaction spends the same UTXO"
         }

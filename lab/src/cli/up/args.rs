@@ -10,7 +10,7 @@ use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
 use synod_localnet::description::pace::{Feature, Pace};
 use synod_localnet::description::settings::{
-    Consensus, Gossip, NODES_MAX, PlaySettings, Settings, Transport,
+    Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, Transport,
 };
 use synod_localnet::description::{Description, Nodes};
 use synod_node::config::{Defence, DhtKind, SearchKind};
@@ -60,6 +60,11 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "true", help_heading = "Consensus")]
     prune: Option<bool>,
+    /// Let a higher fee replace a pending transaction, at all nodes or at some, such as
+    /// `--replace-by-fee=peer1,peer2`; `=none` stops that
+    #[arg(long, value_name = "NODES", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "all", value_parser = replacing, help_heading = "Consensus")]
+    replace_by_fee: Option<Replacing>,
     /// The number of validators, unless --consensus is pow or pos; at most 255, or 128 with pbft
     /// [default: all nodes, up to 128]
     #[arg(long, value_name = "N", help_heading = "Consensus")]
@@ -134,7 +139,7 @@ pub(in crate::cli) struct UpArgs {
         "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
         "copy_of", "transport", "gossip", "payments", "dht", "replicas", "defences", "search",
-        "overlay", "regions", "config",
+        "overlay", "regions", "config", "replace_by_fee",
     ])]
     pub(super) scenario: Option<PathBuf>,
     /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
@@ -268,6 +273,7 @@ impl UpArgs {
         settings.params.extend(fields(&self.engine.params));
         settings.light = self.light_clients.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
+        settings.replace_by_fee = self.replace_by_fee.clone().unwrap_or(settings.replace_by_fee);
         settings.slasher &= !self.engine.no_slasher;
         settings.lottery = self.engine.lottery.unwrap_or(settings.lottery);
         settings.validators = self.validators.unwrap_or(settings.validators);
@@ -299,6 +305,15 @@ impl UpArgs {
         settings.adversaries.extend(self.engine.adversaries.iter().cloned());
         settings.adversaries.retain(|_, behaviour| behaviour != Behaviour::Honest.name());
         settings
+    }
+}
+
+fn replacing(text: &str) -> Result<Replacing, &'static str> {
+    match text {
+        "" => Err("expected all, none, or a list of nodes"),
+        "all" | "true" => Ok(Replacing::All(true)),
+        "false" | "none" => Ok(Replacing::NONE),
+        names => Ok(Replacing::Nodes(names.split(',').map(|it| it.trim().to_owned()).collect())),
     }
 }
 

@@ -57,6 +57,8 @@ impl Attack {
     ) -> Result<Self, String> {
         let peers = (0..plan.power.len()).take_while(|peer| plan.is_full(super::peer(*peer)));
         let mut target = Target::new(plan.chain.clone(), peers.map(name).collect(), MERCHANT);
+        target.replacing =
+            (0..target.names.len()).filter(|it| plan.replaces_by_fee(super::peer(*it))).collect();
         if target.names.len() < 2 {
             return Err("the first two nodes need the whole chain; one is the merchant".to_owned());
         }

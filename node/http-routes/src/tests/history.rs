@@ -252,6 +252,10 @@ impl RecentBlocks for NoRecentBlocks {
         None
     }
 
+    fn replacement_refusal(&self, _: &synod_ledger::Tx) -> Option<synod_ledger::ReplacementError> {
+        None
+    }
+
     fn is_decided(&self, _: &TxId) -> bool {
         false
     }

@@ -45,7 +45,8 @@ impl Users {
         seen: Arc<Mutex<Sightings>>,
         clock: Clock,
     ) -> Self {
-        let payer = Payer::with_keys(keys, plan.seed, &chain, &plan.load);
+        let payer = Payer::with_keys(keys, plan.seed, &chain, &plan.load)
+            .with_replacements(plan.replacements());
         Self {
             load: plan.load.clone(),
             arrivals: ArrivalSchedule::of(plan),

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use synod_ledger::{Amount, PaymentBuilder, Tx};
+use synod_ledger::Tx;
 use synod_node::api::types::AddressQuery;
+use synod_scenario::attack::script::Order;
 
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;
@@ -12,9 +13,6 @@ use crate::load::is_usable;
 use crate::pay::spending::{take_until, to_coin};
 use crate::poll::Poll;
 use crate::query::utxos::COINS_MAX;
-
-/// The amount that the merchant is paid in an attack.
-pub(crate) const PRICE: Amount = Amount(Amount::COIN);
 
 /// Two payments that spend the same UTXOs.
 #[derive(Clone, Debug)]
@@ -30,13 +28,14 @@ impl AttackedNetwork {
     /// Waits up to `limit` if the wallet has enough UTXOs but they need another block to be usable.
     pub async fn conflicting_payments(
         &self,
+        order: Order,
         limit: Duration,
     ) -> Result<ConflictingPayments, LocalnetError> {
         let chain = self.status(self.merchant_peer).await?.chain;
         let reservations = Reservations::of(self.network.dir());
         let wallet = &self.roles.attacker;
         let owner = wallet.secret.address();
-        let expected = PRICE.checked_add(chain.fee_min).unwrap_or(Amount::MAX);
+        let expected = order.cost();
         let poll = Poll::within(limit).every(POLL);
         loop {
             let info = self
@@ -53,18 +52,11 @@ impl AttackedNetwork {
                     let wallet = wallet.name.clone();
                     LocalnetError::Funds { wallet, expected, got }
                 })?;
-                let spend = || {
-                    let builder = PaymentBuilder::new(chain.id).fee(chain.fee_min);
-                    coins.iter().fold(builder, |builder, coin| {
-                        builder.spend(outpoint(coin), to_coin(coin, owner), &wallet.secret)
-                    })
-                };
-                // The conflicting payment has one output, so that attacks combine UTXOs rather than
-                // divide them.
-                let pair = ConflictingPayments {
-                    payment: spend().pay(self.roles.merchant, PRICE).build(owner)?,
-                    rival: spend().build(owner)?,
-                };
+                let inputs =
+                    coins.iter().map(|it| (outpoint(it), to_coin(it, owner), &wallet.secret));
+                let [payment, rival] =
+                    order.sign(chain.id, &Vec::from_iter(inputs), self.roles.merchant)?;
+                let pair = ConflictingPayments { payment, rival };
                 Ok((coins.iter().map(|coin| outpoint(coin)).collect(), pair))
             };
             match reservations.reserve(choose).await {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use synod_consensus::engine::Makers;
 use synod_text::duration::DurationForm;
 
-use super::Settings;
+use super::{Replacing, Settings};
 use crate::description::check::check_counts;
 use crate::error::LocalnetError;
 
@@ -34,10 +34,16 @@ impl Settings {
             let [expected, got] = [self, new].map(|it| it.consensus.about().name.to_owned());
             return contradiction("consensus", expected, got);
         }
-        // Leave out adversaries and index servers: they may be added nodes, which the settings do
-        // not cover.
+        // Leave out the settings that name nodes: they may be added ones, which the settings do not
+        // cover.
         let as_new = |it: &Self| {
-            Self { adversaries: BTreeMap::new(), overlay: BTreeMap::new(), ..it.clone() }.describe()
+            Self {
+                adversaries: BTreeMap::new(),
+                overlay: BTreeMap::new(),
+                replace_by_fee: Replacing::NONE,
+                ..it.clone()
+            }
+            .describe()
         };
         check_counts(new.nodes, new.light)?;
         // Validators may be added nodes too. Then even the old settings are invalid on their own,
@@ -96,6 +102,7 @@ impl Settings {
             play: self.play,
             prune: self.prune,
             regions: self.regions.clone(),
+            replace_by_fee: self.replace_by_fee.clone(),
             replicas: self.replicas,
             search: self.search.clone(),
             transport: self.transport,

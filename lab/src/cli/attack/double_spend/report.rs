@@ -10,7 +10,7 @@ use crate::cli::attack::story::Story;
 use crate::cli::attack::{marked, page, status_table};
 use crate::cli::layout::wrap;
 use crate::shell::{Shell, format_number, render};
-use crate::units::format_count;
+use crate::units::{format_count, signed_coins};
 
 /// Prints all of a report but its [`ending`].
 pub(super) struct Narrator {
@@ -93,7 +93,25 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
     if report.is_on_copy {
         conclusion += " The attack ran on a copy; your network is as it was.";
     }
-    format!("\n{}", wrap(shell, &marked(&conclusion, report.is_complete)))
+    let paragraphs = [marked(&conclusion, report.is_complete), page::balance(report)];
+    format!("\n{}", paragraphs.map(|text| wrap(shell, &text)).join("\n\n"))
+}
+
+/// A row for each attempt.
+pub(super) fn csv(report: &DoubleSpendReport) -> String {
+    let header = ["attack", "outcome", "reorganisation", "stolen", "forfeited", "slashed", "gain"];
+    let row = |run: &DoubleSpendRun| {
+        vec![
+            run.number.to_string(),
+            run.outcome.name().to_owned(),
+            run.reorganisation.to_string(),
+            run.balance.stolen.to_string(),
+            run.balance.forfeited.to_string(),
+            run.balance.slashed.to_string(),
+            signed_coins(run.balance.gain()),
+        ]
+    };
+    synod_text::csv(header.map(str::to_owned).into(), report.runs.iter().map(row))
 }
 
 /// Names the attempt whose share was furthest from the wish, if any differs.
@@ -136,6 +154,9 @@ fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> 
     }
     if plan.makes_blocks_as == Some(Makers::Stakers) {
         columns.push(("#STAKE LOST", Cell::new(costs.stake)));
+    }
+    if plan.tries > 1 {
+        columns.push(("#          GAIN", Cell::new(signed_coins(run.balance.gain()))));
     }
     columns.push(("#SECONDS", Cell::new(format!("{seconds:.1}"))));
     let (head, row): (Vec<&str>, Vec<Cell>) = columns.into_iter().unzip();

@@ -2,18 +2,19 @@
 //! simulated network for an engine with validators.
 
 use synod_consensus::engine::{self, About, Makers};
+use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
 use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_localnet::description::{NodeId, peer_name};
 use synod_scenario::Watch;
-use synod_scenario::attack::Axis;
 use synod_scenario::attack::script::{Strategy, Target, simulated};
+use synod_scenario::attack::{Axis, Model, Prices};
 use synod_scenario::private_mining::Wait;
 
 use super::DoubleSpendArgs;
 use super::report::Narrator;
-use crate::cli::attack::simulation::{Choice, Choices, without_effect};
+use crate::cli::attack::simulation::{Choice, Choices, NO_BREAK_EVEN, Pricing, without_effect};
 use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -55,8 +56,31 @@ pub(super) fn run(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandE
         runs: args.runs,
         runs_max: args.runs_max,
         depth_svg: args.depth_svg.as_deref(),
+        pricing: pricing(args, model)?,
     };
     args.simulation.run(shell, strategy, model, choices)
+}
+
+/// What the options ask about coins, if anything.
+fn pricing<'a>(
+    args: &'a DoubleSpendArgs,
+    model: &Model,
+) -> Result<Option<Pricing<'a>>, CommandError> {
+    let svg = args.amount_svg.as_deref();
+    if svg.is_some() && !model.has_break_even() {
+        return Err(CommandError::usage(format!("`--amount-svg`: {NO_BREAK_EVEN}")));
+    }
+    if args.amount.is_none() && svg.is_none() {
+        return match args.reward {
+            Some(_) => Err(CommandError::usage("`--reward` needs `--amount` or `--amount-svg`")),
+            None => Ok(None),
+        };
+    }
+    Ok(Some(Pricing {
+        prices: Prices::new(args.amount.unwrap_or(Amount::from_coins(1)), args.reward),
+        chooses_give_up: model.has_break_even() && args.give_up.is_none(),
+        svg,
+    }))
 }
 
 /// The first engine that the options apply to.
@@ -83,13 +107,14 @@ fn scripted_axes(args: &DoubleSpendArgs) -> [Choice; 3] {
 }
 
 /// The options that only models read.
-fn modelled_axes(args: &DoubleSpendArgs) -> [Choice; 6] {
+fn modelled_axes(args: &DoubleSpendArgs) -> [Choice; 7] {
     [
         Choice::list("--delay", Axis::Delay, &args.delay),
         Choice::list("--gamma", Axis::Gamma, &args.gamma),
         Choice::list("--held", Axis::Wait, args.held.then_some(Wait::Held).as_slice()),
         Choice::list("--in-hand", Axis::InHand, args.in_hand.as_slice()),
         Choice::list("--merchant-share", Axis::MerchantShare, &args.merchant_share),
+        Choice::list("--replacing", Axis::Replacing, &args.replacing),
         Choice::list("--span", Axis::Span, &args.span),
     ]
 }
@@ -102,11 +127,20 @@ fn refuse_given(strategy: &Strategy, options: &[(&str, bool)]) -> Result<(), Com
     }
 }
 
+/// The eight simulated wallets share the million coins that the rewards leave for the genesis.
+const AMOUNT_MAX: Amount = Amount::from_coins(100_000);
+
 /// Plays the script that real nodes would, against a network like that of `synod up`.
 fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Exit, CommandError> {
     let nodes = args.nodes.map_or_else(|| engine.small_committee(), usize::from);
-    let scenario = simulated::validators(engine, nodes, Settings::default().block_time)
+    let mut scenario = simulated::validators(engine, nodes, Settings::default().block_time)
         .map_err(|error| CommandError::usage(format!("`--nodes {nodes}`: {}", error.unplaced())))?;
+    let amount = args.amount.unwrap_or_default();
+    if amount > AMOUNT_MAX {
+        let message = format!("`--amount {amount}`: a simulated attacker has {AMOUNT_MAX} coins");
+        return Err(CommandError::usage(message));
+    }
+    scenario.chain.balance.0 = scenario.chain.balance.0.max(amount);
     let chain = scenario.chain().map_err(CommandError::usage)?;
     let names: Vec<String> = NodeId::all().take(nodes).map(peer_name).collect();
     let merchant = args.roles.peer.as_ref().unwrap_or(&names[nodes - 1]);
@@ -116,7 +150,9 @@ fn validators(shell: Shell, args: &DoubleSpendArgs, engine: &About) -> Result<Ex
     let attack = args.attack(Target::new(chain, names, merchant))?;
     refuse_given(attack.strategy, &modelled_axes(args).map(|it| (it.option, it.count > 0)))?;
     let unread = [
+        ("--amount-svg", args.amount_svg.is_some()),
         ("--depth-svg", args.depth_svg.is_some()),
+        ("--reward", args.reward.is_some()),
         ("--runs-max", args.runs_max.is_some()),
         ("--stake", args.stake),
     ];

@@ -2,19 +2,23 @@
 
 use synod_plots::{Plot, Point, Series};
 use synod_scenario::attack::depth::{EXPECTED_MIN, ReorgDepth};
-use synod_scenario::attack::{Findings, Parameter};
+use synod_scenario::attack::{Findings, Parameter, Prices};
 
+use super::balances::{NO_BREAK_EVEN, format_coins};
 use super::findings::{column, settings, varies};
 use super::{show_interval, verdict};
+use crate::cli::layout::wrap;
 use crate::shell::{Shell, format_number, render};
 
-/// A row for each tested depth of each case.
-pub(super) fn text(shell: Shell, found: &Findings) -> String {
+/// A row for each tested depth of each case. With prices, it has what a merchant on the losing side
+/// loses on average, if it waits for as many confirmations.
+pub(super) fn text(shell: Shell, found: &Findings, prices: Option<Prices>) -> String {
     // The first parameter changes fastest.
     let parameters = || found.study.model.parameters.iter().rev();
     let mut header: Vec<String> = parameters().map(|parameter| column(parameter.name)).collect();
     header.extend(["runs", "depth", "runs this deep", "probability"].map(column));
     header.extend(["99 %".to_owned(), column("theory"), String::new()]);
+    header.extend(prices.map(|_| column("stolen")));
     let mut table = shell.table(&header.iter().map(String::as_str).collect::<Vec<_>>());
     let depths = found.depths();
     for (cell, depths) in found.cells.iter().zip(&depths).filter(|(cell, _)| cell.runs > 0) {
@@ -30,6 +34,7 @@ pub(super) fn text(shell: Shell, found: &Findings) -> String {
                     format_number(depth.expected),
                     verdict(false, depth.is_as_expected()).to_owned(),
                 ])
+                .chain(prices.map(|prices| format_coins(prices.amount * depth.probability)))
                 .collect::<Vec<_>>(),
             );
         }
@@ -43,7 +48,19 @@ pub(super) fn text(shell: Shell, found: &Findings) -> String {
     } else {
         "All depths agree with theory (joint confidence level 99 %)."
     };
-    format!("{}\n\n{} partitions between two replicas. {conclusion}", render(&table), found.runs())
+    let mut text = format!(
+        "{}\n\n{} partitions between two replicas. {conclusion}",
+        render(&table),
+        found.runs()
+    );
+    if prices.is_some() {
+        let balance = format!(
+            "STOLEN is what a merchant on the losing side loses on average, if it delivers at DEPTH \
+             confirmations. The attacker mines nothing, and forfeits nothing; {NO_BREAK_EVEN}."
+        );
+        text += &format!("\n\n{}", wrap(shell, &balance));
+    }
+    text
 }
 
 /// Whether a tested depth contradicts theory.

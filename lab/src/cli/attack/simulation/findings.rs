@@ -12,11 +12,7 @@ use crate::shell::{Shell, format_number, render};
 /// A row for each case that has runs. Parameters that all cases share follow in a sentence.
 pub(super) fn text(shell: Shell, found: &Findings) -> String {
     let model = found.study.model;
-    let (mut varied, shared): (Vec<&Parameter>, Vec<&Parameter>) =
-        model.parameters.iter().partition(|parameter| varies(found, parameter));
-    // The first parameter changes fastest.
-    let first = usize::from(varies(found, &model.parameters[0]));
-    varied.rotate_left(first);
+    let varied = varied(found);
     let figures = found.cells.first().map_or(&[][..], |cell| &cell.figures);
     let mut header: Vec<String> = varied.iter().map(|parameter| column(parameter.name)).collect();
     header.extend([column("runs"), column(model.measure.name()), "99 %".to_owned()]);
@@ -39,14 +35,29 @@ pub(super) fn text(shell: Shell, found: &Findings) -> String {
         row.extend(cell.figures.iter().map(|(_, value)| number(*value)));
         table.add_row(row);
     }
-    let settings = found.cells.first().map(|cell| settings(cell, &shared)).unwrap_or_default();
-    let with = if settings.is_empty() { "" } else { " with " };
-    let summary =
-        format!("{} These were {} runs{with}{settings}.", conclusion(found), found.runs());
+    let summary = summary(found);
     let advice = safe_confirmations(found);
     let paragraphs = [model.about, &summary].into_iter().chain(advice.iter().map(String::as_str));
     let paragraphs: Vec<String> = paragraphs.map(|text| wrap(shell, text)).collect();
     format!("{}\n\n{}", render(&table), paragraphs.join("\n\n"))
+}
+
+/// The parameters that differ between the cases, in the order of a table's columns.
+pub(super) fn varied(found: &Findings) -> Vec<&'static Parameter> {
+    let parameters = found.study.model.parameters;
+    let mut varied: Vec<&Parameter> = parameters.iter().filter(|it| varies(found, it)).collect();
+    // The first parameter changes fastest.
+    varied.rotate_left(usize::from(varies(found, &parameters[0])));
+    varied
+}
+
+/// Whether theory holds, with the runs and the parameters that all cases share.
+pub(super) fn summary(found: &Findings) -> String {
+    let parameters = found.study.model.parameters;
+    let shared: Vec<&Parameter> = parameters.iter().filter(|it| !varies(found, it)).collect();
+    let settings = found.cells.first().map(|cell| settings(cell, &shared)).unwrap_or_default();
+    let with = if settings.is_empty() { "" } else { " with " };
+    format!("{} These were {} runs{with}{settings}.", conclusion(found), found.runs())
 }
 
 /// For each share, how many confirmations are safe against it, if theory says.

@@ -1,0 +1,133 @@
+//! Replace-by-fee on real nodes.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
+
+use serde_json::Value;
+
+use crate::outside::{NetDir, get, list, text};
+use crate::support::Running;
+
+fn send(net: &NetDir, options: &str) -> String {
+    text(&net.run(&format!("tx send --from alice --to bob --amount 5 {options}"))["id"]).to_owned()
+}
+
+fn mempool(api: &str) -> Vec<String> {
+    let listed = get(api, "/v1/mempool");
+    list(&listed["entries"]).iter().map(|entry| text(&entry["id"]).to_owned()).collect()
+}
+
+fn balance(net: &NetDir, wallet: &str) -> u64 {
+    let balance = &net.run(&format!("wallet balance {wallet}"))["peers"][0]["balance"];
+    balance.as_u64().expect("a number")
+}
+
+#[test]
+fn a_bump_pays_once_and_a_cancellation_not_at_all() {
+    for engine in ["pow", "pos", "raft"] {
+        let net = NetDir::new();
+        net.up(&format!("--nodes 1 --consensus {engine} --mine on-demand --replace-by-fee"));
+        let before = balance(&net, "bob");
+        let first = send(&net, "");
+        let refusal = net.refuse(&format!("tx bump {first} --fee 0.000019"));
+        assert!(refusal.contains("a fee of at least 0.00002"), "{engine}: {refusal}");
+        let bump = net.run(&format!("tx bump {first} --fee 0.001"));
+        assert_eq!((text(&bump["replaces"]), &bump["fee"]), (&*first, &Value::from(100_000)));
+        let cancelled = send(&net, "");
+        net.run(&format!("tx cancel {cancelled}"));
+
+        net.run("mine");
+        net.run(&format!("wait tx {first}"));
+        assert_eq!(net.run(&format!("tx show {cancelled}"))["outcome"], "conflicted", "{engine}");
+        assert_eq!(balance(&net, "bob"), before + 500_000_000, "{engine}");
+        assert!(net.refuse(&format!("tx bump {}", text(&bump["id"]))).contains("is confirmed"));
+    }
+}
+
+#[test]
+fn a_node_keeps_the_first_transaction_by_default() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 1 --mine on-demand");
+    let first = send(&net, "");
+    net.refuse(&format!("tx bump {first} --fee 1"));
+    assert_eq!(mempool(&apis[0]), [first]);
+}
+
+#[test]
+fn a_node_that_is_killed_during_a_replacement_offers_exactly_one_of_the_two() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    for is_acknowledged in [false, true, false, true] {
+        let first = send(&net, "");
+        let mut bump = Running(net.command(&format!("tx bump {first}")).spawn().expect("it runs"));
+        if is_acknowledged {
+            assert!(bump.0.wait().expect("it ends").success());
+        }
+        net.run("fault crash peer1");
+        drop(bump);
+        net.run("fault restart peer1");
+        let pending = mempool(text(&net.run("status")["peers"][0]["api"]));
+        assert_eq!(pending.len(), 1, "{pending:?}");
+        assert!(!is_acknowledged || pending[0] != first, "the replacement was acknowledged");
+        net.run("mine");
+    }
+}
+
+#[test]
+fn a_replaced_transaction_returns_when_its_replacement_cannot_be_confirmed() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 2 --mine on-demand --replace-by-fee");
+    let utxos = net.run("wallet utxos alice --limit 2");
+    let [one, other] = [0, 1].map(|index| {
+        let utxo = &utxos["utxos"][index];
+        format!("--spend {}:{}", text(&utxo["tx"]), utxo["index"])
+    });
+    let sign = |name: &str, options: &str| {
+        let file = net.path.join(name).display().to_string();
+        let signed = net.run(&format!("tx sign --from alice --amount 1 --out {file} {options}"));
+        (file, text(&signed["id"]).to_owned())
+    };
+    let (original, original_id) = sign("original", &format!("--to bob {one}"));
+    let (replacement, _) = sign("replacement", &format!("--to carol {one} {other} --fee 0.01"));
+    let (rival, _) = sign("rival", &format!("--to dave {other}"));
+
+    net.run("fault partition peer1|peer2");
+    net.run(&format!("tx submit {original} --peer peer1"));
+    net.run(&format!("tx submit {replacement} --peer peer1"));
+    assert!(!mempool(&apis[0]).contains(&original_id));
+    net.run("fault crash peer1");
+    net.run(&format!("tx submit {rival} --peer peer2"));
+    net.run("mine --peer peer2");
+    net.run("fault restart peer1");
+    net.run("fault heal");
+    net.run("wait agreement");
+    net.run("mine --peer peer1");
+    assert_eq!(net.run(&format!("tx show {original_id} --peer peer1"))["outcome"], "confirmed");
+}
+
+#[test]
+fn a_merchant_takes_a_bump_for_the_same_payment_and_a_cancellation_for_a_loss() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    let mut command = net.command("merchant --address bob --confirmations 0 --for 2m");
+    let mut merchant = Running(command.stdout(Stdio::piped()).spawn().expect("it runs"));
+    let mut lines = BufReader::new(merchant.0.stdout.take().expect("it is piped")).lines();
+    let mut next_line = || lines.next().expect("it goes on").expect("it is text");
+    // Its first line says that it watches.
+    next_line();
+    let mut next_event = || loop {
+        let word = next_line().split_whitespace().next().unwrap_or_default().to_owned();
+        if ["confirmed", "delivered", "undone"].contains(&&*word.to_lowercase()) {
+            return word.to_lowercase();
+        }
+    };
+    let first = send(&net, "");
+    assert_eq!(next_event(), "delivered");
+    net.run(&format!("tx bump {first}"));
+    net.run("mine");
+    assert_eq!(next_event(), "confirmed");
+    let second = send(&net, "");
+    assert_eq!(next_event(), "delivered");
+    net.run(&format!("tx cancel {second}"));
+    assert_eq!(next_event(), "undone");
+}
