@@ -130,11 +130,22 @@ export class Node {
    * @param {bigint} [fee]
    */
   async pay(wallet, to, amount, fee) {
+    return this.payMany(wallet, [[to, amount]], fee);
+  }
+
+  /**
+   * Like `pay`, with one transaction for several pairs of an address and an amount.
+   * @param {Wallet} wallet
+   * @param {[string, bigint][]} recipients
+   * @param {bigint} [fee]
+   */
+  async payMany(wallet, recipients, fee) {
+    const amount = recipients.reduce((total, [, value]) => total + value, 0n);
     const { chain } = await this.status();
     fee ??= BigInt(chain.fee_min);
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const coins = choose(await this.coins(wallet.address), amount + fee);
-      const payment = wallet.pay(chain.id, coins, to, amount, fee);
+      const payment = wallet.payMany(chain.id, coins, recipients, fee);
       const request = paymentRequest("/v1/transactions", payment);
       try {
         // A known transaction is somebody else's, unless an earlier attempt arrived.
@@ -216,7 +227,8 @@ export class Node {
   }
 
   /**
-   * Waits for the confirmations of a transaction, and returns it.
+   * Waits for the confirmations of a transaction, and returns it. If another transaction replaces
+   * it and pays the same, waits for that one and returns it.
    *
    * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
    * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`
@@ -234,6 +246,9 @@ export class Node {
       try {
         const leftMs = Math.max(deadline - performance.now(), LOOKUP_MS_MIN);
         const info = await this.#transport.call(request, { timeoutMs: leftMs });
+        if (info.conflicts_with?.pays_the_same) {
+          return this.wait(info.conflicts_with.id, confirmations, Math.max(deadline - performance.now(), 0));
+        }
         if (info.status === "conflicted") {
           const message = `another transaction spends an input of ${id}`;
           throw new ApiError(409, { code: "tx_conflict", message });

@@ -50,12 +50,26 @@ export class Wallet {
    * @returns {Payment}
    */
   pay(chain, spent, to, amount, fee) {
+    return this.payMany(chain, spent, [[to, amount]], fee);
+  }
+
+  /**
+   * Like `pay`, for several pairs of an address and an amount.
+   * @param {string} chain
+   * @param {Coin[]} spent
+   * @param {[string, bigint][]} recipients
+   * @param {bigint} fee
+   * @returns {Payment}
+   */
+  payMany(chain, spent, recipients, fee) {
+    const amount = recipients.reduce((total, [, value]) => total + value, 0n);
     const change = sum(spent) - amount - fee;
-    if (amount <= 0n || change < 0n) {
+    if (amount <= 0n || recipients.some(([, value]) => value <= 0n) || change < 0n) {
       throw new RangeError(`${amount} and the fee of ${fee} cannot be paid with these UTXOs`);
     }
     /** @type {[bigint, string][]} */
-    const outputs = [[amount, to], ...(change ? [/** @type {[bigint, string]} */ ([change, this.address])] : [])];
+    const outputs = recipients.map(([to, value]) => [value, to]);
+    if (change) outputs.push([change, this.address]);
     const head = bytes(Buffer.from(chain, "hex"));
     const points = spent.map((coin) =>
       Buffer.concat([bytes(Buffer.from(coin.tx, "hex")), number(BigInt(coin.index)), bytes(this.public)]),

@@ -72,3 +72,16 @@ test("finality is awaited only where blocks become final", async (context) => {
   await network.synod("switch", "pow");
   await assert.rejects(network.node.waitFinal(9), RangeError);
 });
+
+test("a payment to several is awaited through a bump", async (context) => {
+  const network = await Network.forTest(context, { replaceByFee: true });
+  const [bob, carol] = ["bob", "carol"].map((name) => network.wallet(name).address);
+  const payment = await network.node.payMany(network.wallet("alice"), [
+    [bob, 2n],
+    [carol, 3n],
+  ]);
+  const bump = await network.synod("tx", "bump", payment);
+  await network.node.mine();
+  assert.equal((await network.node.wait(payment)).id, bump.id);
+  assert.equal(bump.recipients.length, 2);
+});

@@ -57,6 +57,13 @@ export class Node {
      */
     pay(wallet: Wallet, to: string, amount: bigint, fee?: bigint): Promise<string>;
     /**
+     * Like `pay`, with one transaction for several pairs of an address and an amount.
+     * @param {Wallet} wallet
+     * @param {[string, bigint][]} recipients
+     * @param {bigint} [fee]
+     */
+    payMany(wallet: Wallet, recipients: [string, bigint][], fee?: bigint): Promise<string>;
+    /**
      * Submits a transaction and returns its id. The node has it on its disk then.
      * @param {Payment} payment
      * @returns {Promise<string>}
@@ -94,7 +101,8 @@ export class Node {
         partial?: boolean;
     }): AsyncGenerator<any, void, any>;
     /**
-     * Waits for the confirmations of a transaction, and returns it.
+     * Waits for the confirmations of a transaction, and returns it. If another transaction replaces
+     * it and pays the same, waits for that one and returns it.
      *
      * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
      * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`

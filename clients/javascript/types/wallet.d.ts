@@ -46,6 +46,15 @@ export class Wallet {
      * @returns {Payment}
      */
     pay(chain: string, spent: Coin[], to: string, amount: bigint, fee: bigint): Payment;
+    /**
+     * Like `pay`, for several pairs of an address and an amount.
+     * @param {string} chain
+     * @param {Coin[]} spent
+     * @param {[string, bigint][]} recipients
+     * @param {bigint} fee
+     * @returns {Payment}
+     */
+    payMany(chain: string, spent: Coin[], recipients: [string, bigint][], fee: bigint): Payment;
     #private;
 }
 /**

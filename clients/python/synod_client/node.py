@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode
@@ -107,11 +107,18 @@ class Node:
         If an error has the attribute `payment`, the node may have that transaction: `submit` it
         again, because another `pay` could pay twice.
         """
+        return self.pay_many(wallet, [(to, amount)], fee)
+
+    def pay_many(
+        self, wallet: Wallet, recipients: Sequence[tuple[Address, int]], fee: int | None = None
+    ) -> str:
+        """Like `pay`, with one transaction for several pairs of an address and an amount."""
+        amount = sum(value for _, value in recipients)
         chain = self.status()["chain"]
         fee = chain["fee_min"] if fee is None else fee
         for _ in range(ATTEMPTS):
             spent = choose(self.coins(wallet.address), amount + fee)
-            payment = wallet.pay(chain["id"], spent, to, amount, fee)
+            payment = wallet.pay_many(chain["id"], spent, recipients, fee)
             request = _payment_request("/v1/transactions", payment)
             try:
                 # A known transaction is somebody else's, unless an earlier attempt arrived.
@@ -175,6 +182,8 @@ class Node:
     def wait(self, id: str, confirmations: int = 1, timeout: float = 60) -> dict[str, Any]:
         """Waits for the confirmations of a transaction, and returns it.
 
+        If another transaction replaces it and pays the same, waits for that one and returns it.
+
         The transaction may still be on its way, and the node may restart. Raises `ApiError` if the
         transaction is lost: `tx_conflict` if another one spends its UTXOs, and
         `unknown_transaction` if the node has dropped it. Raises `TimeoutError` after `timeout`
@@ -205,6 +214,9 @@ class Node:
             except CONNECTION_ERRORS as error:
                 failure = error
             else:
+                if info.get("conflicts_with", {}).get("pays_the_same"):
+                    time_left = max(deadline - time.monotonic(), 0)
+                    return self.wait(info["conflicts_with"]["id"], confirmations, time_left)
                 if info.get("status") == "conflicted":
                     raise ApiError(
                         409, "tx_conflict", f"another transaction spends an input of {id}"

@@ -68,10 +68,18 @@ class Wallet:
 
     def pay(self, chain: str, spent: Sequence[Coin], to: Address, amount: int, fee: int) -> Payment:
         """Signs a transaction that spends `spent`; what is left returns to this wallet."""
+        return self.pay_many(chain, spent, [(to, amount)], fee)
+
+    def pay_many(
+        self, chain: str, spent: Sequence[Coin], recipients: Sequence[tuple[Address, int]], fee: int
+    ) -> Payment:
+        """Like `pay`, for several pairs of an address and an amount."""
+        amount = sum(value for _, value in recipients)
         change = sum(coin.amount for coin in spent) - amount - fee
-        if amount <= 0 or change < 0:
+        if min((value for _, value in recipients), default=0) <= 0 or change < 0:
             raise ValueError(f"{amount} and the fee of {fee} cannot be paid with these UTXOs")
-        outputs = [(amount, to)] + ([(change, self.address)] if change else [])
+        outputs = [(value, to) for to, value in recipients]
+        outputs += [(change, self.address)] if change else []
         head = _bytes(bytes.fromhex(chain))
         points = [
             _bytes(bytes.fromhex(coin.tx)) + _number(coin.index) + _bytes(self.public)

@@ -79,3 +79,14 @@ def test_finality_is_awaited_only_where_blocks_become_final(synod_network: Netwo
     synod_network.synod("switch", "pow")
     with pytest.raises(ValueError, match="makes no block final"):
         node.wait_final(9)
+
+
+def test_a_payment_to_several_is_awaited_through_a_bump() -> None:
+    with Network(replace_by_fee=True) as network:
+        node = network.node
+        bob, carol = (network.wallet(name).address for name in ("bob", "carol"))
+        payment = node.pay_many(network.wallet("alice"), [(bob, 2), (carol, 3)])
+        bump = network.synod("tx", "bump", payment)
+        node.mine()
+        assert node.wait(payment)["id"] == bump["id"]
+        assert [paid["amount"] for paid in bump["recipients"]] == [2, 3]
