@@ -3,7 +3,7 @@
 //! An accepted transaction must survive a crash, and it must reach other peers although gossip may
 //! lose it. So it is on disk before it is acknowledged, and it is offered to the neighbours again
 //! until it is confirmed or conflicts with a confirmed transaction. That also holds for one that a
-//! higher fee has replaced: it returns to the mempool at the first tip that leaves its UTXOs free.
+//! higher fee has replaced: it returns to the mempool when its UTXOs are free again.
 
 mod arrivals;
 mod batches;
@@ -61,6 +61,8 @@ pub(crate) struct PaymentPool {
     /// Whether the mempool is known to contain all open transactions of `local`. Then a new tip
     /// need not look at them.
     has_all_open: bool,
+    /// The open transactions of `local` that a higher fee has replaced, and their descendants.
+    replaced: Vec<Tx>,
     /// Whether confirmed transactions may have left `local` before they were deep enough.
     has_forgotten: bool,
     /// Empty unless the chain has validators, because only they propose in order of arrival.
@@ -93,6 +95,7 @@ impl PaymentPool {
             has_forgotten: local.len() >= CONFIRMED_MAX,
             local,
             has_all_open: false,
+            replaced: Vec::new(),
             arrivals: Arrivals::default(),
             disconnected: Vec::new(),
             batches: Batches::default(),
@@ -218,6 +221,9 @@ impl PaymentPool {
                 if !pinned || !self.is_holding() {
                     self.note_arrival(store, id);
                 }
+                if !evicted.is_empty() && store.headers.chain.replaces_by_fee() {
+                    self.return_replaced(store, &evicted, out);
+                }
                 Ok(())
             }
             Err(error) => {
@@ -230,6 +236,19 @@ impl PaymentPool {
                 Err(error)
             }
         }
+    }
+
+    /// Returns replaced transactions to the mempool if their replacements are among those that have
+    /// just left it. One whose UTXOs are on disk waits for the next tip.
+    fn return_replaced(&mut self, store: &ChainStore, evicted: &[TxId], out: &mut Out<Replica>) {
+        let mut replaced = core::mem::take(&mut self.replaced);
+        replaced.extend(evicted.iter().filter_map(|id| self.local.get(id).cloned()));
+        replaced.retain(|tx| {
+            let is_free = tx.inputs.iter().all(|it| self.mempool.spender(&it.coin).is_none())
+                && store.unloaded_coins(&self.mempool, [tx]).is_empty();
+            !is_free || self.add(store, tx.clone(), true, out).is_err()
+        });
+        self.replaced.extend(replaced);
     }
 
     fn note_arrival(&mut self, store: &ChainStore, id: TxId) {
@@ -329,6 +348,7 @@ impl PaymentPool {
         has_disconnected: bool,
         out: &mut Out<Replica>,
     ) {
+        self.replaced.clear();
         if has_disconnected {
             self.return_disconnected(store, out);
         }
@@ -382,6 +402,9 @@ impl PaymentPool {
             txs.retain(|tx| self.add(store, tx.clone(), true, out).is_err());
             if txs.is_empty() || txs.len() == count {
                 self.has_all_open &= txs.is_empty();
+                if store.headers.chain.replaces_by_fee() {
+                    self.replaced.extend(txs);
+                }
                 return;
             }
         }

@@ -12,6 +12,20 @@ fn send(net: &NetDir, options: &str) -> String {
     text(&net.run(&format!("tx send --from alice --to bob --amount 5 {options}"))["id"]).to_owned()
 }
 
+/// The options that spend each of two UTXOs of alice.
+fn two_utxos(net: &NetDir) -> [String; 2] {
+    let listed = net.run("wallet utxos alice --limit 2");
+    let option = |utxo: &Value| format!("--spend {}:{}", text(&utxo["tx"]), utxo["index"]);
+    [0, 1].map(|index| option(&listed["utxos"][index]))
+}
+
+/// Signs a payment of one coin by alice, and returns its file and its id.
+fn sign(net: &NetDir, name: &str, options: &str) -> (String, String) {
+    let file = net.path.join(name).display().to_string();
+    let signed = net.run(&format!("tx sign --from alice --amount 1 --out {file} {options}"));
+    (file, text(&signed["id"]).to_owned())
+}
+
 fn mempool(api: &str) -> Vec<String> {
     let listed = get(api, "/v1/mempool");
     list(&listed["entries"]).iter().map(|entry| text(&entry["id"]).to_owned()).collect()
@@ -42,6 +56,51 @@ fn a_bump_pays_once_and_a_cancellation_not_at_all() {
         assert_eq!(balance(&net, "bob"), before + 500_000_000, "{engine}");
         assert!(net.refuse(&format!("tx bump {}", text(&bump["id"]))).contains("is confirmed"));
     }
+}
+
+#[test]
+fn a_bump_is_followed_at_nodes_that_never_had_the_original_and_after_a_restart() {
+    let net = NetDir::new();
+    net.up("--nodes 4 --consensus pbft --mine on-demand --replace-by-fee");
+    let first = send(&net, "--peer peer2");
+    net.run(&format!("tx bump {first} --peer peer2"));
+    net.run("mine");
+    net.run(&format!("wait tx {first}"));
+    net.run("down");
+    net.up("");
+    net.run(&format!("wait tx {first}"));
+}
+
+#[test]
+fn a_bump_may_need_another_utxo_and_drops_the_descendants() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    let exact = net.run("tx send --from carol --to bob=9.999 --fee 0.001");
+    net.run(&format!("tx bump {}", text(&exact["id"])));
+
+    let parent = net.run("tx send --from erin --to bob=995");
+    let child = net.run("tx send --from erin --to carol=1");
+    let cancellation = net.run(&format!("tx cancel {}", text(&parent["id"])));
+    assert_eq!(list(&cancellation["dropped"]), [child["id"].clone()]);
+    assert_eq!(net.run(&format!("tx show {}", text(&child["id"])))["outcome"], "conflicted");
+}
+
+#[test]
+fn one_replacement_stands_for_only_one_of_two_equal_payments() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    let utxos = two_utxos(&net);
+    let submit = |name: &str, options: &str| {
+        let (file, id) = sign(&net, name, &format!("--to bob {options}"));
+        net.run(&format!("tx submit {file}"));
+        id
+    };
+    let originals = [submit("one", &utxos[0]), submit("other", &utxos[1])];
+    submit("both", &format!("{} --fee 0.01", utxos.join(" ")));
+    let is_bumped = |id: &&String| {
+        get(&apis[0], &format!("/v1/transactions/{id}"))["conflicts_with"]["pays_the_same"] == true
+    };
+    assert_eq!(originals.iter().filter(is_bumped).count(), 1);
 }
 
 #[test]
@@ -77,19 +136,11 @@ fn a_node_that_is_killed_during_a_replacement_offers_exactly_one_of_the_two() {
 fn a_replaced_transaction_returns_when_its_replacement_cannot_be_confirmed() {
     let net = NetDir::new();
     let apis = net.up("--nodes 2 --mine on-demand --replace-by-fee");
-    let utxos = net.run("wallet utxos alice --limit 2");
-    let [one, other] = [0, 1].map(|index| {
-        let utxo = &utxos["utxos"][index];
-        format!("--spend {}:{}", text(&utxo["tx"]), utxo["index"])
-    });
-    let sign = |name: &str, options: &str| {
-        let file = net.path.join(name).display().to_string();
-        let signed = net.run(&format!("tx sign --from alice --amount 1 --out {file} {options}"));
-        (file, text(&signed["id"]).to_owned())
-    };
-    let (original, original_id) = sign("original", &format!("--to bob {one}"));
-    let (replacement, _) = sign("replacement", &format!("--to carol {one} {other} --fee 0.01"));
-    let (rival, _) = sign("rival", &format!("--to dave {other}"));
+    let [one, other] = two_utxos(&net);
+    let (original, original_id) = sign(&net, "original", &format!("--to bob {one}"));
+    let (replacement, _) =
+        sign(&net, "replacement", &format!("--to carol {one} {other} --fee 0.01"));
+    let (rival, _) = sign(&net, "rival", &format!("--to dave {other}"));
 
     net.run("fault partition peer1|peer2");
     net.run(&format!("tx submit {original} --peer peer1"));

@@ -83,6 +83,10 @@ impl ByHeight {
 }
 
 impl LocalTxs {
+    pub(crate) fn get(&self, id: &TxId) -> Option<&Tx> {
+        self.txs.get(id).map(|local| &local.tx)
+    }
+
     pub(crate) fn insert(&mut self, tx: Tx) {
         let id = tx.id();
         tx.inputs.iter().for_each(|input| self.spenders.entry(input.coin).or_default().push(id));

@@ -89,10 +89,13 @@ function doubleSpend(transactions, total, shared, losses) {
     );
   const line = (/** @type {Ledger.Transaction} */ it) =>
     html("li", {}, txLink(it.id), ": ", summary(it), ". ", outcome(it, losses), it.fork !== null && whyLost(it.fork));
+  const paid = (/** @type {Ledger.Transaction} */ it) =>
+    JSON.stringify([it.amount, it.to_total, it.to.map(({ address, amount }) => [address, amount])]);
+  const isBump = transactions.every((it) => paid(it) === paid(transactions[0]));
   return html(
     "div",
     { class: "double-spend" },
-    html("b", {}, "Double spend. "),
+    html("b", {}, isBump ? "Replacement. They pay the same, and only one counts. " : "Double spend. "),
     `${count(total, "transaction")} spend the same ${shared.length > 1 ? "UTXOs" : "UTXO"}, `,
     listed(utxos, shared.length),
     ". A chain can spend a UTXO only once.",

@@ -168,8 +168,8 @@ pub struct ConflictingTransaction {
     /// Its id.
     #[schema(value_type = String)]
     pub id: TxId,
-    /// Whether it pays the same recipients the same amounts, and so differs only in its fee. Whoever
-    /// waits for the other transaction should wait for this one.
+    /// Whether it pays the same recipients the same amounts, and its first input is one of the
+    /// other's. Whoever waits for the other transaction should then wait for this one.
     pub pays_the_same: bool,
 }
 
@@ -178,6 +178,19 @@ impl PaymentInfo {
     pub fn paid(&self) -> impl Iterator<Item = &OutputInfo> {
         let payers = Vec::from_iter(self.inputs.iter().map(|input| input.key.address()));
         self.outputs.iter().filter(move |output| !output.is_change(&payers))
+    }
+
+    /// Whether it takes the place of `original`, and pays the same. Its first input must be one of
+    /// the original's, so that it cannot stand for two payments that might both have been made.
+    pub fn is_bump_of(&self, original: &Self) -> bool {
+        let spends = |first: &InputInfo| original.inputs.iter().any(|it| it.coin == first.coin);
+        let pays_the_same = if original.paid().next().is_some() {
+            self.paid().eq(original.paid())
+        } else {
+            // All outputs return to the payer, so take the last one for the change.
+            self.outputs.split_last().map(|it| it.1) == original.outputs.split_last().map(|it| it.1)
+        };
+        self.inputs.first().is_some_and(spends) && pays_the_same
     }
 }
 

@@ -202,6 +202,11 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
         let settled =
             settled && !(found.is_none() && matches!(status, Some(TxStatus::Confirmed(_))));
         match found {
+            Some(FoundTx::Pending { tx, fee: None, .. })
+                if settled && winner::is_replaced(api, &tx).await? =>
+            {
+                return Ok(Some(TransactionInfo { taken_back, ..conflicted(&tx) }));
+            }
             Some(FoundTx::Pending { tx, fee, amounts }) => {
                 return Ok(Some(TransactionInfo {
                     decided,

@@ -123,6 +123,12 @@ fn work_may_be_slow_for_long_after_all_clocks_have_stood_still() {
 }
 
 #[test]
+fn a_replaced_transaction_returns_when_a_full_mempool_evicts_its_replacement() {
+    run_all(Swarm::Pow, 530_118_871..530_118_872);
+    run_all(Swarm::Pos, 530_118_802..530_118_803);
+}
+
+#[test]
 fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
     let test = SwarmTest::of_engine(Swarm::Pbft);
     let mut engines = BTreeSet::new();

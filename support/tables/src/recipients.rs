@@ -6,6 +6,7 @@
 use crate::columns::{Columns, Fit, Role};
 use crate::header::{Header, has_word_of, words};
 use crate::number::{Numbers, is_gap, is_number};
+use crate::rows::Row;
 use crate::table::{Format, Table};
 use crate::unused::Unused;
 use crate::{Choices, TableError, shown};
@@ -33,14 +34,29 @@ pub struct Recipient {
 /// Reads from 1 to `count_max` recipients.
 pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Recipients, TableError> {
     choices.check(&[TO.name, AMOUNT.name])?;
-    let table = Table::open(text, &FORMAT)?;
+    let mut table = Table::open(text, &FORMAT)?;
+    table.hide_empty_columns()?;
     if table.rows().next().transpose()?.is_none() {
         let reason = "no recipient; expected rows such as `bob,2.5`".to_owned();
         return Err(TableError { line: 1, reason });
     }
+    if let (Some((line, title)), None) = (table.titles.first(), &table.header) {
+        let reason =
+            format!("expected a header, or a recipient and an amount, got {}", shown(title));
+        return Err(TableError { line: *line, reason });
+    }
     let mut columns = Columns::new(&table, choices, &[TO.name, AMOUNT.name])?;
     let amount_column = columns.find(&AMOUNT)?;
     let to_column = columns.find(&TO)?;
+    if let Some(header) = &table.header
+        && has_word_of(&words(header.row.cell(amount_column)), OTHER_UNITS)
+    {
+        return Err(header
+            .row
+            .error("expected amounts in coins, not in a smaller unit".to_owned()));
+    }
+    let filled = |row: &Row<'_>| row.cells.iter().filter(|cell| !cell.is_empty()).count();
+    let first_filled = table.rows().next().transpose()?.as_ref().map(filled);
     let numbers = Numbers::new(Some(&table), vec![amount_column], f64::INFINITY);
     let mut unused = Unused::new(&columns);
     let mut rows = Vec::new();
@@ -48,6 +64,10 @@ pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Recipi
         let row = row?;
         if rows.len() == count_max {
             return Err(row.error(format!("a transaction has at most {count_max} recipients")));
+        }
+        // A decimal comma may have split an amount.
+        if table.header.is_none() && Some(filled(&row)) > first_filled {
+            return Err(row.error("it has more cells than the first row".to_owned()));
         }
         let cell = row.cell(amount_column);
         let number = numbers.read(cell, None).map_err(|reason| row.error(reason))?;
@@ -72,6 +92,7 @@ const FRACTION_PER_UNIT: u128 = 10_u128.pow(30);
 
 const ADDRESS_WORDS: &str = "address to wallet";
 const NAME_WORDS: &str = "account employee name payee receiver recipient";
+const OTHER_UNITS: &str = "cent cents sat satoshi satoshis sats unit units";
 const AMOUNT_WORDS: &str = "coins pay payment salary sum total value";
 
 const TO: Role = Role {
@@ -139,6 +160,10 @@ mod tests {
             ("bob,2\ncarol,\n", 2),
             ("a,1\nb,1\nc,1\nd,1\n", 4),
             ("to,amount\n", 1),
+            ("bob,\ncarol,2\ndave,3\n", 1),
+            ("bob 2\ncarol,3\ndave,4\n", 1),
+            ("bob,2\ncarol,3,25\n", 2),
+            ("to,amount (sat)\nbob,500\n", 1),
         ] {
             let error = rows(text).expect_err(text);
             assert!(error.starts_with(&format!("line {line}:")), "{text}: {error}");

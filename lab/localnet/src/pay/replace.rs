@@ -27,6 +27,8 @@ pub struct Original {
     pub tx: Tx,
     /// Its descendants, which a replacement drops too.
     pub descendants: Vec<Tx>,
+    /// Its own fee.
+    fee: Amount,
     /// The fees of them all.
     fees: Amount,
 }
@@ -36,17 +38,22 @@ impl Original {
     pub async fn find(peer: &ReachablePeer, id: &IdBeginning) -> Result<Self, LocalnetError> {
         let mut ids = vec![peer.transaction_id(id).await?];
         let mut txs = Vec::new();
-        let mut fees = Amount::ZERO;
+        let mut fees = Vec::new();
         while let Some(&id) = ids.get(txs.len()) {
             let info = peer.client.transaction(id).await.map_err(|error| peer.error(error))?;
             txs.push(pending(peer, &info)?);
-            fees = fees.checked_add(info.fee.unwrap_or_default()).unwrap_or(Amount::MAX);
+            fees.push(info.fee.unwrap_or_default());
             let spenders = peer.client.spenders(id).await.map_err(|error| peer.error(error))?;
             let children = BTreeSet::from_iter(spenders.spenders.iter().map(|it| it.tx));
             let new = Vec::from_iter(children.into_iter().filter(|child| !ids.contains(child)));
             ids.extend(new);
         }
-        Ok(Self { tx: txs.remove(0), descendants: txs, fees })
+        Ok(Self {
+            tx: txs.remove(0),
+            descendants: txs,
+            fee: fees[0],
+            fees: Amount::checked_sum(fees).unwrap_or(Amount::MAX),
+        })
     }
 
     /// The owners of its UTXOs, whose wallets must sign a replacement.
@@ -66,8 +73,26 @@ impl Original {
         purpose: Purpose,
         fee: Option<Amount>,
     ) -> Result<Tx, LocalnetError> {
-        let least = self.fees.checked_add(peer.status.chain.fee_min).unwrap_or(Amount::MAX);
-        let fee = fee.unwrap_or(least.max(Amount(self.fees.0 + 1)));
+        let mut least = Amount(self.fees.0.saturating_add(peer.status.chain.fee_min.0.max(1)));
+        loop {
+            let tx = self.sign(peer, wallets, reservations, purpose, fee.unwrap_or(least)).await?;
+            // A longer transaction must also pay more for each byte.
+            let at_same_rate = u128::from(self.fee.0) * tx.len() as u128 / self.tx.len() as u128;
+            if fee.is_some() || u128::from(least.0) > at_same_rate {
+                return Ok(tx);
+            }
+            least = Amount(at_same_rate as u64 + 1);
+        }
+    }
+
+    async fn sign(
+        &self,
+        peer: &ReachablePeer,
+        wallets: &[UnlockedWallet],
+        reservations: &Reservations,
+        purpose: Purpose,
+        fee: Amount,
+    ) -> Result<Tx, LocalnetError> {
         let payers = self.payers();
         let mut kept = if purpose == Purpose::Bump { self.tx.outputs.clone() } else { Vec::new() };
         let change =
@@ -103,7 +128,13 @@ impl Original {
         // A transaction needs an output, so at least one unit must be left.
         let paid = kept.iter().map(|it| it.amount).chain([fee, Amount(kept.is_empty().into())]);
         let expected = Amount::checked_sum(paid).unwrap_or(Amount::MAX);
-        let lack = |got| LocalnetError::Funds { wallet: wallets[0].name.clone(), expected, got };
+        let lack = |_| LocalnetError::Check {
+            what: format!(
+                "{} has too little change and no other UTXO for a fee of {fee}; fund the wallet, \
+                 or use `synod tx cancel`",
+                wallets[0].name
+            ),
+        };
         let count = take_until(coins.iter().map(|(_, coin)| coin), expected).map_err(lack)?.len();
         for (wallet, coin) in &coins[..count.max(spent.len())] {
             let owner = &wallet.secret;

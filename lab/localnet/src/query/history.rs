@@ -3,7 +3,7 @@
 use serde::Serialize;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::types::{
-    AddressQuery, ConflictedQuery, HistoryEntry, HistoryQuery, TransactionInfo,
+    AddressQuery, BlockRef, ConflictedQuery, HistoryEntry, HistoryQuery, TransactionInfo,
 };
 
 use crate::error::LocalnetError;
@@ -131,7 +131,16 @@ async fn read(peer: &ReachablePeer, address: Address) -> Result<Option<History>,
     }
     let query = ConflictedQuery { address: Some(address), limit: Some(PAGE), rival_of: None };
     let lost = peer.client.conflicted(query).await.map_err(failed)?;
-    entries.extend(lost.transactions.iter().filter_map(|info| Entry::lost(info, address)));
+    for info in &lost.transactions {
+        let Some(mut entry) = Entry::lost(info, address) else { continue };
+        if let Some(stale) = info.taken_back.last() {
+            entry.height = Some(stale.height);
+            // The time stays empty if the block was pruned meanwhile.
+            let block = peer.client.block(BlockRef::Id(stale.block)).await;
+            entry.time_unix_ms = block.ok().map(|block| block.summary.time_unix_ms);
+        }
+        entries.push(entry);
+    }
     Ok(Some(History {
         balance: account.balance,
         height: account.height,

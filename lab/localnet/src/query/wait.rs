@@ -266,7 +266,16 @@ async fn unconfirmed(
     if full.is_empty() {
         return Ok(vec!["no full node is among the nodes".to_owned()]);
     }
-    let answers = join_all(full.iter().map(|peer| transaction_at(peer, id))).await;
+    let mut answers = join_all(full.iter().map(|peer| transaction_at(peer, id))).await;
+    // Only the nodes that had a transaction can name its replacement.
+    let (low, high) = id.range();
+    let is_bump = |info: &&TransactionInfo| !(low..=high).contains(&info.id.0);
+    if let Some(bump) = answers.iter().flatten().find(is_bump).map(|info| info.id) {
+        let look_up = async |peer: &&ReachablePeer| {
+            transaction_or_bump(&peer.client, bump).await.map_err(|error| peer.error(error))
+        };
+        answers = join_all(full.iter().map(look_up)).await;
+    }
     let mut missing = Vec::new();
     let mut conflicted = Vec::new();
     for (ReachablePeer { name, .. }, answer) in full.iter().zip(answers) {

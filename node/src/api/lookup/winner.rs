@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
-use synod_ledger::{OutPoint, TxId};
+use synod_consensus::TxStatus;
+use synod_ledger::{OutPoint, Tx, TxId};
 
 use super::{BlockPosition, find_transaction};
-use crate::api::Api;
 use crate::api::error::Failure;
 use crate::api::types::{ConflictInfo, ConflictingTransaction, PaymentInfo, TransactionStatus};
+use crate::api::{Api, history};
 use crate::handle::{ChainView, View};
 
 /// The maximum number of conflicting transactions that are looked up, the latest first.
@@ -23,26 +24,70 @@ pub(super) async fn of(
     let spent = payment.inputs.iter().map(|it| OutPoint { tx: it.coin.tx, index: it.coin.index });
     let spent = BTreeSet::from_iter(spent);
     let candidates = api.handle.query(move |view| {
-        let ChainView::Full(full) = &view.chain_view else { return Vec::new() };
+        let ChainView::Full(full) = &view.chain_view else { return None };
         let records = full.mempool.conflicts().filter(|it| spent.contains(&it.coin));
         let mut ids = Vec::from_iter(records.flat_map(|it| [it.seen.id(), it.kept]));
         ids.extend(spent.iter().filter_map(|coin| full.mempool.spender(coin)));
-        ids
+        Some(ids)
     });
     let mut asked = BTreeSet::from([id]);
-    let mut candidates = candidates.await?;
+    let Some(mut candidates) = candidates.await? else { return Ok(None) };
     candidates.reverse();
     candidates.retain(|other| asked.insert(*other));
     for other in candidates.into_iter().take(CANDIDATES_MAX) {
-        // A pruned or unsettled lookup only leaves the winner unnamed.
-        if let Ok(Some(info)) = find_transaction(api, other).await
-            && info.status != TransactionStatus::Conflicted
-        {
-            let pays_the_same = info.payment.is_some_and(|it| it.paid().eq(payment.paid()));
-            return Ok(Some(ConflictingTransaction { id: other, pays_the_same }));
+        if let Some(winner) = if_accepted(api, other, payment).await {
+            return Ok(Some(winner));
+        }
+    }
+    // A restart has erased the records, or later ones have.
+    for input in payment.inputs.iter().take(CANDIDATES_MAX) {
+        let Ok(found) = history::spenders(api, input.coin.tx).await else { break };
+        if let Some(spender) = found.spenders.iter().find(|it| it.output == input.coin.index) {
+            return Ok(if_accepted(api, spender.tx, payment).await);
         }
     }
     Ok(None)
+}
+
+/// Describes the transaction `id` if it is pending or confirmed. A pruned or unsettled lookup only
+/// leaves it unnamed.
+async fn if_accepted(api: &Api, id: TxId, loser: &PaymentInfo) -> Option<ConflictingTransaction> {
+    let info = find_transaction(api, id).await.ok()??;
+    let pays_the_same = info.payment.is_some_and(|winner| winner.is_bump_of(loser));
+    (info.status != TransactionStatus::Conflicted)
+        .then_some(ConflictingTransaction { id, pays_the_same })
+}
+
+/// Whether an acknowledged transaction is outside the mempool because a replacement has displaced
+/// it or one of its ancestors.
+pub(super) async fn is_replaced(api: &Api, tx: &Tx) -> Result<bool, Failure> {
+    let mut seen = BTreeSet::new();
+    let mut generation = vec![tx.clone()];
+    while !generation.is_empty() {
+        let inputs = generation.iter().flat_map(|tx| tx.inputs.iter().map(|it| (tx.id(), it.coin)));
+        let inputs = Vec::from_iter(inputs);
+        let find_parents = move |view: &View<'_>| {
+            let ChainView::Full(full) = &view.chain_view else { return Some(Vec::new()) };
+            let mut parents = Vec::new();
+            for (id, coin) in inputs {
+                if full.mempool.spender(&coin).is_some_and(|spender| spender != id) {
+                    return None;
+                }
+                if full.recent.tx_status(&coin.tx) == Some(TxStatus::Open) {
+                    parents.push(coin.tx);
+                }
+            }
+            Some(parents)
+        };
+        let Some(mut parents) = api.handle.query(find_parents).await? else { return Ok(true) };
+        parents.retain(|id| seen.insert(*id));
+        let archive = api.handle.archive();
+        let read = move || {
+            Ok(parents.iter().map(|id| archive.payment(id)).collect::<Result<Vec<_>, _>>()?)
+        };
+        generation = api.read(read).await?.into_iter().flatten().collect();
+    }
+    Ok(false)
 }
 
 /// Makes each record name as kept the transaction that is now pending or on the main chain.

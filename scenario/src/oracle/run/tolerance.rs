@@ -112,7 +112,11 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     let stake_of =
         |peers: &[PeerId]| stakes.sum(peers.iter().filter_map(|it| validators.id_of(*it)));
     let members = stake_of(&faulty) + stake_of(&healthy);
+    let voters = Vec::from_iter(
+        validators.nodes().filter(|it| !faulty.contains(it)).filter_map(|it| validators.id_of(it)),
+    );
     let is_tolerated = stake_of(&faulty) <= about.faulty_max(members as usize) as u64
+        && plan.chain.planned_quorums().iter().all(|planned| planned.is_met_by(&voters))
         && has_enough_leaders(plan, |peer| healthy.contains(&peer))
         && (about.faults != Faults::Crashes || plan.adversaries.is_empty())
         && trial.twins.is_empty()

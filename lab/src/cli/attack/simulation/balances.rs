@@ -38,8 +38,9 @@ pub(super) fn text(shell: Shell, found: &Findings, pricing: &Pricing<'_>) -> Str
          FORFEITED are the rewards of the attacker's blocks that are not in the final chain. "
     );
     if found.study.model.has_break_even() {
-        method += "Above the amount BREAK EVEN, the attack pays. The model leaves out rented hash \
-                   rate, several victims at once, and a fall of the coin's price.";
+        method += "Above the amount BREAK EVEN, the attack pays; `-z` chooses other rows. The \
+                   model leaves out rented hash rate, several victims at once, and a fall of the \
+                   coin's price.";
     } else {
         method += &format!("{NO_BREAK_EVEN}.");
     }
@@ -69,7 +70,8 @@ fn answer(case: &Case, prices: Prices) -> String {
     let payment = format!("a payment of {}", counted(prices.amount, "coin"));
     match prices.safe_confirmations(case) {
         Some(confirmations) => format!(
-            "{against}, {payment} needs {}: then no double spend pays.",
+            "{against}, {payment} needs {}. Then, by theory, a secret branch loses money on \
+             average.",
             counted(confirmations, "confirmation")
         ),
         None => format!("{against}, no practical number of confirmations protects {payment}."),
@@ -87,7 +89,7 @@ fn table(shell: Shell, found: &Findings, prices: Prices) -> String {
     }
     header.push(column("gain"));
     if found.study.model.has_break_even() {
-        header.extend([column("break even"), "99 %".to_owned(), column("theory")]);
+        header.extend([column("break even"), "ITS 99 % INTERVAL".to_owned(), column("by theory")]);
     }
     let mut table = shell.table(&header.iter().map(String::as_str).collect::<Vec<_>>());
     let optional = |coins: Option<f64>| coins.map_or_else(|| "-".to_owned(), format_coins);
