@@ -12,7 +12,7 @@ use synod_sim::model::{ModelError, Rate, Span};
 pub(crate) use synod_text::duration::format_duration;
 
 /// The highest accepted rate, in transactions per second.
-const RATE_MAX: f64 = 100_000.0;
+const RATE_MAX: f64 = 1_000_000.0;
 /// The lowest accepted rate: one transaction in 32 years, a time that still can be counted.
 const RATE_MIN: f64 = 1e-9;
 
@@ -66,7 +66,7 @@ pub(crate) fn non_negative_number(text: &str) -> Result<f64, ModelError> {
 /// Parses a rate in transactions per second.
 pub(crate) fn rate(text: &str) -> Result<f64, ModelError> {
     let rate = number(text).filter(|rate| (RATE_MIN..=RATE_MAX).contains(rate));
-    rate.ok_or_else(|| wrong("a number per second from 1e-9 to 100000, such as 50 or 0.5", text))
+    rate.ok_or_else(|| wrong("a number per second from 1e-9 to 1000000, such as 50 or 0.5", text))
 }
 
 fn number(text: &str) -> Option<f64> {
@@ -157,12 +157,12 @@ mod tests {
         assert_eq!((share("0.01"), share("1"), share("1e-05")), (Ok(0.01), Ok(1.0), Ok(1e-5)));
         assert_eq!((share("60%"), share("12.5 %")), (Ok(0.6), Ok(0.125)));
         assert_eq!((non_negative_number("0.5"), non_negative_number("80")), (Ok(0.5), Ok(80.0)));
-        assert_eq!(["1e-9", "0.5", "100000"].map(rate), [Ok(1e-9), Ok(0.5), Ok(1e5)]);
+        assert_eq!(["1e-9", "0.5", "1000000"].map(rate), [Ok(1e-9), Ok(0.5), Ok(1e6)]);
         for text in ["1.01", "101 %", "%", "-0.1", "1e999"] {
             assert!(share(text).is_err(), "{text:?}");
         }
         assert!(non_negative_number("-1").is_err() && non_negative_number("inf").is_err());
-        for text in ["0", "9e-10", "100001", "inf"] {
+        for text in ["0", "9e-10", "1000001", "inf"] {
             assert!(rate(text).is_err(), "{text:?}");
         }
     }

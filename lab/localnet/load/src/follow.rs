@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_ledger::{BlockId, TxId};
+use synod_ledger::{BlockId, Height, TxId};
 use synod_node::api::client::{Client, ClientError, Events};
 use synod_node::api::types::{ApiEvent, BlockIds, BlockInfo, BlockRef, Status};
 use tokio::sync::mpsc;
@@ -38,6 +38,8 @@ struct FollowedChain {
     /// The tip when the load started. After a reorganisation below that tip, the parent of the
     /// lowest block that was read.
     base: BlockId,
+    /// The height of the first `base`.
+    start_height: Height,
     /// The blocks on top of `base` with their transactions, in ascending order.
     blocks: Vec<(BlockId, Vec<TxId>)>,
     /// The rank of this chain.
@@ -48,8 +50,11 @@ struct FollowedChain {
 type AnnouncedTips = BTreeMap<BlockId, Instant>;
 
 /// The highest block of a node's chain in which transactions count as confirmed.
-fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
-    status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
+fn followed_tip(plan: &LoadPlan, status: &Status) -> (BlockId, Height) {
+    match status.last_final {
+        Some(last) if plan.waits_for_finality => (last.id, last.height),
+        Some(_) | None => (status.tip, status.height),
+    }
 }
 
 /// Sends every step to `listeners` until the task is aborted. Moves to another node whenever that
@@ -59,9 +64,9 @@ pub(crate) async fn run(
     mut witness: Witness,
     listeners: Vec<mpsc::UnboundedSender<Arc<ChainStep>>>,
 ) {
-    let base = followed_tip(&common.plan, &witness.status);
+    let (base, start_height) = followed_tip(&common.plan, &witness.status);
     let rank = ChainRank::of(&witness.status);
-    let mut followed = FollowedChain { base, blocks: Vec::new(), rank };
+    let mut followed = FollowedChain { base, start_height, blocks: Vec::new(), rank };
     let mut tips = AnnouncedTips::new();
     loop {
         witness = followed.follow(&common, witness, &mut tips, &listeners).await;
@@ -142,9 +147,9 @@ const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval of requests for the tip, which are made even with a subscription, in case an event
 /// is lost.
 const POLL: Duration = Duration::from_millis(100);
-/// The number of blocks that are read below `base` after a reorganisation disconnected it. Lower
-/// blocks are ignored.
-const BELOW_BASE_MAX: usize = 1_000;
+/// The number of blocks that are read below the first `base` after a reorganisation disconnected
+/// it. Lower blocks are ignored.
+const BELOW_BASE_MAX: u64 = 1_000;
 
 impl FollowedChain {
     /// Follows one witness, and returns its successor.
@@ -226,29 +231,14 @@ impl FollowedChain {
         tips: &AnnouncedTips,
     ) -> Option<Vec<ChainStep>> {
         let seen_at = Instant::now();
-        let mut next = followed_tip(plan, status);
+        let (tip, _) = followed_tip(plan, status);
         // If the load waits for finality, a block was not yet confirmed when it became the tip, so
         // ignore the times of tip events.
-        let tips = if next == status.tip { tips } else { &AnnouncedTips::new() };
-        if next == self.tip() {
+        let tips = if tip == status.tip { tips } else { &AnnouncedTips::new() };
+        if tip == self.tip() {
             return Some(Vec::new());
         }
-        // Read blocks from the new tip down to a known one.
-        let mut new_blocks: Vec<BlockIds> = Vec::new();
-        let kept = loop {
-            if let Some(kept) = self.height_above_base(&next) {
-                break kept;
-            }
-            let block = block_ids(client, next).await?;
-            let is_lowest =
-                block.height.0 == 0 || new_blocks.len() > self.blocks.len() + BELOW_BASE_MAX;
-            next = block.parent;
-            new_blocks.push(block);
-            if is_lowest {
-                self.base = next;
-                break 0;
-            }
-        };
+        let (new_blocks, kept) = self.read_new_blocks(tip, |id| block_ids(client, id)).await?;
         self.rank = ChainRank::of(status);
         let mut steps: Vec<ChainStep> = Vec::new();
         for (_, ids) in self.blocks.drain(kept..).rev() {
@@ -262,6 +252,29 @@ impl FollowedChain {
         }
         Some(steps)
     }
+
+    /// Reads blocks from `tip` down to a known one. Returns them, and how many known blocks stay.
+    async fn read_new_blocks<Reading: Future<Output = Option<BlockIds>>>(
+        &mut self,
+        tip: BlockId,
+        read: impl Fn(BlockId) -> Reading,
+    ) -> Option<(Vec<BlockIds>, usize)> {
+        let mut new_blocks = Vec::new();
+        let mut next = tip;
+        loop {
+            if let Some(kept) = self.height_above_base(&next) {
+                return Some((new_blocks, kept));
+            }
+            let block = read(next).await?;
+            let is_lowest = block.height.0 <= self.start_height.0.saturating_sub(BELOW_BASE_MAX);
+            next = block.parent;
+            new_blocks.push(block);
+            if is_lowest {
+                self.base = next;
+                return Some((new_blocks, 0));
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -269,6 +282,24 @@ mod tests {
     use synod_machine::Bytes;
 
     use super::*;
+
+    #[tokio::test]
+    async fn any_gap_is_read_whole_and_a_reorganisation_only_to_its_bound() {
+        let id = |height: u64| BlockId(synod_ledger::digest("block", &height));
+        let heights = BTreeMap::from_iter((1..=9_000).map(|height| (id(height), height)));
+        let read = |block: BlockId| {
+            let height = heights[&block];
+            let (parent, height) = (id(height - 1), Height(height));
+            std::future::ready(Some(BlockIds { id: block, parent, height, transactions: vec![] }))
+        };
+        let replaced = BlockId(Bytes([0; 32]));
+        for (base, lowest) in [(id(5_000), 5_001), (replaced, 5_000 - BELOW_BASE_MAX)] {
+            let (start_height, rank) = (Height(5_000), ChainRank::default());
+            let mut followed = FollowedChain { base, start_height, blocks: Vec::new(), rank };
+            let (blocks, _) = followed.read_new_blocks(id(9_000), read).await.expect("an answer");
+            assert_eq!(blocks.last().map(|block| block.height), Some(Height(lowest)));
+        }
+    }
 
     #[test]
     fn a_block_is_confirmed_when_it_or_a_later_one_is_first_announced() {
