@@ -4,6 +4,7 @@
 //! run file, which the node writes when it is ready, or by the file with its process id. For a node
 //! on [another machine](machines), that machine's supervisor looks up the process in the same way.
 
+pub mod core_wait;
 pub mod logs;
 pub mod machines;
 pub mod standalone;

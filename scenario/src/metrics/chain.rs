@@ -563,8 +563,8 @@ impl ChainMetric {
                 title: "core wait share",
                 unit: Unit::Share,
                 better: Better::Less,
-                about: "the time that a node's threads waited for a core, as a share of the time \
-                        measured",
+                about: "the time that a node's threads waited for a core, beyond 50 µs for each \
+                        wake-up, as a share of the time measured",
             },
             Self::EndorsementMessages => MetricSpec {
                 name: "endorsement_messages",

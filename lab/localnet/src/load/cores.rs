@@ -8,6 +8,7 @@ use synod_load::LoadProgress;
 
 use crate::description::NodeId;
 use crate::network::Network;
+use crate::process::core_wait::CoreWait;
 use crate::query::processes;
 
 /// Reads how long the nodes have waited for a core, at the start and the end of a load's schedule.
@@ -26,7 +27,7 @@ pub struct CoreWatch {
 struct Reading {
     at: Instant,
     /// How long each node has waited for a core so far.
-    wait_seconds: BTreeMap<NodeId, f64>,
+    waits: BTreeMap<NodeId, CoreWait>,
 }
 
 impl CoreWatch {
@@ -46,7 +47,7 @@ impl CoreWatch {
             self.first = Some(self.read());
         } else if start.elapsed() >= self.duration + self.paused {
             // No node can be read during the pause of a switch, so discard an empty reading.
-            self.last = Some(self.read()).filter(|it| !it.wait_seconds.is_empty());
+            self.last = Some(self.read()).filter(|it| !it.waits.is_empty());
         }
     }
 
@@ -58,8 +59,8 @@ impl CoreWatch {
 
     fn read(&self) -> Reading {
         let usages = processes::usage_of(&self.network, &self.network.indices()).into_iter();
-        let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait_seconds?)));
-        Reading { at: Instant::now(), wait_seconds: waits.collect_map() }
+        let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait?)));
+        Reading { at: Instant::now(), waits: waits.collect_map() }
     }
 }
 
@@ -67,10 +68,9 @@ impl Reading {
     /// The mean fraction of the time since `first` that a node waited for a core. Leaves out nodes
     /// that have stopped or whose counter shows a restart.
     fn share_since(&self, first: &Self) -> Option<f64> {
-        let waited =
-            |(index, seconds): (&NodeId, &f64)| Some(seconds - first.wait_seconds.get(index)?);
+        let waited = |(index, wait): (&NodeId, &CoreWait)| wait.since(*first.waits.get(index)?);
         let waits: Vec<f64> =
-            self.wait_seconds.iter().filter_map(waited).filter(|wait| *wait >= 0.0).collect();
+            self.waits.iter().filter_map(waited).map(CoreWait::excess_seconds).collect();
         let node_seconds = waits.len() as f64 * (self.at - first.at).as_secs_f64();
         (node_seconds > 0.0).then(|| waits.iter().sum::<f64>() / node_seconds)
     }
@@ -83,9 +83,10 @@ mod tests {
     #[test]
     fn only_nodes_that_ran_throughout_count() {
         let start = Instant::now();
+        let wait = |seconds: f64| CoreWait { nanos: (seconds * 1e9) as u64, turns: 0 };
         let reading = |seconds, waits: &[(NodeId, f64)]| Reading {
             at: start + Duration::from_secs(seconds),
-            wait_seconds: waits.iter().copied().collect(),
+            waits: waits.iter().map(|(index, seconds)| (*index, wait(*seconds))).collect(),
         };
         let first =
             reading(0, &[(NodeId(0), 1.0), (NodeId(1), 2.0), (NodeId(2), 9.0), (NodeId(3), 9.0)]);

@@ -20,6 +20,7 @@ use synod_collections::SharedSort;
 use synod_experiment::protocols;
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
+use super::core_wait::CoreWait;
 use crate::error::LocalnetError;
 use crate::folder::Folder;
 use crate::folder::names::{PLAYER_PID, SCENARIO};
@@ -192,8 +193,8 @@ pub struct ResourceUsage {
     pub memory_bytes: u64,
     /// The peak of the resident memory, in bytes; known on Linux only.
     pub memory_peak_bytes: Option<u64>,
-    /// How long its threads were ready to run but had no core, in seconds; known on Linux only.
-    pub core_wait_seconds: Option<f64>,
+    /// How long its threads were ready to run but had no core; known on Linux only.
+    pub core_wait: Option<CoreWait>,
 }
 
 impl ResourceUsage {
@@ -204,7 +205,7 @@ impl ResourceUsage {
             cpu_seconds: process.accumulated_cpu_time() as f64 / 1_000.0,
             memory_bytes: process.memory(),
             memory_peak_bytes: memory_peak_bytes(pid),
-            core_wait_seconds: core_wait_seconds(pid),
+            core_wait: CoreWait::of(pid),
         })
     }
 }
@@ -251,16 +252,6 @@ fn exists(pid: u32) -> bool {
 /// The maximum number of attempts to read an existing process, and the time between them.
 const INSPECTIONS_MAX: u32 = 100;
 const INSPECTION_INTERVAL: Duration = Duration::from_millis(5);
-
-/// Sums the second field of each thread's `schedstat`, which is in nanoseconds.
-fn core_wait_seconds(pid: u32) -> Option<f64> {
-    let wait_of = |thread: fs::DirEntry| {
-        let fields = fs::read_to_string(thread.path().join("schedstat")).ok()?;
-        fields.split(' ').nth(1)?.parse::<f64>().ok()
-    };
-    let threads = fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten();
-    threads.filter_map(wait_of).reduce(|sum, wait| sum + wait).map(|nanos| nanos / 1e9)
-}
 
 /// Reads the peak of the resident memory from `/proc`, because `sysinfo` does not report it.
 fn memory_peak_bytes(pid: u32) -> Option<u64> {

@@ -68,7 +68,7 @@ impl Meter {
             let mut counters = Counters::default();
             metrics_page::add(&page, &mut counters);
             counters.cpu_seconds = usage.cpu_seconds;
-            counters.core_wait_seconds = usage.core_wait_seconds;
+            counters.core_wait = usage.core_wait;
             // If the system does not record a peak, use the highest reading.
             let peak = usage.memory_peak_bytes.unwrap_or(usage.memory_bytes);
             let highest = self.memory_peaks.entry(index).or_default();

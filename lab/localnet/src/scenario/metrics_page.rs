@@ -7,6 +7,8 @@ use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 use synod_scenario::measure::{ProcessUsage, RunLog};
 
+use crate::process::core_wait::CoreWait;
+
 /// Adds a node's counters to a sample.
 pub(super) fn add(page: &str, sample: &mut Counters) {
     for Counter { name, labels, value } in page.lines().filter_map(parse_counter) {
@@ -98,7 +100,7 @@ pub(crate) struct Counters {
     pub(crate) signatures: SignatureCount,
     pub(crate) cpu_seconds: f64,
     /// How long threads have waited for a core, where the system reports it.
-    pub(crate) core_wait_seconds: Option<f64>,
+    pub(crate) core_wait: Option<CoreWait>,
     /// In the total of all nodes, the mean of their memory peaks, where the system reports them.
     pub(crate) memory_peak_bytes: Option<f64>,
 }
@@ -113,8 +115,8 @@ impl Counters {
         self.signatures.made += other.signatures.made;
         self.signatures.checked += other.signatures.checked;
         self.cpu_seconds += other.cpu_seconds;
-        if let Some(seconds) = other.core_wait_seconds {
-            *self.core_wait_seconds.get_or_insert_default() += seconds;
+        if let Some(wait) = other.core_wait {
+            self.core_wait = Some(wait.plus(self.core_wait.unwrap_or_default()));
         }
     }
 
@@ -133,9 +135,8 @@ impl Counters {
         self.signatures.checked =
             self.signatures.checked.saturating_sub(earlier.signatures.checked);
         self.cpu_seconds -= earlier.cpu_seconds;
-        // The waiting time of a thread is lost when the thread ends, so the counter can decrease.
-        let waited = earlier.core_wait_seconds.unwrap_or_default();
-        self.core_wait_seconds = self.core_wait_seconds.map(|seconds| (seconds - waited).max(0.0));
+        let waited = earlier.core_wait.unwrap_or_default();
+        self.core_wait = self.core_wait.map(|wait| wait.since(waited).unwrap_or_default());
         self
     }
 
@@ -144,7 +145,7 @@ impl Counters {
         let mut usage = ProcessUsage::default();
         usage.peer_seconds = peer_seconds;
         usage.cpu_seconds = self.cpu_seconds;
-        usage.core_wait_seconds = self.core_wait_seconds;
+        usage.core_wait_seconds = self.core_wait.map(CoreWait::excess_seconds);
         usage.memory_peak_bytes = self.memory_peak_bytes;
         usage.wire_bytes = self.wire_bytes;
         usage.signatures = self.signatures;
