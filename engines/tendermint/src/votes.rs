@@ -81,10 +81,27 @@ impl Polka {
 #[derive(Debug)]
 pub(crate) struct Votes {
     stakes: Stakes,
-    /// By stage, and then by validator.
-    tallies: BTreeMap<Stage, BTreeMap<ValidatorId, Vec<Vote>>>,
-    /// By height and validator: the latest round in which it has voted.
-    rounds: BTreeMap<Height, BTreeMap<ValidatorId, u64>>,
+    tallies: BTreeMap<Stage, Tally>,
+    rounds: BTreeMap<Height, Rounds>,
+}
+
+/// The votes of a stage. The rules ask for the sums after each message.
+#[derive(Debug, Default)]
+struct Tally {
+    votes: BTreeMap<ValidatorId, Vec<Vote>>,
+    /// The stake that has voted.
+    stake: u64,
+    /// The stake that has voted for each block, and for nil.
+    stake_for: BTreeMap<Option<BlockId>, u64>,
+}
+
+/// How far the validators have come at a height.
+#[derive(Debug, Default)]
+struct Rounds {
+    /// The latest round in which each has voted, unless that is round 0.
+    latest: BTreeMap<ValidatorId, u64>,
+    /// The stake of those validators, by that round.
+    stake_in: BTreeMap<u64, u64>,
 }
 
 /// The prevotes or the precommits of a round. Earlier stages are smaller.
@@ -116,7 +133,7 @@ impl Votes {
     }
 
     pub(crate) fn has(&self, vote: &Vote) -> bool {
-        let known = self.tallies.get(&Stage::of(vote)).and_then(|tally| tally.get(&vote.by));
+        let known = self.tallies.get(&Stage::of(vote)).and_then(|tally| tally.votes.get(&vote.by));
         known.is_some_and(|known| {
             known.len() == EQUIVOCATIONS_MAX || known.iter().any(|known| known.id == vote.id)
         })
@@ -124,19 +141,30 @@ impl Votes {
 
     pub(crate) fn insert(&mut self, vote: Vote) {
         self.note_round(&vote);
-        if !self.has(&vote) {
-            self.tallies
-                .entry(Stage::of(&vote))
-                .or_default()
-                .entry(vote.by)
-                .or_default()
-                .push(vote);
+        if self.has(&vote) {
+            return;
         }
+        let stake = self.stakes.of(vote.by);
+        let tally = self.tallies.entry(Stage::of(&vote)).or_default();
+        let known = tally.votes.entry(vote.by).or_insert_with(|| Vec::with_capacity(1));
+        if known.is_empty() {
+            tally.stake += stake;
+        }
+        known.push(vote);
+        *tally.stake_for.entry(vote.id).or_default() += stake;
     }
 
     pub(crate) fn note_round(&mut self, vote: &Vote) {
-        let latest = self.rounds.entry(vote.height).or_default().entry(vote.by).or_default();
-        *latest = vote.round.max(*latest);
+        let Rounds { latest, stake_in } = self.rounds.entry(vote.height).or_default();
+        if vote.round <= latest.get(&vote.by).copied().unwrap_or(0) {
+            return;
+        }
+        let stake = self.stakes.of(vote.by);
+        if let Some(earlier) = latest.insert(vote.by, vote.round) {
+            stake_in.entry(earlier).and_modify(|sum| *sum -= stake);
+            stake_in.retain(|_, sum| *sum > 0);
+        }
+        *stake_in.entry(vote.round).or_default() += stake;
     }
 
     /// Forgets the votes before this round of this height.
@@ -151,7 +179,7 @@ impl Votes {
         let last = Stage { height, round, kind: Kind::Precommit };
         self.tallies
             .range(first..=last)
-            .flat_map(|(_, tally)| tally.values().flatten().copied())
+            .flat_map(|(_, tally)| tally.votes.values().flatten().copied())
             .collect()
     }
 
@@ -159,15 +187,12 @@ impl Votes {
         self.rounds.contains_key(&height)
     }
 
-    /// The latest round that more stake has reached than may be faulty: f + 1 in the paper.
+    /// The latest round after 0 that more stake has reached than may be faulty: f + 1 in the paper.
     pub(crate) fn round_reached(&self, height: Height) -> Option<u64> {
-        let voters = self.rounds.get(&height)?.iter();
-        let mut rounds: Vec<_> = voters.map(|(by, round)| (*round, self.stakes.of(*by))).collect();
-        rounds.sort_unstable_by_key(|(round, _)| *round);
         let mut sum = 0;
-        rounds.into_iter().rev().find_map(|(round, stake)| {
+        self.rounds.get(&height)?.stake_in.iter().rev().find_map(|(round, stake)| {
             sum += stake;
-            (sum > self.stakes.faulty_max()).then_some(round)
+            (sum > self.stakes.faulty_max()).then_some(*round)
         })
     }
 
@@ -180,7 +205,7 @@ impl Votes {
     ) -> BTreeMap<Option<BlockId>, Vec<ValidatorId>> {
         let mut voters: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let tally = self.tallies.get(&Stage { height, round, kind });
-        for vote in tally.into_iter().flat_map(BTreeMap::values).flatten() {
+        for vote in tally.into_iter().flat_map(|tally| tally.votes.values()).flatten() {
             voters.entry(vote.id).or_default().push(vote.by);
         }
         voters
@@ -190,7 +215,7 @@ impl Votes {
     pub(crate) fn has_quorum(&self, height: Height, round: u64, kind: Kind) -> bool {
         self.tallies
             .get(&Stage { height, round, kind })
-            .is_some_and(|tally| self.stakes.is_quorum(tally.keys().copied()))
+            .is_some_and(|tally| tally.stake >= self.stakes.quorum())
     }
 
     /// What a quorum has voted for, and its signatures.
@@ -200,17 +225,10 @@ impl Votes {
         round: u64,
         kind: Kind,
     ) -> Option<(Option<BlockId>, Signatures)> {
-        let tally = self
-            .tallies
-            .get(&Stage { height, round, kind })
-            .filter(|_| self.has_quorum(height, round, kind))?;
-        let mut by_id: BTreeMap<_, Signatures> = BTreeMap::new();
-        tally
-            .values()
-            .flatten()
-            .for_each(|vote| by_id.entry(vote.id).or_default().push((vote.by.0, vote.signature)));
-        let (id, mut signatures) =
-            by_id.into_iter().find(|(_, signatures)| self.stakes.is_quorum(signers(signatures)))?;
+        let tally = self.tallies.get(&Stage { height, round, kind })?;
+        let (&id, _) = tally.stake_for.iter().find(|(_, stake)| **stake >= self.stakes.quorum())?;
+        let votes = tally.votes.values().flatten().filter(|vote| vote.id == id);
+        let mut signatures: Signatures = votes.map(|vote| (vote.by.0, vote.signature)).collect();
         let mut stake = 0;
         signatures.retain(|(by, _)| {
             let is_needed = stake < self.stakes.quorum();
