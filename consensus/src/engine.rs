@@ -269,6 +269,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
+    /// The transactions in a message, such as those of a proposal. A real node verifies their
+    /// signatures on other threads before the engine gets the message, which only saves time.
+    fn transactions_in(_: &Self::Message) -> &[Tx] {
+        &[]
+    }
+
     /// Why no block comes, or none becomes final, as a line for `synod status`. `None` while all is
     /// well.
     fn status(&self) -> Option<String> {

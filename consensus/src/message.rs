@@ -108,6 +108,16 @@ impl Message {
         }
     }
 
+    /// The transactions of a proposal, or of another message of the engine.
+    #[doc(hidden)]
+    pub fn proposed_payments(&self) -> &[Tx] {
+        match self {
+            Self::Agreement(pbft::Message::PrePrepare { proposal, .. }) => proposal.payments(),
+            Self::Other(message) => message.transactions(),
+            _ => &[],
+        }
+    }
+
     /// All transactions and ids of transactions in the message, also those in blocks and proposals.
     #[doc(hidden)]
     pub fn payload(&self) -> Payload {

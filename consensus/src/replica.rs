@@ -62,6 +62,8 @@ pub struct Replica {
     extra: u64,
     /// See [`gossip_by_tree`](Self::gossip_by_tree).
     is_tree_gossip: bool,
+    /// See [`Command::MoreFollows`].
+    more_follows: bool,
     /// Whether a header was invalidated since blocks were last requested after a read from disk.
     has_invalidated_header: bool,
     /// Inputs whose transactions spend UTXOs that are being read from disk.
@@ -101,12 +103,15 @@ impl Protocol for Replica {
     }
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
+        let is_step_over = !self.more_follows || delayed_payments::payments(&input).is_empty();
         if self.must_wait(&input, out) {
             self.delayed.push_back(input);
         } else {
             self.on_input(now, input, out);
         }
-        self.finish_step(now, out);
+        if is_step_over {
+            self.finish_step(now, out);
+        }
     }
 
     fn check(&self) {

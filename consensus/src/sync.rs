@@ -150,6 +150,8 @@ pub(crate) struct Downloader {
     requests: BlockRequests,
     withheld: WithheldBlocks,
     fetches: Fetches,
+    /// See [`Context::postpone_downloads`](crate::engine::Context::postpone_downloads).
+    pub(crate) no_blocks_until: Time,
     /// Whether the timer [`Syncing::SYNC`] is set.
     is_timer_set: bool,
 }

@@ -142,8 +142,27 @@ impl Mempool {
     /// batches, which takes less than half the time of verifying them one by one. Ignores copies,
     /// malformed transactions, and those whose UTXOs are known to be missing.
     pub fn check_signatures_ahead(&self, state: &State, rules: &Rules, payments: &[Tx]) {
+        if payments.iter().all(Tx::has_verified_signatures) {
+            return;
+        }
         let mut seen = IdSet::default();
         seen.reserve(payments.len());
+        // The result is not needed: `insert` verifies every transaction that is not marked as
+        // verified here.
+        let _ = check_signatures_batched(&self.unverified(state, rules, payments, &mut seen));
+    }
+
+    /// Returns those of `payments` whose signatures [are worth
+    /// verifying](Self::check_signatures_ahead). It adds the ids to `seen`, where it finds copies
+    /// and the parents that are on their way.
+    #[doc(hidden)]
+    pub fn unverified(
+        &self,
+        state: &State,
+        rules: &Rules,
+        payments: &[Tx],
+        seen: &mut IdSet<TxId>,
+    ) -> Vec<Tx> {
         let needs_check = |tx: &&Tx| {
             let is_new = !self.contains(&tx.id()) && seen.insert(tx.id());
             let may_exist = |coin: &OutPoint| {
@@ -155,10 +174,7 @@ impl Mempool {
                 && check_form(rules, tx).is_ok()
                 && tx.inputs.iter().all(|input| may_exist(&input.coin))
         };
-        let unchecked: Vec<Tx> = payments.iter().filter(needs_check).cloned().collect();
-        // The result is not needed: `insert` verifies every transaction that is not marked as
-        // verified here.
-        let _ = check_signatures_batched(&unchecked);
+        payments.iter().filter(needs_check).cloned().collect()
     }
 
     /// Marks the signatures of a transaction in a block as verified if the mempool contains the

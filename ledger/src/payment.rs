@@ -16,6 +16,7 @@ use spin::Once;
 use synod_machine::{Bytes, Wire, wire};
 
 use crate::bundling::PAYMENT_NAME;
+use crate::check::check_signatures_batched;
 use crate::{Address, Amount, ChainId, PublicKey, Signature, TxId, digest};
 
 /// The longest encoding of a transaction, in bytes. Bitcoin Core relays transactions up to about
@@ -154,6 +155,19 @@ struct Shared {
 impl RefUnwindSafe for Shared {}
 
 impl Tx {
+    /// Verifies signatures in batches, on any thread, and marks the valid transactions. The others
+    /// are verified again when they are offered to a mempool or a chain, which gives the error.
+    #[doc(hidden)]
+    pub fn check_signatures_ahead(payments: &[Self]) {
+        // One invalid transaction should not spoil the work, and a flood of them must stay cheap.
+        const INVALID_MAX: usize = 4;
+        let mut rest = payments;
+        for _ in 0..INVALID_MAX {
+            let Err((invalid, _)) = check_signatures_batched(rest) else { return };
+            rest = &rest[invalid + 1..];
+        }
+    }
+
     /// Returns the transaction's id: the digest of all fields except the signatures.
     #[inline]
     pub fn id(&self) -> TxId {

@@ -1,9 +1,10 @@
 //! The driver owns the peer and steps it, on the node's protocol thread.
 //!
-//! The driver takes all waiting inputs as one batch and steps the peer with each. The records that
-//! the steps write go to the disk thread in one transaction. Once it is durable, the other effects
-//! of the batch are carried out in order. So nothing is sent, forwarded or acknowledged before
-//! earlier records are on disk, and one sync of the disk serves many steps.
+//! The driver takes all waiting inputs as one batch, has its signatures verified, and steps the
+//! peer with each input. The records that the steps write go to the disk thread in one transaction.
+//! Once it is durable, the other effects of the batch are carried out in order. So nothing is sent,
+//! forwarded or acknowledged before earlier records are on disk, and one sync of the disk serves
+//! many steps.
 
 mod archive;
 mod clock;
@@ -29,6 +30,7 @@ mod requests;
 mod submissions;
 mod traffic;
 mod turn;
+mod verifier;
 mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -37,8 +39,7 @@ use std::time::{Duration, Instant};
 
 use synod_collections::Collect as _;
 use synod_consensus::{
-    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, GossipItem,
-    Message as ReplicaMessage, Solution,
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
 };
 use synod_dht::overlay::ProviderKey;
 use synod_ledger::{State, Tx};
@@ -64,6 +65,7 @@ pub use self::release::writes;
 use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
 pub use self::turn::Turn;
+use self::verifier::{Verifier, received_payments};
 use crate::config::OverlaysConfig;
 use crate::handle::{DriverRequest, NodeHandle, NodeInfo};
 use crate::metrics::ChainMetrics;
@@ -153,6 +155,7 @@ pub enum DriverError {
 
 /// An input of the driver. `Download` stands for the next waiting block, `Durable` returns a batch
 /// from the disk thread, and `FollowUp` is a command that resulted from a released effect.
+/// `Verified` says that the verifier has a batch ready.
 enum DriverInput {
     Download,
     Durable(Result<Batch, StoreError>),
@@ -165,17 +168,7 @@ enum DriverInput {
     Request(DriverRequest),
     Stop,
     Timer,
-}
-
-/// The transactions in an input. The signatures of a whole batch's transactions are checked
-/// together.
-fn received_payments(input: &DriverInput) -> &[Tx] {
-    match input {
-        DriverInput::Message { message: Message::Replica(message), .. } => message.payments(),
-        DriverInput::Gossip(Gossiped { item: Ok(GossipItem::Payment(tx)), .. })
-        | DriverInput::Request(DriverRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
-        _ => &[],
-    }
+    Verified,
 }
 
 struct Driver {
@@ -186,6 +179,7 @@ struct Driver {
     traffic: OverlayTraffic,
     disk: Disk,
     downloads: Downloads,
+    verifier: Verifier,
     /// Effects that wait for the disk, in order.
     effects: Batch,
     early_reads: EarlyReads,
@@ -227,7 +221,11 @@ struct Driver {
 
 /// Runs the driver on this thread until the node stops or the disk fails.
 pub fn run(parts: DriverParts) -> Result<(), DriverError> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .max_blocking_threads(verifier::threads())
+        .thread_name("synod-verifier")
+        .build();
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
         let mut driver = Driver::start(parts)?;
@@ -272,7 +270,8 @@ impl Driver {
             ),
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
-            downloads: Downloads::start(),
+            downloads: Downloads::default(),
+            verifier: Verifier::new(),
             event_log: EventLog::new(Instant::now()),
             quorum_watch: QuorumWatch::of(host.protocol().chain_node()),
             parts,
@@ -301,6 +300,7 @@ impl Driver {
     }
 
     async fn serve(&mut self) -> Result<(), DriverError> {
+        self.log_first_faults();
         let mut is_ready = false;
         loop {
             self.read_early()?;
@@ -330,9 +330,10 @@ impl Driver {
                     self.parts.miner.set_job(None);
                     return Ok(());
                 }
-                input => self.process_batch(input),
+                input => self.take_batch(input),
             }
             self.deliver_overdue_downloads();
+            self.verify_downloads();
             self.fire_timers();
             self.tend_overlays();
             self.mint_if_caught_up();
@@ -351,6 +352,7 @@ impl Driver {
         let wait = wait.min(self.parts.play.sleep_max()).min(self.event_log.sleep_max());
         let wait = self.quorum_watch.as_ref().map_or(wait, |watch| wait.min(watch.sleep_max()));
         let has_room = self.has_room();
+        let takes_input = has_room && self.verifier.has_room();
         let is_download_due = self.is_download_due();
         let parts = &mut self.parts;
         tokio::select! {
@@ -362,8 +364,11 @@ impl Driver {
             }
             Some(found) = parts.found_nonces.recv() => DriverInput::Found(found),
             () = std::future::ready(()), if has_room && is_download_due => DriverInput::Download,
-            Some(event) = parts.net_events.recv(), if has_room => DriverInput::Net(event),
-            Some(request) = parts.requests.recv(), if has_room => DriverInput::Request(request),
+            () = self.verifier.verified(), if has_room && !self.verifier.is_empty() => {
+                DriverInput::Verified
+            }
+            Some(event) = parts.net_events.recv(), if takes_input => DriverInput::Net(event),
+            Some(request) = parts.requests.recv(), if takes_input => DriverInput::Request(request),
             () = tokio::time::sleep(wait) => DriverInput::Timer,
         }
     }
@@ -376,7 +381,7 @@ impl Driver {
         if let Ok(found) = self.parts.found_nonces.try_recv() {
             return Some(DriverInput::Found(found));
         }
-        if !self.has_room() {
+        if !self.has_room() || !self.verifier.has_room() {
             return None;
         }
         if let Ok(event) = self.parts.net_events.try_recv() {
@@ -394,23 +399,51 @@ impl Driver {
         self.effects.len() + delayed < EFFECTS_MAX
     }
 
-    /// Processes `first` and the inputs that are already waiting as one batch of at most
-    /// [`BATCH_MAX`].
-    fn process_batch(&mut self, first: DriverInput) {
-        let mut batch = vec![self.decode(first)];
-        while batch.len() < BATCH_MAX
+    /// Takes `first` and the inputs that are already waiting as one batch of at most [`BATCH_MAX`].
+    /// Those from the network and the API go through the verifier.
+    fn take_batch(&mut self, first: DriverInput) {
+        let mut inputs = vec![first];
+        while inputs.len() < BATCH_MAX
             && let Some(input) = self.try_next()
         {
-            batch.push(self.decode(input));
+            inputs.push(input);
         }
-        let payments: Vec<Tx> = batch.iter().flat_map(received_payments).cloned().collect();
-        if payments.len() > 1
-            && let ChainNode::Full(replica) = self.host.protocol().chain_node()
+        let mut received = Vec::new();
+        for input in inputs {
+            match input {
+                DriverInput::Net(_) | DriverInput::Request(_) => received.push(self.decode(input)),
+                own => self.process(own),
+            }
+        }
+        if !received.is_empty() {
+            let replica = match self.host.protocol().chain_node() {
+                ChainNode::Full(replica) => Some(replica),
+                ChainNode::Light(_) => None,
+            };
+            self.verifier.push(received, replica, &self.peer_table);
+        }
+        if self.has_room()
+            && let Some(batch) = self.verifier.pop()
         {
-            replica.check_signatures_ahead(&payments);
+            self.process_batch(batch);
+        }
+    }
+
+    fn process_batch(&mut self, batch: Vec<DriverInput>) {
+        let payments: Vec<Tx> = batch.iter().flat_map(received_payments).cloned().collect();
+        let has_several = payments.len() > 1;
+        if has_several {
+            if let ChainNode::Full(replica) = self.host.protocol().chain_node() {
+                // The verifier skips small batches, so verify those here.
+                replica.check_signatures_ahead(&payments);
+            }
+            self.command(Command::Replica(ReplicaCommand::MoreFollows(true)));
         }
         for input in batch {
             self.process(input);
+        }
+        if has_several {
+            self.command(Command::Replica(ReplicaCommand::MoreFollows(false)));
         }
     }
 
@@ -476,7 +509,10 @@ impl Driver {
             DriverInput::Net(event) => self.on_net(event),
             DriverInput::Request(request) => self.on_request(request),
             DriverInput::FollowUp(command) => self.command(command),
-            DriverInput::Durable(_) | DriverInput::Stop | DriverInput::Timer => {}
+            DriverInput::Durable(_)
+            | DriverInput::Stop
+            | DriverInput::Timer
+            | DriverInput::Verified => {}
         }
     }
 

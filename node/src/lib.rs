@@ -14,7 +14,7 @@
 //! | protocol | runs the `Driver`, which owns the `Peer` | sends batches of effects to the disk |
 //! | disk | appends to the store's log | returns each batch once it is durable |
 //! | tables | writes a full log to redb | ends when it is done |
-//! | verifier | checks the signatures of downloaded blocks ahead | by a bounded channel of blocks |
+//! | verifiers | check transactions' signatures under load | mark the valid transactions |
 //! | I/O (two) | own the libp2p swarm and the HTTP API | by a bounded channel of events |
 //! | miners | own the midstates and the hash-rate budget | send the nonces that they find |
 //!

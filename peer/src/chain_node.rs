@@ -110,6 +110,7 @@ pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
             Command::Loaded { .. }
             | Command::Mined { .. }
             | Command::Misbehave(_)
+            | Command::MoreFollows(_)
             | Command::Play(_)
             | Command::SetMiner(_)
             | Command::SuspendMinting(_),

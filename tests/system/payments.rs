@@ -6,8 +6,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 use synod_consensus::PaymentRoute;
+use synod_ledger::{Amount, Payment, PaymentBuilder, State, Tx};
 use synod_localnet::description::settings::{Consensus, Settings};
+use synod_node::api::client::ApiError;
+use synod_node::config::load_genesis;
 
+use crate::bad_input::alice;
 use crate::support::{Net, json, metric, wait};
 
 /// Gives each wallet this number of coins.
@@ -53,6 +57,37 @@ async fn payments_that_are_made_at_once_through_any_peers_all_arrive() {
         balance(&net, "bob").iter().all(|got| *got == expected)
     })
     .await;
+}
+
+/// So many signatures are verified on other threads.
+#[tokio::test(flavor = "multi_thread")]
+async fn one_bad_signature_among_hundreds_is_refused_alone() {
+    const BAD: usize = 170;
+    let net = Net::up(4, |settings| {
+        settings.consensus = Consensus::Pbft;
+        set_coins(settings, 300);
+    })
+    .await;
+    let genesis = load_genesis(&net.network.genesis_path()).expect("the network's genesis");
+    let alice = alice(&net);
+    let spend = |(outpoint, coin)| {
+        let payment = PaymentBuilder::new(genesis.chain_id()).spend(outpoint, coin, &alice);
+        let payment = payment.pay(alice.address(), Amount(1_000)).fee(Amount(2_000));
+        payment.build(alice.address()).expect("enough money")
+    };
+    let coins = State::genesis(&genesis).coins_of(&alice.address());
+    let mut txs: Vec<Tx> = coins.into_iter().map(spend).collect();
+    let mut forged = Payment::clone(&txs[BAD]);
+    forged.inputs[0].signature = txs[0].inputs[0].signature;
+    txs[BAD] = forged.into();
+
+    let results = net.client(0).submit_batch(&txs).await.expect("an answer");
+    let refusal = |(index, result): (usize, Result<_, ApiError>)| Some((index, result.err()?.code));
+    let refused: Vec<_> = results.into_iter().enumerate().filter_map(refusal).collect();
+    assert_eq!(refused, [(BAD, "tx_signature".to_owned())]);
+    for index in [0, BAD - 1, BAD + 1, 299] {
+        net.wait_confirmed(txs[index].id(), 1).await;
+    }
 }
 
 /// Peers that are cut from each other know none of the earlier payments, as over slow links.

@@ -51,6 +51,7 @@ pub(crate) enum Request {
     Headers,
     Invalidate(BlockId),
     LoadCoins(BTreeSet<OutPoint>),
+    PostponeDownloads(Time),
     Prefer(BlockId),
 }
 
@@ -184,6 +185,12 @@ impl<'a> Context<'a> {
     /// Asks some neighbours for headers, because this node is behind.
     pub fn request_headers(&mut self) {
         self.requests.push(Request::Headers);
+    }
+
+    /// Postpones the downloads of blocks until this time, because the engine is about to derive
+    /// them. Headers still come, so a conflicting chain is noticed.
+    pub fn postpone_downloads(&mut self, until: Time) {
+        self.requests.push(Request::PostponeDownloads(until));
     }
 
     /// Refuses a message of another engine. Votes are ignored, because earlier releases send some

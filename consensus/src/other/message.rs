@@ -10,7 +10,7 @@ use core::fmt::{self, Debug};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use spin::Once;
-use synod_ledger::Payload;
+use synod_ledger::{Payload, Tx};
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
@@ -34,10 +34,10 @@ struct Content {
     tag: Tag,
     #[serde(with = "serde_bytes")]
     bytes: Vec<u8>,
-    /// The message itself, in the process that made it. Simulated receivers share its blocks, and
-    /// so their verdicts.
+    /// The message itself, in the process that made it or has looked for its transactions.
+    /// Simulated receivers share its blocks, and so their verdicts.
     #[serde(skip)]
-    value: Option<Box<dyn Value>>,
+    value: Once<Box<dyn Value>>,
     /// Counters and traces ask for it several times for each receiver.
     #[serde(skip)]
     kind: Once<&'static str>,
@@ -55,7 +55,7 @@ impl OtherMessage {
         Self(Arc::new(Content {
             tag,
             bytes: wire::encode(&message),
-            value: Some(Box::new(message)),
+            value: Once::initialized(Box::new(message)),
             kind: Once::new(),
             payload: Once::new(),
         }))
@@ -78,13 +78,29 @@ impl OtherMessage {
     where
         M: Serialize + DeserializeOwned + Clone + Any,
     {
-        let value = self.0.value.as_deref();
+        let value = self.0.value.get().map(Box::as_ref);
         let shared = value.and_then(|value| (value as &dyn Any).downcast_ref::<M>());
         match shared {
             _ if self.0.tag != tag => Err(Reject::Unsolicited),
             Some(message) => Ok(message.clone()),
             None => wire::decode_value(&self.0.bytes).map_err(|_| Reject::Malformed),
         }
+    }
+
+    /// Decodes the message and keeps it, so that its transactions keep their verdicts.
+    pub(super) fn decode_once<M>(&self) -> Option<&M>
+    where
+        M: Serialize + DeserializeOwned + Any + Debug + Send + Sync,
+    {
+        let decode = || wire::decode_value::<M>(&self.0.bytes).map(|it| Box::new(it) as _);
+        let value: &dyn Value = self.0.value.try_call_once(decode).ok()?.as_ref();
+        (value as &dyn Any).downcast_ref()
+    }
+
+    /// See [`Engine::transactions_in`](crate::engine::Engine::transactions_in).
+    pub(crate) fn transactions(&self) -> &[Tx] {
+        let engine = registry::tagged(self.0.tag);
+        engine.and_then(|engine| (engine.transactions)(self)).unwrap_or_default()
     }
 
     pub(super) fn tag(&self) -> Tag {
@@ -151,7 +167,7 @@ impl PartialEq for OtherMessage {
 
 impl Debug for OtherMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0.value {
+        match self.0.value.get() {
             Some(value) => value.fmt(f),
             None => write!(f, "{} of {} bytes", self.kind(), self.len()),
         }

@@ -8,7 +8,7 @@ use core::fmt;
 use core::marker::PhantomData;
 use core::panic::{RefUnwindSafe, UnwindSafe};
 
-use synod_ledger::{EngineFields, OtherParams, Payload, Validator};
+use synod_ledger::{EngineFields, OtherParams, Payload, Tx, Validator};
 use synod_machine::registry::{Registry, Tag, tag_of};
 use synod_machine::{Rng, wire};
 
@@ -111,6 +111,7 @@ pub struct EngineType {
     pub(super) kinds: &'static [&'static str],
     pub(super) describe_message: fn(&OtherMessage) -> Option<String>,
     pub(super) payload: fn(&OtherMessage) -> Option<Payload>,
+    pub(super) transactions: fn(&OtherMessage) -> Option<&[Tx]>,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
     lie_kinds: Vec<&'static str>,
@@ -132,6 +133,7 @@ impl EngineType {
             kinds: wire::variant_names::<E::Message>(),
             describe_message: |it| E::describe_message(&it.decode(it.tag()).ok()?),
             payload: |it| Some(Payload::of(&it.decode::<E::Message>(it.tag()).ok()?)),
+            transactions: |it| Some(E::transactions_in(it.decode_once()?)),
             records_max: E::records_max,
             adversaries: adversary::names(variant.adversaries()),
             lie_kinds: variant.lie_kinds(),

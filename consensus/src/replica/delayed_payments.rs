@@ -77,7 +77,7 @@ impl Replica {
 }
 
 /// The transactions that an input asks the replica to check.
-fn payments(input: &Input<Replica>) -> &[Tx] {
+pub(super) fn payments(input: &Input<Replica>) -> &[Tx] {
     match input {
         Input::Command(
             Command::Gossip { item: GossipItem::Payment(tx), .. } | Command::Submit { tx, .. },

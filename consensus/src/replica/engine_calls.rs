@@ -104,6 +104,7 @@ impl Replica {
                 self.store.invalidate(&id, out);
                 self.has_invalidated_header = true;
             }
+            Request::PostponeDownloads(until) => self.downloader.no_blocks_until = until,
             Request::Prefer(id) => _ = self.store.headers.tree.prefer(&id),
         }
     }

@@ -48,6 +48,9 @@ impl Replica {
                     engine.misbehave(behaviour, self.store.headers.chain.about().adversaries());
                 }
             }
+            Command::MoreFollows(is_so) => {
+                self.more_follows = is_so && !self.chain().genesis().is_play()
+            }
             Command::Play(command) => self.on_play_command(now, command, out),
             Command::SetMiner(miner) => self.set_miner(now, miner, out),
             Command::Submit { ticket, tx } => {

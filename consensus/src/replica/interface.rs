@@ -94,6 +94,10 @@ pub enum Command {
     /// Replaces the [address](crate::Params::miner) that mined blocks pay, until the replica
     /// restarts. Without one, it stops mining. Ignored unless the chain has proof of work.
     SetMiner(Option<Address>),
+    /// While this is on, the engine gets no turn after an input that only brings transactions. A
+    /// host that has several at once turns it on before them and off after them, so that one block
+    /// can take them all. It has no effect with blocks on demand.
+    MoreFollows(bool),
 }
 
 /// An event for the host.

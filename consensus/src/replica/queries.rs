@@ -186,6 +186,12 @@ impl Replica {
         self.committee.iter().flat_map(|it| it.links.reached().values().copied()).collect()
     }
 
+    /// Whether a neighbour has proved that it is a validator.
+    #[doc(hidden)]
+    pub fn is_validator(&self, peer: PeerId) -> bool {
+        self.committee.as_ref().is_some_and(|it| it.links.reached().contains_key(&peer))
+    }
+
     /// What f + 1 validators replied about a transaction of this node's user.
     pub fn accepted_reply(&self, id: &TxId) -> Option<&AcceptedReply> {
         self.engine.pbft()?.replies.accepted.get(id)

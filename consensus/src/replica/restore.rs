@@ -84,6 +84,7 @@ impl Replica {
             signer: params.signer.map(Box::new),
             extra: params.extra,
             is_tree_gossip: false,
+            more_follows: false,
             has_invalidated_header: false,
             delayed: VecDeque::new(),
             added: VecDeque::new(),

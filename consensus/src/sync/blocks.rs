@@ -183,12 +183,15 @@ impl<P: Syncing> CatchUp<'_, P> {
             return;
         }
         self.state.update_queue(tree, target.id());
-        let Downloader { requests, neighbours, .. } = &mut *self.state;
+        let Downloader { requests, neighbours, no_blocks_until, .. } = &mut *self.state;
         while requests.queue.front().is_some_and(|id| !is_missing(tree, id)) {
             requests.queue.pop_front();
         }
         if requests.queue.is_empty() {
             return;
+        }
+        if self.now < *no_blocks_until {
+            return self.set_timer();
         }
         let in_flight_max = requests.in_flight_max();
         let mut chosen: BTreeMap<PeerId, Vec<BlockId>> = BTreeMap::new();

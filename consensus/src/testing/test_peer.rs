@@ -61,6 +61,7 @@ impl Tested for Light {
             | Command::Misbehave(_)
             | Command::Play(_)
             | Command::SetMiner(_)
+            | Command::MoreFollows(_)
             | Command::SuspendMinting(_) => {
                 panic!("a light peer neither reads records nor makes blocks")
             }

@@ -36,7 +36,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     self, About, Block, BlockTree, ChainEvent, Config, Context, Description, Engine, EngineState,
     EventOf, Family, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params,
-    PlannedQuorum, Profile, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, ValidatorSet,
+    PlannedQuorum, Profile, Rng, SharedHeader, SwarmSetting, Time, Tx, ValidatorId, ValidatorSet,
     seal_of,
 };
 
@@ -277,6 +277,11 @@ impl Engine for Raft {
 
     fn describe(&self, description: &mut Description) {
         describe::server(self, description);
+    }
+
+    fn transactions_in(message: &Message) -> &[Tx] {
+        let Message::AppendEntries(Append { entry: Some(block), .. }) = message else { return &[] };
+        block.payments()
     }
 
     fn describe_message(message: &Message) -> Option<String> {

@@ -33,7 +33,8 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Description, Engine,
     EngineState, EventOf, Family, Faults, HeaderError, HeaderProof, Height, Key, Oracle,
-    Parameters, Params, Profile, Rng, SharedHeader, SharedParams, SwarmSetting, Time, ValidatorId,
+    Parameters, Params, Profile, Rng, SharedHeader, SharedParams, SwarmSetting, Time, Tx,
+    ValidatorId,
 };
 
 use self::pace::Pace;
@@ -309,6 +310,10 @@ impl Engine for Tendermint {
 
     fn describe(&self, description: &mut Description) {
         describe::validator(self, description);
+    }
+
+    fn transactions_in(message: &Message) -> &[Tx] {
+        if let Message::Proposal(proposal) = message { proposal.block.payments() } else { &[] }
     }
 
     fn describe_message(message: &Message) -> Option<String> {

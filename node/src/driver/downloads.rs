@@ -1,14 +1,11 @@
-//! Downloaded blocks wait here while the replica connects those that arrived before, and another
-//! thread verifies their signatures meanwhile. A peer that catches up thus uses a second core. The
-//! replica requests more blocks only when it gets some, so a download in order stays within its
-//! cache and is not read from disk again.
+//! Downloaded blocks wait here while the replica connects those that arrived before, and the
+//! [verifier](super::verifier) checks their signatures meanwhile. The replica requests more blocks
+//! only when it gets some, so a download in order stays within its cache and is not read from disk
+//! again.
 //!
-//! The driver never waits for the thread. A transaction remembers that its signatures are valid,
-//! and the driver verifies those that the thread has not reached.
+//! The driver never waits for these checks. It verifies what the other threads have not reached.
 
 use std::collections::VecDeque;
-use std::sync::mpsc;
-use std::thread;
 use std::time::{Duration, Instant};
 
 use synod_consensus::Message as ReplicaMessage;
@@ -27,36 +24,19 @@ const BYTES_MAX: usize = 16 << 20;
 /// failed after ten seconds.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// The waiting blocks. Dropping them ends the thread.
+/// The waiting blocks.
+#[derive(Default)]
 pub(super) struct Downloads {
     /// The oldest first.
     blocks: VecDeque<Download>,
     bytes: usize,
-    verifier: mpsc::SyncSender<Block>,
 }
 
 struct Download {
     from: PeerId,
     block: Block,
     arrived_at: Instant,
-}
-
-impl Downloads {
-    pub(super) fn start() -> Self {
-        let (verifier, to_verify) = mpsc::sync_channel::<Block>(BLOCKS_MAX);
-        // Anybody can send a known header with another body. The thread must drop that as quickly
-        // as the driver does.
-        let has_its_body = |block: &Block| block.merkle_root() == block.header().root;
-        let work = move || {
-            to_verify
-                .into_iter()
-                .filter(has_its_body)
-                .for_each(|block| block.check_signatures_ahead())
-        };
-        let thread = thread::Builder::new().name("synod-verifier".into()).spawn(work);
-        thread.expect("the system must be able to start another thread");
-        Self { blocks: VecDeque::new(), bytes: 0, verifier }
-    }
+    is_with_verifier: bool,
 }
 
 impl Driver {
@@ -64,7 +44,7 @@ impl Driver {
     /// it at once.
     pub(super) fn queue_download(&mut self, peer: PeerId, block: &Block) -> bool {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
-        let Downloads { blocks, bytes, verifier } = &mut self.downloads;
+        let Downloads { blocks, bytes } = &mut self.downloads;
         let is_missing = replica
             .tree()
             .get(&block.id())
@@ -77,14 +57,27 @@ impl Driver {
         {
             return false;
         }
-        // The driver reaches the first block before the thread is done with it. If the thread is
-        // far behind, the driver verifies this one, too.
-        if !blocks.is_empty() {
-            let _ = verifier.try_send(block.clone());
-        }
         *bytes += block.len();
-        blocks.push_back(Download { from: peer, block: block.clone(), arrived_at: Instant::now() });
+        blocks.push_back(Download {
+            from: peer,
+            block: block.clone(),
+            arrived_at: Instant::now(),
+            is_with_verifier: false,
+        });
         true
+    }
+
+    /// Gives the verifier the next blocks, as far as it takes them.
+    pub(super) fn verify_downloads(&mut self) {
+        // The driver reaches the first block before another thread is done with it.
+        for download in self.downloads.blocks.iter_mut().skip(1) {
+            if !download.is_with_verifier {
+                if !self.verifier.try_download(&download.block) {
+                    return;
+                }
+                download.is_with_verifier = true;
+            }
+        }
     }
 
     /// Whether a block waits and the replica has connected all others.

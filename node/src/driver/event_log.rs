@@ -94,6 +94,13 @@ impl Driver {
         }
     }
 
+    /// Logs the faults with which this node starts, if it has any.
+    pub(super) fn log_first_faults(&self) {
+        if !describe(&self.parts.info.faults, self.parts.info.mining_paused).is_empty() {
+            self.log_faults();
+        }
+    }
+
     /// Logs the faults that this node now has.
     pub(super) fn log_faults(&self) {
         let faults = describe(&self.parts.info.faults, self.parts.info.mining_paused);

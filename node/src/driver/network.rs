@@ -22,7 +22,7 @@ use crate::net::{
 pub(super) struct Gossiped {
     id: MessageId,
     /// The peer that forwarded it.
-    source: PeerId,
+    pub(super) source: PeerId,
     pub(super) item: Result<GossipItem, WireError>,
     /// The length of its encoding.
     bytes: usize,

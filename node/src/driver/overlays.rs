@@ -120,6 +120,10 @@ impl Driver {
     /// room for handles, as far as due.
     pub(super) fn tend_overlays(&mut self) {
         if self.peer_table.is_full() {
+            // Waiting messages name peers by their handles.
+            for batch in self.verifier.take_all() {
+                self.process_batch(batch);
+            }
             let in_use = self.handles_in_use();
             self.peer_table.evict(&in_use);
         }

@@ -26,8 +26,8 @@ pub struct Place {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Processor {
-    /// The number of cores, from 1 to 4,096. As in a node, one core checks and executes, and the
-    /// others help with messages and records.
+    /// The number of cores, from 1 to 4,096. One core checks and executes, and the others
+    /// help with messages and records.
     pub cores: u32,
     /// Whether the nodes share one processor, as those of a local network do. Otherwise each
     /// has its own.

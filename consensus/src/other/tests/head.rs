@@ -3,8 +3,8 @@
 use super::*;
 use crate::Timer;
 use crate::eras::StoreSummary;
-use crate::testing::Branch;
 use crate::testing::test_peer::TestReplica;
+use crate::testing::{Branch, claim_with_work, headers};
 
 /// Prefers the block of the last vote. Before any vote, it prefers each child of its tip.
 #[derive(Debug)]
@@ -14,6 +14,7 @@ struct LastVote(Option<BlockId>);
 #[serde(rename_all = "snake_case")]
 enum Ballot {
     Vote(BlockId),
+    Postpone { seconds: u64 },
 }
 
 impl Engine for LastVote {
@@ -44,6 +45,9 @@ impl Engine for LastVote {
             ChainEvent::Message(from, Ballot::Vote(block)) => {
                 self.0 = Some(block);
                 cx.fetch(block, from);
+            }
+            ChainEvent::Message(_, Ballot::Postpone { seconds }) => {
+                cx.postpone_downloads(cx.now + Duration::from_secs(seconds));
             }
             ChainEvent::Stored(block) if cx.tree().is_on_chain(&cx.tip().id(), &block) => {
                 cx.prefer(block);
@@ -107,6 +111,18 @@ fn a_vote_moves_the_tip_to_a_shorter_branch_or_an_ancestor_where_restarts_and_sw
         let summary = StoreSummary::read(&other.chain, false, peer.disk.clone().into_iter());
         assert_eq!(summary.expect("it is the first era").tip().0, head.id());
     }
+}
+
+#[test]
+fn a_postponed_download_starts_when_its_time_is_over() {
+    let (mut peer, _, mut other) = on_long_branch(Behaviour::Honest);
+    let longer = other.append_empty(4);
+    let postpone = wire::encode(&Ballot::Postpone { seconds: 5 });
+    peer.receive(P1, from_the_wire("last-vote", &postpone));
+    peer.receive(P2, claim_with_work(&longer[3], synod_ledger::U256::from(4)));
+    peer.receive(P2, headers(&longer));
+    assert_eq!(requests(&mut peer, 4), []);
+    assert_eq!(requests(&mut peer, 1), [(P2, longer.iter().map(Block::id).collect())]);
 }
 
 #[test]
