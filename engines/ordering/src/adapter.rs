@@ -12,7 +12,7 @@ use core::time::Duration;
 use synod_consensus::engine::{
     About, Adversary, Block, BlockTree, ChainEvent, Config, Context, Description, Engine,
     EngineFields, EngineState, EventOf, Faults, HeaderError, Key, Oracle, Params, Profile, Reject,
-    SharedHeader, SharedParams, Time, ValidatorId, seal_of,
+    SharedHeader, SharedParams, Time, Tx, ValidatorId, seal_of,
 };
 
 use crate::availability::WANTED_MAX;
@@ -175,6 +175,10 @@ impl<P: Ordering> Engine for Ordered<P> {
         portrait::describe(&self.protocol, &self.core, &self.typed, description);
     }
 
+    fn transactions_in(message: &Self::Message) -> &[Tx] {
+        if let Message::Batch(batch) = message { &batch.payments } else { &[] }
+    }
+
     fn describe_message(message: &Self::Message) -> Option<String> {
         if let Message::Protocol(message) = message { P::describe_message(message) } else { None }
     }
@@ -202,6 +206,7 @@ impl<P: Ordering> Ordered<P> {
         match event {
             ChainEvent::Message(peer, message) => {
                 let Some(from) = cx.host.validator_at(peer) else { return };
+                cx.core.heard.insert(from);
                 if let Err(reason) = cx.on_message(protocol, from, message) {
                     cx.host.out.reject(peer, reason);
                 }

@@ -322,6 +322,9 @@ impl Step<'_, '_> {
         let number = if is_first { numbers.for_first(reference) } else { numbers.next() };
         self.host.save_encoded(number, encode_vertex(number, &*vertex));
         self.core.spreading.on_stored(reference);
+        if reference.round > self.core.dag.highest_round() {
+            self.on_new_round();
+        }
         let handle = self.core.dag.insert(vertex.clone(), number);
         self.border.set_vertex(handle, Some(vertex));
         self.core.has_news = true;
@@ -393,7 +396,7 @@ impl Step<'_, '_> {
     }
 
     /// A batch or parent of a vertex that is not here, unless it is complete.
-    fn first_lacking(&self, vertex: &dyn AnyVertex) -> Option<Item> {
+    fn first_lacking(&mut self, vertex: &dyn AnyVertex) -> Option<Item> {
         match vertex.batches().iter().find(|id| self.core.batches.get(id).is_none()) {
             Some(id) => Some(Item::Batch(*id)),
             None => self.core.dag.lacking_parent_of(vertex).map(Item::Vertex),

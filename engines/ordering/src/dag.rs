@@ -4,10 +4,10 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use synod_consensus::engine::ValidatorSet;
+use synod_consensus::engine::{Bytes, ValidatorSet};
 
 use crate::frontier::Frontier;
-use crate::vertex::{AnyVertex, NEAR_DISTANCES, SharedVertex};
+use crate::vertex::{AnyVertex, GROUPS, NEAR_DISTANCES, SharedVertex};
 use crate::{Ref, RefMap, ValidatorId};
 
 #[derive(Debug, Default)]
@@ -23,6 +23,8 @@ pub(crate) struct Dag {
     certified: Frontier,
     /// The frontier of the last commit.
     decided: Frontier,
+    /// By the number of a group of parents: the hash of the last such group that was complete.
+    complete_groups: [Option<Bytes<32>>; GROUPS],
 }
 
 /// The index of an available vertex, both here and in [`Typed`](crate::typed::Typed).
@@ -65,7 +67,7 @@ impl Dag {
     }
 
     /// The first parent that it [lacks](Self::lacks), of a vertex that has passed its checks.
-    pub(crate) fn lacking_parent_of(&self, vertex: &dyn AnyVertex) -> Option<Ref> {
+    pub(crate) fn lacking_parent_of(&mut self, vertex: &dyn AnyVertex) -> Option<Ref> {
         let round = vertex.reference().round;
         // Parents come in the order of each round's vertices, so one pass through a round suffices.
         let near = NEAR_DISTANCES.map(|it| self.vertices.of_round(round.saturating_sub(it)));
@@ -78,7 +80,18 @@ impl Dag {
             entries.get(usize::from(parent.author.0)).is_some_and(is_parent)
                 || unseen[index].any(is_parent)
         };
-        vertex.parents().iter().find(|it| !self.certified.covers(it) && !is_here(it)).copied()
+        for group in vertex.parent_index().groups() {
+            let complete = &mut self.complete_groups[group.number];
+            if *complete != Some(group.hash) {
+                let mut parents = vertex.parents()[group.places.clone()].iter();
+                if let Some(lacking) = parents.find(|it| !self.certified.covers(it) && !is_here(it))
+                {
+                    return Some(*lacking);
+                }
+                *complete = Some(group.hash);
+            }
+        }
+        None
     }
 
     /// The number of vertices of a round.
@@ -178,6 +191,7 @@ impl Dag {
     /// Removes the vertices that a new tip covers.
     pub(crate) fn certify(&mut self, frontier: Frontier) -> Vec<(Handle, Stored)> {
         self.certified = frontier;
+        self.complete_groups = Default::default();
         let removed = self.vertices.remove_if(|reference| self.certified.covers(reference));
         self.free.extend(&removed);
         let mut take = |handle: Handle| self.stored[handle.0].take().expect("the handle is in use");

@@ -87,11 +87,14 @@ impl<T> Note<T> {
 }
 
 impl<P: Ordering> Validator<'_, '_, P> {
-    /// Whether the next header of a DAG may leave, because it has `header_batches` new batches or
-    /// `header_delay_ms` is over. See [`Ordering::IS_PACED`].
+    /// Whether the next header of a DAG may leave, because it has `header_batches` new batches,
+    /// `header_delay_ms` is over, or the validator is overloaded. See [`Ordering::IS_PACED`].
     pub const fn may_propose(&self) -> bool {
         let spreading = &self.core.spreading;
-        !spreading.is_header_delayed || spreading.fresh_batches >= self.core.policy.header_batches
+        !spreading.is_header_delayed
+            || spreading.fresh_batches >= self.core.policy.header_batches
+            // No batch leaves before the order goes on, so the header must not wait for one.
+            || self.core.maker.is_too_far_ahead()
     }
 }
 

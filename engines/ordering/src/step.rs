@@ -8,7 +8,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use synod_consensus::engine::{
-    Block, Certificate, Context, Height, Rng, Stakes, Time, ValidatorId, seal_of,
+    Block, Certificate, Context, Height, Rng, Stakes, Time, ValidatorId, ValidatorSet, seal_of,
 };
 
 use crate::adapter::Timer;
@@ -34,9 +34,13 @@ const AWAKE_TICKS: u32 = 6;
 const REMINDER_TICKS: u32 = 3;
 /// How many batches it then names.
 pub(crate) const NAMED_MAX: usize = 4;
-/// A validator that is behind downloads blocks only if it has made none for this many timeouts.
-/// Until then it is only late, and the blocks would repeat the batches that are on their way.
+/// A validator that is behind downloads blocks only if it has made no progress for this many
+/// timeouts. Until then it is only late, and the blocks would repeat the batches that are on their
+/// way.
 const STUCK_TIMEOUTS: u32 = 2;
+/// New rounds count as progress only for this many timeouts after the validator's last own block,
+/// because a Byzantine leader can make some up.
+const POSTPONED_TIMEOUTS_MAX: u32 = 8;
 
 /// A validator while it handles an event.
 pub(crate) struct Step<'a, 'b> {
@@ -76,6 +80,8 @@ pub(crate) struct Core {
     pub(crate) has_work: bool,
     /// Whether one of the protocol's own adversaries handles this event.
     pub(crate) has_mischief: bool,
+    /// The other validators that have sent a message since the last tick.
+    pub(crate) heard: ValidatorSet,
     /// See [`AWAKE_TICKS`].
     pub(crate) awake_ticks: u32,
     /// The state when [`Timer::Tick`] was set, if it is.
@@ -85,6 +91,8 @@ pub(crate) struct Core {
     /// See [`STUCK_TIMEOUTS`]. Also, many validators say that they are ahead, but one request is
     /// enough.
     no_headers_until: Time,
+    /// See [`POSTPONED_TIMEOUTS_MAX`].
+    postponed_until_max: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -128,10 +136,12 @@ impl Core {
             has_news: true,
             has_work: false,
             has_mischief: false,
+            heard: ValidatorSet::default(),
             awake_ticks: 0,
             at_tick: None,
             waited_ticks: 0,
             no_headers_until: Time::ZERO,
+            postponed_until_max: Time::ZERO,
         }
     }
 
@@ -177,6 +187,15 @@ impl Step<'_, '_> {
         if self.host.now >= self.core.no_headers_until {
             self.core.no_headers_until = self.host.now + self.core.pacemaker.base / 4;
             self.host.request_headers();
+        }
+    }
+
+    /// Postpones downloads when the DAG reaches a new round, because commits will follow. A
+    /// validator whose own blocks wait for their certificates may need the download, and keeps it.
+    pub(crate) fn on_new_round(&mut self) {
+        if self.core.blocks.uncertified().next().is_none() {
+            let until = self.host.now + self.core.pacemaker.base * STUCK_TIMEOUTS;
+            self.host.postpone_downloads(until.min(self.core.postponed_until_max));
         }
     }
 
@@ -237,6 +256,8 @@ impl Step<'_, '_> {
             // No rounds pass in an idle network, so waiting for a turn would never end.
             rounds_until_turn: if core.is_commit_awaited() { core.rounds_until_turn() } else { 0 },
         };
+        let heard = core::mem::take(&mut core.heard);
+        core.maker.set_silent(core.validators.saturating_sub(1 + heard.len()));
         core.maker.on_tick(pace, &core.batches, self.host);
         let is_waiting = pace.is_stuck || core.batches.overdue().next().is_some();
         core.waited_ticks = if is_waiting { core.waited_ticks.wrapping_add(1) } else { 0 };
@@ -281,7 +302,9 @@ impl Step<'_, '_> {
         if let Some(block) = self.next_certified() {
             debug_assert!(self.is_certified(&block), "a validator must verify each endorsement");
             self.host.add_block(block);
-            self.core.no_headers_until = self.host.now + self.core.pacemaker.base * STUCK_TIMEOUTS;
+            let timeout = self.core.pacemaker.base;
+            self.core.no_headers_until = self.host.now + timeout * STUCK_TIMEOUTS;
+            self.core.postponed_until_max = self.host.now + timeout * POSTPONED_TIMEOUTS_MAX;
         }
         self.core.pacemaker.set_running(self.core.has_work, self.host);
         let is_busy = self.core.is_commit_awaited()

@@ -15,8 +15,8 @@ use synod_consensus::engine::{
 };
 
 pub(crate) use self::erased::{AnyVertex, SharedVertex};
-pub(crate) use self::parent_index::NEAR_DISTANCES;
 use self::parent_index::ParentIndex;
+pub(crate) use self::parent_index::{GROUPS, NEAR_DISTANCES};
 use crate::Shape;
 use crate::batches::BatchId;
 

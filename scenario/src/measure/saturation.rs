@@ -137,7 +137,9 @@ impl Saturation {
             return None;
         }
         let reason = |bound: &Bound| match bound {
-            Bound::Batches => "validators keep only 1 MB of batches open (use `load.bundle`)",
+            Bound::Batches => {
+                "validators had too many batches open (use `load.bundle`, or raise `batch_bytes`)"
+            }
             Bound::Coins => "the users ran out of coins (raise `chain.coins`)",
             Bound::Mempool => "full mempools refused transactions (raise `limits.payments`)",
             Bound::Unconfirmed => {

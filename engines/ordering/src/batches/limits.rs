@@ -9,6 +9,10 @@ pub(super) const OVERHEAD_BYTES: usize = 256;
 const OPEN_BATCHES: usize = 8;
 /// One vertex can take the batches that a validator has made during this many timeouts.
 const STALL_TIMEOUTS: usize = 8;
+/// An overloaded validator sends the full batches of this many timeouts ahead of the chain.
+const AHEAD_TIMEOUTS: usize = 2;
+/// With small batches, it may send this much ahead: what a fast link carries in a round.
+const AHEAD_BYTES_MIN: usize = 16 << 20;
 /// The ids of this many batches take half a megabyte.
 const VERTEX_BATCHES_MAX: usize = 16_384;
 const VERTEX_BATCHES_MIN: usize = 1_024;
@@ -21,6 +25,10 @@ pub(crate) struct BatchLimits {
     pub(super) batch_bytes_max: usize,
     /// No batch is made while this many bytes of own batches wait for their blocks.
     pub(super) open_bytes_max: usize,
+    /// The same bound on the wire, where a bundle counts as all its transactions. More would only
+    /// lengthen the queues of the slowest links, until rounds time out. Each silent validator
+    /// allows as much again, because its turns stall the order while the links are free.
+    pub(super) ahead_bytes_max: usize,
     /// The most batches of one origin that a vertex gets.
     pub(super) proposed_max: usize,
     /// The most batches of a vertex.
@@ -39,6 +47,10 @@ impl BatchLimits {
             full_bytes,
             batch_bytes_max: longest + OVERHEAD_BYTES,
             open_bytes_max,
+            ahead_bytes_max: delays
+                .saturating_mul(AHEAD_TIMEOUTS)
+                .saturating_mul(full_bytes)
+                .max(AHEAD_BYTES_MIN),
             proposed_max,
             vertex_batches_max: VERTEX_BATCHES_MIN.max(validators * proposed_max),
         }

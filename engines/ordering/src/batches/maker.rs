@@ -4,7 +4,7 @@
 //! its clients. Otherwise all validators have all transactions, and divide them by their payers'
 //! keys. A transaction that its validator neglects is taken by all.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
 use synod_consensus::engine::{Context, IdSet, PaymentRoute, Tx, TxId, ValidatorId};
@@ -23,12 +23,17 @@ pub(crate) struct Maker {
     /// See [`Context::new_payments`].
     cursor: u64,
     queue: VecDeque<Tx>,
-    /// The weighed length of the queue.
+    /// The length of the queue, in which a bundle counts as all its transactions.
     queued_bytes: usize,
     /// The transactions in the queue and in open batches.
     taken: IdSet<TxId>,
-    open: BTreeSet<BatchId>,
+    /// The own batches that wait for their blocks, with lengths that count in the same way.
+    open: BTreeMap<BatchId, usize>,
     open_bytes: usize,
+    /// The sum of those lengths.
+    ahead_bytes: usize,
+    /// How many validators have sent nothing between the last two ticks.
+    silent: usize,
     /// The mempool's oldest transaction at the last tick.
     oldest: Option<TxId>,
     /// The last committed round at the first tick at which it was the oldest.
@@ -56,8 +61,10 @@ impl Maker {
             queue: VecDeque::new(),
             queued_bytes: 0,
             taken: IdSet::default(),
-            open: BTreeSet::new(),
+            open: BTreeMap::new(),
             open_bytes: 0,
+            ahead_bytes: 0,
+            silent: 0,
             oldest: None,
             oldest_round: 0,
             oldest_ticks: 0,
@@ -67,7 +74,20 @@ impl Maker {
 
     /// Whether there are transactions for a batch, and room for it.
     pub(crate) fn is_ready(&self) -> bool {
-        !self.queue.is_empty() && self.open_bytes < self.limits.open_bytes_max
+        !self.queue.is_empty() && self.has_room()
+    }
+
+    const fn has_room(&self) -> bool {
+        self.open_bytes < self.limits.open_bytes_max && !self.is_too_far_ahead()
+    }
+
+    /// See [`BatchLimits::ahead_bytes_max`].
+    pub(crate) const fn is_too_far_ahead(&self) -> bool {
+        self.ahead_bytes >= self.limits.ahead_bytes_max.saturating_mul(1 + self.silent)
+    }
+
+    pub(crate) const fn set_silent(&mut self, validators: usize) {
+        self.silent = validators;
     }
 
     /// Whether the waiting transactions fill a batch.
@@ -77,7 +97,7 @@ impl Maker {
 
     /// The number of transactions that wait because too many bytes of own batches are open.
     pub(crate) fn held_back_count(&self) -> usize {
-        if self.is_ready() { 0 } else { self.queue.len() }
+        if self.has_room() { 0 } else { self.queue.len() }
     }
 
     pub(crate) fn take_new_payments(
@@ -123,6 +143,7 @@ impl Maker {
         }
         let mut payments = Vec::new();
         let mut room = self.limits.full_bytes;
+        let queued_before = self.queued_bytes;
         while let Some(tx) = self.queue.front() {
             let bytes = room_for(tx, cx);
             // A bundle may be longer than a batch.
@@ -136,7 +157,9 @@ impl Maker {
         self.made += 1;
         let batch =
             Batch::new(cx.extra.rotate_left(32) ^ cx.now.0.wrapping_add(self.made), payments);
-        self.open.insert(batch.id);
+        let bytes = queued_before - self.queued_bytes;
+        self.open.insert(batch.id, bytes);
+        self.ahead_bytes += bytes;
         self.open_bytes += batch.bytes;
         Some(batch)
     }
@@ -144,9 +167,8 @@ impl Maker {
     /// The blocks of a batch's commit are in the chain. Its transactions that are still in the
     /// mempool were dropped, perhaps for a parent that came later, and are batched again.
     pub(crate) fn on_done(&mut self, batch: &Batch, cx: &Context<'_>) {
-        if !self.open.remove(&batch.id) {
-            return;
-        }
+        let Some(bytes) = self.open.remove(&batch.id) else { return };
+        self.ahead_bytes -= bytes;
         self.open_bytes -= batch.bytes;
         for tx in batch.payments.iter() {
             self.taken.remove(&tx.id());
@@ -175,4 +197,23 @@ impl Maker {
 
 fn room_for(tx: &Tx, cx: &Context<'_>) -> usize {
     cx.chain().bundling().room_for(tx)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_validator_sends_two_timeouts_of_batches_ahead_and_as_much_for_each_silent_one() {
+        for (batch_bytes, silent, bound) in
+            [(500_000, 0, 50_000_000), (500_000, 2, 150_000_000), (1_000, 0, 16 << 20)]
+        {
+            let mut maker = Maker::new(BatchLimits::new(Some(batch_bytes), 50, 10));
+            maker.set_silent(silent);
+            maker.ahead_bytes = bound - 1;
+            assert!(maker.has_room(), "{bound}");
+            maker.ahead_bytes = bound;
+            assert!(!maker.has_room(), "{bound}");
+        }
+    }
 }

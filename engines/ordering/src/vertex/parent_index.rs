@@ -1,6 +1,9 @@
 //! Finds the parents of a vertex by their authors, without a search.
 
-use synod_consensus::engine::ValidatorSet;
+use alloc::vec::Vec;
+use core::ops::Range;
+
+use synod_consensus::engine::{Bytes, ValidatorSet, digest};
 
 use crate::{Ref, ValidatorId};
 
@@ -18,7 +21,21 @@ pub(crate) struct ParentIndex {
     near_authors: NearAuthors,
     /// For each author of a parent, its place in the list.
     places: [u8; AUTHORS_MAX],
+    groups: Vec<ParentGroup>,
 }
+
+/// The parents by some neighbouring authors. The vertices of a round have mostly the same ones, so
+/// the hash tells quickly that a group was looked up before.
+pub(crate) struct ParentGroup {
+    /// Which of the [`GROUPS`] it is.
+    pub(crate) number: usize,
+    /// Its places in the list.
+    pub(crate) places: Range<usize>,
+    pub(crate) hash: Bytes<32>,
+}
+
+/// The number of groups into which the authors are divided.
+pub(crate) const GROUPS: usize = 16;
 
 /// Every id has a place, whether a validator has it or not.
 const AUTHORS_MAX: usize = 1 << u8::BITS;
@@ -34,7 +51,22 @@ impl ParentIndex {
         for (index, parent) in (0..=u8::MAX).zip(parents) {
             places[usize::from(parent.author.0)] = index;
         }
-        Self { authors: parents.iter().map(|parent| parent.author).collect(), near_authors, places }
+        let number_of = |parent: &Ref| usize::from(parent.author.0) * GROUPS / AUTHORS_MAX;
+        let mut groups: Vec<ParentGroup> = Vec::new();
+        for group in parents.chunk_by(|one, next| number_of(one) == number_of(next)) {
+            let start = groups.last().map_or(0, |last| last.places.end);
+            groups.push(ParentGroup {
+                number: number_of(&group[0]),
+                places: start..start + group.len(),
+                hash: digest("parents", &group),
+            });
+        }
+        let authors = parents.iter().map(|parent| parent.author).collect();
+        Self { authors, near_authors, places, groups }
+    }
+
+    pub(crate) fn groups(&self) -> &[ParentGroup] {
+        &self.groups
     }
 
     pub(super) const fn strong_authors(&self) -> ValidatorSet {
