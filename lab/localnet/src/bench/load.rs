@@ -27,6 +27,10 @@ const FINAL_SHARE_MIN: f64 = 0.06;
 const PACED_SHARE_MIN: f64 = 0.04;
 /// The minimum share of the signature limit if each transaction is sent in its own request.
 const SINGLES_SHARE_MIN: f64 = 0.02;
+/// The minimum share of its signature limit for a single node.
+const LONE_SHARE_MIN: f64 = 0.1;
+/// The keys that pay a single node.
+const LONE_PAYERS: usize = 1_000;
 /// The ceiling of the median latency, in milliseconds. The capacity was measured minutes earlier,
 /// so on a machine that has slowed down since, the nodes are close to saturation.
 const LATENCY_MS_MAX: f64 = 2_000.0;
@@ -36,8 +40,8 @@ const MEGABYTES_MAX: f64 = 600.0;
 const CERTIFICATE_BYTES: usize = 16 << 10;
 
 /// Measures an engine's capacity with transactions in batches and one by one, and the memory of its
-/// nodes. For an engine with immediate finality, also measures the latency at 70 % of the capacity.
-/// Each load runs on a new network, and lasts for `duration`.
+/// nodes. For an engine with immediate finality, also measures the latency at 70 % of the capacity,
+/// and the capacity of a single node. Each load runs on a new network for `duration`.
 pub async fn load(
     consensus: Consensus,
     duration: Duration,
@@ -67,6 +71,18 @@ pub async fn load(
         let note = format!("{name}, p50 at {rate:.0} tx/s; p99 {:.0} ms", latency.p99_ms);
         let median = Figure { value: latency.p50_ms, unit: "ms", note };
         reports.push(BenchReport::with_ceiling("load-latency", median, LATENCY_MS_MAX));
+    }
+    let lone = Settings { nodes: 1, ..settings };
+    // Some engines need several validators.
+    if is_final && lone.describe().is_ok() {
+        let plan = LoadPlan { payers: Some(LONE_PAYERS), ..plan(None, BATCH_MAX) };
+        let (report, _) = run(&lone, plan, program).await?;
+        reports.push(limit.report_of_one_node(
+            "load-one-node",
+            report.confirmed_rate,
+            LONE_SHARE_MIN,
+            name,
+        ));
     }
     Ok(reports)
 }

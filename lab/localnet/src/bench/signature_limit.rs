@@ -1,5 +1,5 @@
 //! The reference for throughputs: the rate at which four nodes could check each signature once, if
-//! they did nothing else. They share the machine's cores, and each uses at most one.
+//! they did nothing else. They share the machine's cores, of which it counts at most one for each.
 
 use synod_ledger::{SecretKey, SignatureBatch};
 
@@ -54,6 +54,25 @@ impl SignatureLimit {
                 cores(),
                 self.distinct_keys
             ),
+        }
+    }
+
+    /// Compares the throughput of a single node with its limit for distinct keys.
+    pub(super) fn report_of_one_node(
+        self,
+        name: &'static str,
+        value: f64,
+        promised: f64,
+        about: &str,
+    ) -> BenchReport {
+        let reference = self.distinct_keys * NODES as f64;
+        BenchReport {
+            reference,
+            reference_name: "one validator checking each transaction of distinct keys once, in \
+                             batches of 1,024, on up to four cores",
+            ratio: value / reference,
+            note: format!("{about}; one node on {} cores, with 1,000 payers", cores()),
+            ..self.report(name, value, promised, about)
         }
     }
 }
