@@ -104,6 +104,33 @@ fn one_replacement_stands_for_only_one_of_two_equal_payments() {
 }
 
 #[test]
+fn every_conflict_names_the_last_of_several_bumps_as_kept() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    let bump = |id: &str| text(&net.run(&format!("tx bump {id}"))["id"]).to_owned();
+    let last = bump(&bump(&send(&net, "")));
+    let listed = get(&apis[0], "/v1/mempool");
+    let kept = Vec::from_iter(list(&listed["conflicts"]).iter().map(|it| text(&it["kept"])));
+    assert_eq!(kept, [&last, &last]);
+}
+
+#[test]
+fn a_payment_without_change_does_not_stand_for_its_cancellation() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 1 --mine on-demand --replace-by-fee");
+    let send_all = |fee: &str| {
+        let file = net.path.join(fee).display().to_string();
+        net.run(&format!("tx sign --from alice --to bob --all --fee {fee} --out {file}"));
+        format!("tx submit {file}")
+    };
+    let [first, again] = ["0.001", "0.1"].map(send_all);
+    let cancellation = net.run(&format!("tx cancel {}", text(&net.run(&first)["id"])));
+    net.run(&again);
+    let lost = get(&apis[0], &format!("/v1/transactions/{}", text(&cancellation["id"])));
+    assert_eq!(lost["conflicts_with"]["pays_the_same"], false);
+}
+
+#[test]
 fn a_node_keeps_the_first_transaction_by_default() {
     let net = NetDir::new();
     let apis = net.up("--nodes 1 --mine on-demand");

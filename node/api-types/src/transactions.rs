@@ -188,7 +188,8 @@ impl PaymentInfo {
             self.paid().eq(original.paid())
         } else {
             // All outputs return to the payer, so take the last one for the change.
-            self.outputs.split_last().map(|it| it.1) == original.outputs.split_last().map(|it| it.1)
+            let [own, original] = [self, original].map(|it| it.outputs.split_last().map(|it| it.1));
+            own == original && self.paid().next().is_none()
         };
         self.inputs.first().is_some_and(spends) && pays_the_same
     }

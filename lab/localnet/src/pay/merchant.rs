@@ -46,6 +46,8 @@ pub struct Merchant {
     trusts_finality: bool,
     /// Payments from before the merchant opened, and the merchant's own transactions.
     ignored: BTreeSet<TxId>,
+    /// The latest replacement of each payment that has one.
+    bumps: BTreeMap<TxId, TxId>,
     /// When the node last failed to answer.
     away_at: Option<Instant>,
     states: States,
@@ -68,6 +70,7 @@ impl Merchant {
             confirmations_min: confirmations,
             trusts_finality: false,
             ignored: BTreeSet::new(),
+            bumps: BTreeMap::new(),
             away_at: None,
             states: States::default(),
             book: DeliveryBook::new(confirmations),
@@ -144,10 +147,11 @@ impl Merchant {
             if self.ignored.contains(&id) {
                 continue;
             }
-            let info = match transaction_or_bump(&self.client, id).await {
+            let info = match self.look_up(id).await {
                 Ok(info) if info.id == id => Some(info),
                 Ok(bump) if known.contains(&id) => {
                     self.ignored.insert(bump.id);
+                    self.bumps.insert(id, bump.id);
                     Some(bump)
                 }
                 Ok(_) => continue,
@@ -191,6 +195,18 @@ impl Merchant {
             }
         }
         Ok(())
+    }
+
+    /// Finds a payment or its replacement. A restarted node may have forgotten a replaced payment.
+    async fn look_up(&self, id: TxId) -> Result<TransactionInfo, ClientError> {
+        match (transaction_or_bump(&self.client, id).await, self.bumps.get(&id)) {
+            (Err(ClientError::Api(error)), Some(bump))
+                if error.is(ErrorCode::UnknownTransaction) =>
+            {
+                transaction_or_bump(&self.client, *bump).await
+            }
+            (found, _) => found,
+        }
     }
 
     fn observe(&mut self, seen: PaymentObservation, is_final: bool) -> Vec<Notice> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use synod_ledger::{Address, Amount, OutPoint, OutputKind, PaymentBuilder, Tx, TxId};
+use synod_ledger::{Address, Amount, OutPoint, Output, OutputKind, PaymentBuilder, Tx, TxId};
 use synod_node::api::types::{CoinInfo, IdBeginning, TransactionInfo, TransactionStatus};
 
 use crate::error::LocalnetError;
@@ -16,7 +16,7 @@ use crate::query::reach::ReachablePeer;
 pub enum Purpose {
     /// It pays the same recipients, and takes the higher fee from the change.
     Bump,
-    /// It returns the UTXOs to the payer.
+    /// It returns the UTXOs to their owners.
     Cancel,
 }
 
@@ -64,7 +64,7 @@ impl Original {
     }
 
     /// Signs a replacement, by default with the least fee that the rules allow. `wallets` are those
-    /// of the [`payers`](Self::payers). If the change cannot pay the fee, the first adds a UTXO.
+    /// of the [`payers`](Self::payers). If the change cannot pay the fee, its owner adds a UTXO.
     pub async fn sign_replacement(
         &self,
         peer: &ReachablePeer,
@@ -99,14 +99,6 @@ impl Original {
             kept.iter().rposition(|it| it.kind == OutputKind::Plain && payers.contains(&it.to));
         let change_to = change.map_or(payers[0], |index| kept.remove(index).to);
 
-        let mut builder = PaymentBuilder::new(self.tx.chain).fee(fee);
-        for output in &kept {
-            builder = match output.kind {
-                OutputKind::Plain => builder.pay(output.to, output.amount),
-                OutputKind::Stake => builder.lock(output.to, output.amount),
-                OutputKind::Unbonding => builder.unlock(output.to, output.amount),
-            };
-        }
         let spent = spent_coins(&self.tx);
         let reserved = reservations.current().await?;
         let mut coins: Vec<(&UnlockedWallet, CoinInfo)> = Vec::new();
@@ -116,13 +108,25 @@ impl Original {
             for coin in peer.utxos(owner, usize::MAX).await?.utxos {
                 if spent.contains(&outpoint(&coin)) {
                     coins.push((wallet, coin));
-                } else if is_spendable(&coin) && !coin.pending && reserved.is_free(&owner, &coin) {
+                } else if owner == change_to
+                    && is_spendable(&coin)
+                    && !coin.pending
+                    && reserved.is_free(&owner, &coin)
+                {
                     further.push((wallet, coin));
                 }
             }
         }
         if coins.len() < spent.len() {
             return Err(too_late(self.tx.id(), "has left the mempool"));
+        }
+        if purpose == Purpose::Cancel {
+            let others = coins.iter().filter(|(wallet, _)| wallet.secret.address() != change_to);
+            kept.extend(others.map(|(wallet, coin)| Output {
+                amount: coin.amount,
+                to: wallet.secret.address(),
+                kind: OutputKind::Plain,
+            }));
         }
         coins.extend(further);
         // A transaction needs an output, so at least one unit must be left.
@@ -136,6 +140,14 @@ impl Original {
             ),
         };
         let count = take_until(coins.iter().map(|(_, coin)| coin), expected).map_err(lack)?.len();
+        let mut builder = PaymentBuilder::new(self.tx.chain).fee(fee);
+        for output in &kept {
+            builder = match output.kind {
+                OutputKind::Plain => builder.pay(output.to, output.amount),
+                OutputKind::Stake => builder.lock(output.to, output.amount),
+                OutputKind::Unbonding => builder.unlock(output.to, output.amount),
+            };
+        }
         for (wallet, coin) in &coins[..count.max(spent.len())] {
             let owner = &wallet.secret;
             builder = builder.spend(outpoint(coin), to_coin(coin, owner.address()), owner);

@@ -50,6 +50,13 @@ pub(super) async fn run(
     };
     let (peer, original, tx, from) = unless_interrupted(signing).await?;
 
+    let mut dropped = Vec::from_iter(original.descendants.iter().map(Tx::id));
+    for id in &dropped {
+        write_remark(
+            "warning",
+            &format!("{id} depends on the transaction, and is dropped with it"),
+        );
+    }
     let obstacles = Obstacles::new(context, &peer);
     let wait = args.submit.confirmation_wait();
     let submitting =
@@ -57,13 +64,11 @@ pub(super) async fn run(
     let mut receipt = obstacles.explain(submitting).await?;
     original.release(&reservations).await;
     receipt.from = from;
-    receipt.replaces = Some(original.tx.id());
-    let dropped = Vec::from_iter(original.descendants.iter().map(Tx::id));
-    for id in &dropped {
-        write_remark(
-            "warning",
-            &format!("{id} depends on the replaced transaction, and is dropped"),
-        );
+    if receipt.id == original.tx.id() {
+        write_remark("warning", "the first transaction was confirmed, so nothing is replaced");
+        dropped.clear();
+    } else {
+        receipt.replaces = Some(original.tx.id());
     }
     let mut value = json!(receipt);
     value["dropped"] = json!(dropped);

@@ -1,7 +1,7 @@
 //! Finds the transaction that has won a double spend. The mempool's records say who won when it
 //! saw the conflict, which a replacement or a reorganisation may have changed since.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::TxStatus;
 use synod_ledger::{OutPoint, Tx, TxId};
@@ -99,17 +99,28 @@ pub async fn correct_conflicts(
         return Ok(conflicts);
     }
     let archive = api.handle.archive();
-    let ids = Vec::from_iter(conflicts.iter().map(|conflict| conflict.seen));
-    let read =
-        move || Ok(ids.iter().map(|id| archive.tx_blocks(id)).collect::<Result<Vec<_>, _>>()?);
-    let indexed = api.read(read).await?;
+    let spenders = conflicts.iter().flat_map(|it| [(it.coin, it.seen), (it.coin, it.kept)]);
+    let spenders = BTreeSet::from_iter(spenders);
+    let read = move || {
+        let with_blocks = |(coin, id)| archive.tx_blocks(&id).map(|blocks| (coin, id, blocks));
+        Ok(spenders.into_iter().map(with_blocks).collect::<Result<Vec<_>, _>>()?)
+    };
+    let spenders = api.read(read).await?;
     let correct = move |view: &View<'_>| {
         let ChainView::Full(full) = &view.chain_view else { return conflicts };
-        for (conflict, blocks) in conflicts.iter_mut().zip(indexed) {
+        let mut winners = BTreeMap::new();
+        for (coin, id, blocks) in spenders {
             let mut blocks = blocks.iter().filter_map(|(id, _)| BlockPosition::by_id(view, *id));
-            if full.mempool.contains(&conflict.seen) || blocks.any(|it| it.confirmations > 0) {
-                std::mem::swap(&mut conflict.kept, &mut conflict.seen);
+            if full.mempool.contains(&id) || blocks.any(|it| it.confirmations > 0) {
+                winners.insert(coin, id);
             }
+        }
+        for conflict in &mut conflicts {
+            let Some(&winner) = winners.get(&conflict.coin) else { continue };
+            if winner == conflict.seen {
+                conflict.seen = conflict.kept;
+            }
+            conflict.kept = winner;
         }
         conflicts
     };
