@@ -164,6 +164,22 @@ fn timed_blocks_are_saved_and_reverted() {
 }
 
 #[test]
+fn a_revert_lowers_the_height_below_which_a_new_staker_must_not_mint() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --consensus pos --block-time 200ms");
+    let saved = number(&net.run("snapshot save early")["height"]);
+    let later = number(&net.run("status")["peers"][0]["status"]["height"]) + 3;
+    net.run(&format!("wait height {later}"));
+    net.run("node set peer1 --miner alice");
+    net.run("down");
+    net.run("snapshot revert early");
+    let hold = std::fs::read_to_string(net.path.join("peer1/data/stake.height"));
+    let hold = hold.expect("the node has a key");
+    let height = hold.split_whitespace().last().and_then(|it| it.parse().ok());
+    assert!(height.is_some_and(|height| (saved..later).contains(&height)), "{hold}");
+}
+
+#[test]
 fn every_engine_goes_on_after_a_revert() {
     synod_engines::register_all();
     for about in synod_consensus::engine::all() {

@@ -25,6 +25,7 @@ pub(super) fn load(config: &Config) -> Result<FirstFaults, StartError> {
     let restored = config.data.join(RESTORED_FILE);
     let is_restored = restored.exists();
     if is_restored {
+        tracing::info!("restored from a snapshot, with only the faults that it had then");
         fs::rename(restored, &path)
             .map_err(|source| StartError::Data { path: path.clone(), source })?;
     }

@@ -1,6 +1,7 @@
 //! Operations on the stores of stopped nodes, for snapshots: verifying stores, finding what a
 //! revert drops, and removing other nodes' addresses from copies.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,7 @@ use synod_consensus::eras::ERA_KEY;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
 use synod_machine::{Bytes, Key};
 use synod_node::api::DROPPED;
-use synod_node::config::load_genesis;
+use synod_node::config::{load_genesis, stake_key};
 use synod_node::net::public_key_of;
 use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths, wait_unlocked};
 use synod_peer::{Record, codec};
@@ -121,8 +122,32 @@ pub(crate) fn has_store_of_other_chain(folder: &Folder, index: NodeId) -> Option
 
 /// The height of a stopped node's highest header, if its store can be read.
 pub(crate) fn stored_height(folder: &Folder, index: NodeId) -> Option<Height> {
-    let store = open_store(folder, index, folder.data_path(index).join(STORE), Store::preview);
-    store.ok()?.blocks.into_values().max()
+    height_in(folder, index, &folder.data_path(index))
+}
+
+fn height_in(folder: &Folder, index: NodeId, data: &Path) -> Option<Height> {
+    open_store(folder, index, data.join(STORE), Store::preview).ok()?.blocks.into_values().max()
+}
+
+/// Lowers the height below which a node must not mint to the greatest one that the stores have now.
+/// A snapshot may be from before the node got its key. `data_path` gives each node's data folder.
+pub(crate) fn lower_stake_heights(
+    folder: &Folder,
+    data_path: impl Fn(NodeId) -> PathBuf,
+) -> Result<(), LocalnetError> {
+    let chain_id = &folder.description().chain.id;
+    let nodes = Vec::from_iter(folder.nodes().iter().map(|(index, _)| (index, data_path(index))));
+    let highest = LazyCell::new(|| {
+        let heights = nodes.iter().filter_map(|(index, data)| height_in(folder, *index, data));
+        heights.max().unwrap_or(Height::GENESIS)
+    });
+    for (_, data) in &nodes {
+        if stake_key::read_height(data, chain_id).is_some_and(|height| height > *highest) {
+            let lowered = stake_key::encode_height(chain_id, *highest);
+            files::write(&data.join(stake_key::HEIGHT_FILE), lowered.as_bytes())?;
+        }
+    }
+    Ok(())
 }
 
 /// The stores in a snapshot's folder, each with the index of its node.

@@ -174,6 +174,7 @@ fn fill_copy(
         }
         cuts.insert(index, fault_files::read(&data.join(RESTORED_FILE))?);
     }
+    stores::lower_stake_heights(network, |it| draft.join(&network.nodes()[it].name).join(DATA))?;
     let has_cuts = cuts.values().any(|faults| !faults.cut.is_empty());
     for (index, entry) in description.nodes.iter() {
         let mut config = description.node_config(index);

@@ -10,10 +10,10 @@ use synod_node::fault_files::RESTORED_FILE;
 use super::{FOLDER, check, faults_name, store_name};
 use crate::description::Node;
 use crate::error::LocalnetError;
-use crate::folder::Folder;
 use crate::folder::files::{self, remove, sync};
 use crate::folder::names::STORE;
 use crate::folder::reservations::Reservations;
+use crate::folder::{Folder, stores};
 
 /// The folder in a network's directory that holds the snapshot's copy during a revert.
 pub(crate) const REVERTING: &str = ".reverting";
@@ -41,6 +41,7 @@ pub(crate) fn complete_revert(folder: &Folder) -> Result<(), LocalnetError> {
         install(&dir, entry, &folder.data_path(index))?;
         synod_crash::point("revert/store-installed");
     }
+    stores::lower_stake_heights(folder, |index| folder.data_path(index))?;
     // UTXOs that were being spent are free again.
     remove(Reservations::of(folder.dir()).path())?;
     remove(&dir)?;
