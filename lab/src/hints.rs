@@ -159,11 +159,6 @@ fn of_contradiction(option: &str, wanted: &str) -> String {
                 "`synod node add` and `synod node remove` change this network; {ANOTHER}"
             );
         }
-        "play.api_port" => {
-            return format!(
-                "change each node's `api_port` in net.toml while the network is down; {ANOTHER}"
-            );
-        }
         FOREIGN_GENESIS => {
             return "put the file back, or begin a new chain with `synod reset`".to_owned();
         }

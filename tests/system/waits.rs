@@ -123,13 +123,17 @@ fn an_address_is_funded_from_several_wallets_at_any_pace() {
 #[test]
 fn a_fixed_port_that_is_taken_is_reported_and_kept() {
     let net = NetDir::new();
-    let port = synod_localnet::folder::ports::free(1, &[].into()).expect("a free port")[0];
-    let apis = net.up(&format!("--nodes 1 --mine on-demand --api-port {port}"));
-    net.run("down");
-    let other = TcpListener::bind(&apis[0]).expect("the port is free");
-    assert!(net.refuse("up --detach").contains(&port.to_string()));
-    drop(other);
-    assert_eq!(net.up(""), apis);
+    // The second port is given to a network that exists already.
+    for port in synod_localnet::folder::ports::free(2, &[].into()).expect("free ports") {
+        let apis = net.up(&format!("--nodes 1 --mine on-demand --api-port {port}"));
+        assert_eq!(apis, [format!("127.0.0.1:{port}")]);
+        net.run("down");
+        let other = TcpListener::bind(&apis[0]).expect("the port is free");
+        assert!(net.refuse("up --detach").contains(&port.to_string()));
+        drop(other);
+        assert_eq!(net.up(""), apis);
+        net.run("down");
+    }
 }
 
 #[test]

@@ -84,6 +84,9 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     #[arg(help_heading = "Testing your program")]
     api_port: Option<u16>,
+    /// Whether the file of `--config` has a section `[play]`.
+    #[arg(skip)]
+    pub(super) has_pace_from_file: bool,
     /// Start from a copy of another devnet, or of its snapshot, on other ports
     #[arg(long, alias = "from", value_name = "FOLDER")]
     #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
@@ -233,7 +236,7 @@ impl UpArgs {
     pub(super) fn implied_pace(&self, network: &Description) -> Option<String> {
         let option = self.seed.map(|_| "--seed").or(self.api_port.map(|_| "--api-port"))?;
         let is_implied =
-            self.mine.is_none() && self.config.is_none() && network.chain.pace == Pace::Payments;
+            self.mine.is_none() && !self.has_pace_from_file && network.chain.pace == Pace::Payments;
         is_implied.then(|| {
             format!("`{option}` implies `--mine payments`; `--mine continuous` gives timed blocks")
         })

@@ -59,13 +59,8 @@ impl Settings {
             return contradiction("mine", old_play.mine.name().into(), new_play.mine.name().into());
         }
         let show = |value: Option<u64>| value.map_or("none".to_owned(), |it| it.to_string());
-        for (option, [old, new]) in [
-            ("play.seed", [old_play.seed, new_play.seed]),
-            ("play.api_port", [old_play.api_port, new_play.api_port].map(|it| it.map(u64::from))),
-        ] {
-            if new != old {
-                return contradiction(option, show(old), show(new));
-            }
+        if new_play.seed != old_play.seed {
+            return contradiction("play.seed", show(old_play.seed), show(new_play.seed));
         }
         // The genesis names the validators.
         if new.validator_count() != self.validator_count() {

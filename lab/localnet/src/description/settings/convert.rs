@@ -195,6 +195,11 @@ impl Description {
             ..new.overlays()
         };
         changed.deployment = new.deployment();
+        if changed.deployment.first_api_port != self.deployment.first_api_port {
+            for (index, node) in changed.nodes.iter_mut() {
+                node.api_port = changed.deployment.api_port(index).unwrap_or(node.api_port);
+            }
+        }
         if new.light != old.light {
             for index in NodeId::all().take(new.nodes) {
                 changed.nodes[index].light = new.is_light(index);
