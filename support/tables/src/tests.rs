@@ -7,6 +7,7 @@ mod edges;
 mod history;
 mod latencies;
 mod properties;
+mod recipients;
 mod stakes;
 
 use synod_machine::Rng;
@@ -28,7 +29,7 @@ struct Kind {
 type Reading = (String, Vec<String>);
 
 /// Each sample has the number 1290 once.
-const KINDS: [Kind; 6] = [
+const KINDS: [Kind; 7] = [
     Kind {
         module: "arrivals",
         sample: "time\n80.5\n1290\n2",
@@ -59,6 +60,12 @@ const KINDS: [Kind; 6] = [
         sample: ",Köln,New York,Lima\nKöln,0,80.5,1290\nNew York,90,0,\nLima,30,50,0",
         read: latencies::reading,
         has_named_columns: false,
+    },
+    Kind {
+        module: "recipients",
+        sample: "to,amount\nbob,80.5\ncarol,1290\ndave,2",
+        read: recipients::reading,
+        has_named_columns: true,
     },
     Kind {
         module: "stakes",

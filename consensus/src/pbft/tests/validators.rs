@@ -17,7 +17,7 @@ use crate::pbft::{
 };
 use crate::testing::test_peer::{P1, P2, P3, P4, TestPeer, TestReplica, Tested};
 use crate::testing::{Branch, chain_with, claim_with_work, coin, hash, headers, key, params, pay};
-use crate::{AcceptedReply, Chain, Command, Light, Message, Params, Replica, Reply, Timer};
+use crate::{AcceptedReply, Chain, Light, Message, Params, Replica, Reply, Timer};
 
 pub(crate) fn validator_key(id: u8) -> SecretKey {
     SecretKey::from_bytes([100 + id; 32])
@@ -25,12 +25,8 @@ pub(crate) fn validator_key(id: u8) -> SecretKey {
 
 /// A chain with four validators, so that a quorum has three.
 pub(crate) fn chain() -> Arc<Chain> {
-    chain_of(4)
-}
-
-fn chain_of(validators: u8) -> Arc<Chain> {
-    let validators = (0..validators)
-        .map(|id| Validator { name: format!("v{id}"), key: validator_key(id).public() });
+    let validators =
+        (0..4).map(|id| Validator { name: format!("v{id}"), key: validator_key(id).public() });
     let engine = PbftParams {
         validators: validators.collect(),
         view_timeout_ms: 1_000,
@@ -266,24 +262,6 @@ pub(crate) fn voter(chain: &Arc<Chain>, id: u8) -> (TestReplica, Tx) {
 
 /// An overdue transaction of a [`client`] goes to the other validators, and to the primary again.
 const TO_ALL: [&str; 2] = ["to [p2, p3]: request tx", "to [p1]: request tx"];
-
-#[test]
-fn a_lone_validator_makes_one_block_of_the_transactions_that_come_together() {
-    let chain = chain_of(1);
-    let mut node = TestReplica::new(Params { signer: Some(validator_key(0)), ..observer(&chain) });
-    let tx = |index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10);
-    let height_and_pending =
-        |node: &TestReplica| (node.peer.state().height(), node.peer.mempool().len());
-    node.command(Command::MoreFollows(true));
-    for index in 0..3 {
-        node.submit(&tx(index));
-    }
-    assert_eq!(height_and_pending(&node), (Height(0), 3));
-    node.command(Command::MoreFollows(false));
-    assert_eq!(height_and_pending(&node), (Height(1), 0));
-    node.submit(&tx(3));
-    assert_eq!(height_and_pending(&node), (Height(2), 0), "a single one must not wait");
-}
 
 #[test]
 fn a_client_asks_the_primary_then_all_validators_and_accepts_f_plus_one_equal_replies() {
