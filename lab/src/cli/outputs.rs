@@ -17,7 +17,9 @@ use crate::error::CommandError;
 use crate::quote::quote_path;
 
 /// The ids of the options that name outputs. Every other path on a command line is an input.
-const OPTIONS: [&str; 11] = [
+const OPTIONS: [&str; 13] = [
+    "amount_svg",
+    "csv",
     "depth_svg",
     "export",
     "html",
@@ -158,8 +160,8 @@ mod tests {
     #[test]
     fn every_path_of_the_command_line_is_known_as_an_input_or_an_output() {
         let inputs = "after before config copy_of dir example file folder folders from_dir genesis \
-                      history hosts invitation job key_file passphrase_file resume scenario \
-                      secret_file";
+                      history hosts invitation job key_file outputs passphrase_file resume \
+                      scenario secret_file";
         let mut ids = BTreeSet::new();
         let mut commands = vec![definition()];
         while let Some(command) = commands.pop() {
