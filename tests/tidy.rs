@@ -100,6 +100,7 @@ const EDGES: [(&str, &[&str]); 45] = [
             "scenario",
             "sim",
             "subprocess",
+            "tables",
             "text",
             "view",
         ],

@@ -420,6 +420,12 @@ impl Chain {
         if let Rule::Other(other) = &self.rule { Some(other) } else { None }
     }
 
+    /// The name of a parameter that is set and makes blocks without transactions.
+    #[doc(hidden)]
+    pub fn empty_blocks_param(&self) -> Option<&'static str> {
+        self.other()?.empty_blocks_param()
+    }
+
     /// The proof-of-work rule, if the chain uses it.
     pub const fn pow(&self) -> Option<&PowRule> {
         if let Rule::Pow(pow) = &self.rule { Some(pow) } else { None }

@@ -182,7 +182,7 @@ fn a_simulated_merchant_has_the_chosen_peer_and_may_wait_long() {
         ("--consensus raft", "crashes, but no Byzantine validator"),
         ("--consensus raft", "among 99 validators, 1 would do"),
         ("--consensus pbft --runs 2", "the partition heals"),
-        ("--consensus pbft --runs 2", "ATTACK OUTCOME SECONDS 1 undone"),
+        ("--consensus pbft --runs 2", "ATTACK OUTCOME GAIN SECONDS 1 undone 1"),
         ("--consensus pbft --runs 2", "2 of 2 attacks undid a payment"),
     ] {
         let story = Vec::from_iter(story(options).split_whitespace().map(str::to_owned)).join(" ");

@@ -166,7 +166,7 @@ fn timed_blocks_are_saved_and_reverted() {
 #[test]
 fn a_revert_lowers_the_height_below_which_a_new_staker_must_not_mint() {
     let net = NetDir::new();
-    net.up("--nodes 1 --consensus pos --block-time 200ms");
+    net.up("--nodes 1 --consensus pos");
     let saved = number(&net.run("snapshot save early")["height"]);
     let later = number(&net.run("status")["peers"][0]["status"]["height"]) + 3;
     net.run(&format!("wait height {later}"));

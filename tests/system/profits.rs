@@ -21,7 +21,7 @@ fn merchants_balance(net: &NetDir) -> u64 {
 fn a_real_attacker_steals_what_the_merchant_lacks_and_forfeits_its_stale_coinbases() {
     let net = NetDir::new();
     net.up("--nodes 2 --block-time 500ms");
-    // The weak attacker mines a block in two attacks of three, and the strong one nearly always wins.
+    // The weak attacker mines a block in two attacks of three, and the strong one mostly wins.
     for options in ["--share 0.25 -z 4 --give-up 1 --runs 3", "--share 0.8 -z 1"] {
         let before = merchants_balance(&net);
         let report = net.run(&format!("attack double-spend --amount 120 {options}"));

@@ -23,7 +23,8 @@ const SHORT: &str = "\
     put reorg report reset scenario-export sim-list sim-schema snapshot-list snapshot-remove \
     snapshot-revert snapshot-save stake-show time-forward time-show tx-list tx-show tx-sign \
     validator-list wallet-balance wallet-export wallet-import wallet-list wallet-new wallet-show \
-    wallet-utxos files wait-agreement wait-final wait-quorum wait-tx";
+    wallet-utxos files wait-agreement wait-final wait-quorum wait-tx tx-bump tx-cancel \
+    wallet-history";
 /// The commands that leave nodes running, and are signalled in the tests of membership and eras.
 const CHANGES: [&str; 5] =
     ["node-add", "node-remove", "switch", "validator-add", "validator-remove"];

@@ -111,7 +111,7 @@ fn options_that_the_engine_ignores_get_a_warning() {
     let options = "--consensus raft --mine payments --block-time 1s --hash-rate 3k";
     let output = printed(&net, &format!("up --detach --nodes 1 {options}"));
     assert!(output.contains("`--block-time` does not set the pace of raft"), "{output}");
-    assert!(output.contains("`--hash-rate` has no effect on raft"), "{output}");
+    assert!(output.contains("`--hash-rate` has no effect"), "{output}");
     assert!(!output.contains("synod mine"), "validators make no empty blocks: {output}");
 }
 

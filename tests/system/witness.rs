@@ -14,11 +14,12 @@ use crate::support::{Running, program, synod_in, wait};
 
 /// Each command that asks a peer, and the JSON pointer to that peer's name. `TX` is a transaction
 /// that the first peer lacks, `BLOCK` its block, and `FILE` a file.
-const NAMING_THE_PEER: [(&str, &str); 14] = [
+const NAMING_THE_PEER: [(&str, &str); 16] = [
     ("chain", "/peer"),
     ("mempool", "/peer"),
     ("put FILE --name drawing", "/peers/0"),
     ("find drawing", "/peer"),
+    ("fund dave 1", "/peer"),
     ("stake lock --wallet alice --amount 5 --wait 1", "/peer"),
     ("stake show alice", "/peer"),
     ("stake unlock --wallet alice --amount 5", "/peer"),
@@ -28,12 +29,18 @@ const NAMING_THE_PEER: [(&str, &str); 14] = [
     ("tx sign --from carol --to dave --amount 1 --out FILE.tx", "/peer"),
     ("tx submit FILE.tx", "/peer"),
     ("wallet balance bob", "/peers/0/peer"),
+    ("wallet history bob", "/peer"),
     ("wallet utxos bob", "/peer"),
 ];
 const BLOCK: &str = "block show BLOCK";
 const LOAD: &str = "load --rate 9 --duration 1s --clients 1 --settle 6s";
 const PEERS: &str = "peers";
 const MERCHANT: &str = "merchant --address bob --for 1ms";
+/// These refuse `TX`, because the other peers have confirmed it.
+const REPLACEMENTS: [&str; 2] = ["tx bump", "tx cancel"];
+/// `mine` needs blocks on demand, and is tested in `play_with_faults`. The others ask all nodes.
+const OTHERS: [&str; 6] =
+    ["mine", "wait agreement", "wait final", "wait height", "wait quorum", "wait tx"];
 /// These refuse a partitioned network.
 const ATTACKS: [&str; 6] = [
     "attack double-spend",
@@ -48,6 +55,7 @@ const ATTACKS: [&str; 6] = [
 async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behind() {
     let net = NetDir::new();
     let lines = NAMING_THE_PEER.iter().map(|(line, _)| *line).chain([BLOCK, LOAD, MERCHANT, PEERS]);
+    let lines = lines.chain(REPLACEMENTS).chain(OTHERS);
     let lines: Vec<String> = lines.chain(ATTACKS).map(|it| it.replace(' ', "-") + "-").collect();
     let mut commands = commands_with_peer_option(&net.path.with_file_name("pages"));
     assert!(commands.len() > 15, "{commands:?}");
@@ -74,6 +82,10 @@ async fn every_command_that_asks_a_peer_passes_over_one_that_is_cut_off_and_behi
         assert!(matches!(peer, Some("peer2" | "peer3")), "`{line}`: {answer}");
     }
     assert_eq!(run(BLOCK)["height"], paid["height"]);
+    for command in REPLACEMENTS {
+        let refusal = net.refuse(&format!("{command} {}", text(&paid["id"])));
+        assert!(refusal.contains("is confirmed"), "{refusal}");
+    }
     let (status, neighbours) = (net.run("status"), run(PEERS).to_string());
     let is_listed = |index: usize| neighbours.contains(text(&status["peers"][index]["peer_id"]));
     assert_ne!(is_listed(1), is_listed(2), "one of these lists the other: {neighbours}");

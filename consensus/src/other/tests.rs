@@ -1,6 +1,7 @@
 //! One replica with a small plugin engine. The engines of `engines/` and the swarm test whole
 //! networks.
 
+mod eager;
 mod head;
 
 use alloc::collections::BTreeMap;

@@ -22,7 +22,7 @@ impl Replica {
         original.map(|original| ReplacementError::Taken { original })
     }
 
-    /// Whether the engine has taken a transaction from the mempool, for a block that others vote on.
+    /// Whether the engine has taken a transaction from the mempool, for a proposal.
     fn is_taken(&self, id: &TxId) -> bool {
         if self.chain().spreads_payments() {
             return self.pool.released().contains(id);

@@ -149,7 +149,7 @@ impl Replica {
     }
 
     fn waiting_for_payments(&self) -> Option<Waiting> {
-        if self.chain().other().is_some_and(|rule| rule.empty_blocks_param().is_some()) {
+        if self.chain().empty_blocks_param().is_some() {
             return None;
         }
         let message = "no transaction is pending; validators make a block when one arrives";

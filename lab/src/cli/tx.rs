@@ -147,7 +147,7 @@ pub(super) struct SignArgs {
 /// `synod tx submit`.
 #[derive(Debug, Args)]
 pub(super) struct SubmitFileArgs {
-    /// The file with the signed transaction, - for standard input, or the transaction in hexadecimal
+    /// The signed transaction's file, - for standard input, or the transaction in hexadecimal
     file: PathBuf,
     /// Wait for N confirmations, or until the transaction is final, whichever comes first. Without
     /// `--peer`, change to another node if the first falls behind

@@ -157,7 +157,7 @@ pub struct TransactionInfo {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_back: Vec<AbandonedBlock>,
     /// If it is conflicted: the pending or confirmed transaction that spends one of its UTXOs, if
-    /// the node has noticed that double spend.
+    /// the node has noticed that double spend. Lists leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts_with: Option<ConflictingTransaction>,
 }

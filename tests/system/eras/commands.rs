@@ -68,7 +68,7 @@ fn blocks_on_demand_and_stake_follow_the_current_engine() {
         ("stake lock --wallet alice --amount 7", "accepted"),
         ("mine", "7"),
         ("switch raft", "Era 4 begins at block 8"),
-        ("reorg --depth 1", "error: the blocks of raft are final"),
+        ("reorg --depth 1", "error: the blocks of validators are final"),
         ("stake show alice", "stake makes no blocks under raft"),
         ("stake unlock --wallet alice --all", "7 coins of alice being unlocked"),
         ("mine", "9"),

@@ -40,7 +40,7 @@ fn a_wrong_request_stops_no_node() {
         ("switch pow --validators 1", "proof of work has no validators"),
         ("switch --adversary peer2=silent", "peer2"),
         ("switch --block-time 1ms", "from 100ms to 24h"),
-        ("switch --hash-rate 1k", "no effect on raft"),
+        ("switch --hash-rate 1k", "only proof of work has hash rates"),
         ("switch --param pace=1", "unknown parameter `pace`"),
         ("switch --validators 3", "has 2 full nodes"),
         ("switch --validators 1000", "at most 128 validators"),

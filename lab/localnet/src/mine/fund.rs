@@ -101,8 +101,8 @@ async fn confirm(
     let found = RefCell::new(None);
     let is_confirmed =
         async |peer: &ReachablePeer| match transaction_or_bump(&peer.client, id).await {
-            // The transaction was sent to the first node. Another node may have seen a conflicting one
-            // earlier, but that one will lose, so keep waiting.
+            // The transaction was sent to the first node. Another node may have seen a conflicting
+            // one earlier, but that one will lose, so keep waiting.
             Ok(info) if info.status == TransactionStatus::Conflicted => {
                 if peer.name == side.first().name {
                     Err(LocalnetError::Conflicted { id })

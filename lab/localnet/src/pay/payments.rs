@@ -52,7 +52,7 @@ pub struct PaymentReceipt {
     pub amount: Amount,
     /// Who gets how much, without the change.
     pub recipients: Vec<Recipient>,
-    /// The transaction that was submitted, if one with a higher fee has replaced it during the wait.
+    /// The submitted transaction, if one with a higher fee has replaced it during the wait.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TxId>,
     /// The fee, if known. A signed transaction does not state its fee, and a node may not know it.

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, params_of};
 use synod_consensus::eras::Terminal;
-use synod_consensus::{Chain, Rule};
 use synod_ledger::{Address, Amount, BlockId, EngineFields, Height, VersionedGenesis};
 use synod_machine::Time;
 use synod_node::config::Config;
@@ -308,8 +308,7 @@ impl Plan {
 /// Turns off the inherited parameter that makes blocks without transactions, because blocks on
 /// demand do not allow it. Returns its name.
 fn end_empty_blocks(old: &Chain, action: &mut Switch) -> Option<&'static str> {
-    let Rule::Other(rule) = old.rule() else { return None };
-    let name = rule.empty_blocks_param()?;
+    let name = old.empty_blocks_param()?;
     if action.engine.as_deref() != Some(old.about().name) || action.params.contains_key(name) {
         return None;
     }

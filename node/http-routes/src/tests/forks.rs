@@ -73,7 +73,8 @@ async fn the_losers_of_double_spends_are_found_by_the_winner_and_by_address() {
     }
     let list: ConflictedList = node.read("/v1/conflicted").await;
     let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", reversed.id())).await;
-    assert_eq!(list.transactions[0], info);
+    assert_eq!(info.conflicts_with.map(|other| other.id), Some(winner.id()));
+    assert_eq!(list.transactions[0], TransactionInfo { conflicts_with: None, ..info.clone() });
     assert_eq!(info.taken_back, [AbandonedBlock { height: Height(1), block: stale }]);
     assert_eq!(info.payment.expect("no coinbase").inputs[0].amount, Some(Amount(100)));
 }
