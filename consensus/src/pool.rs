@@ -243,11 +243,16 @@ impl PaymentPool {
     fn return_replaced(&mut self, store: &ChainStore, evicted: &[TxId], out: &mut Out<Replica>) {
         let mut replaced = core::mem::take(&mut self.replaced);
         replaced.extend(evicted.iter().filter_map(|id| self.local.get(id).cloned()));
-        replaced.retain(|tx| {
-            let is_free = tx.inputs.iter().all(|it| self.mempool.spender(&it.coin).is_none())
-                && store.unloaded_coins(&self.mempool, [tx]).is_empty();
-            !is_free || self.add(store, tx.clone(), true, out).is_err()
-        });
+        // A transaction may precede its parent, so repeat while any returns.
+        let mut count = usize::MAX;
+        while replaced.len() < count {
+            count = replaced.len();
+            replaced.retain(|tx| {
+                let is_free = tx.inputs.iter().all(|it| self.mempool.spender(&it.coin).is_none())
+                    && store.unloaded_coins(&self.mempool, [tx]).is_empty();
+                !is_free || self.add(store, tx.clone(), true, out).is_err()
+            });
+        }
         self.replaced.extend(replaced);
     }
 

@@ -129,6 +129,11 @@ fn a_replaced_transaction_returns_when_a_full_mempool_evicts_its_replacement() {
 }
 
 #[test]
+fn a_replaced_transaction_returns_with_its_parent() {
+    run_all(Swarm::Pos, 905_173_348..905_173_349);
+}
+
+#[test]
 fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
     let test = SwarmTest::of_engine(Swarm::Pbft);
     let mut engines = BTreeSet::new();
