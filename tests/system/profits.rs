@@ -20,10 +20,16 @@ fn merchants_balance(net: &NetDir) -> u64 {
 #[test]
 fn a_real_attacker_steals_what_the_merchant_lacks_and_forfeits_its_stale_coinbases() {
     let net = NetDir::new();
-    net.up("--nodes 2 --block-time 500ms");
+    let apis = net.up("--nodes 2 --block-time 500ms");
+    let honest = ["peer1", "peer2"].map(|it| net.run(&format!("wallet show miner-{it}")));
+    let height = || number(&get(&apis[0], "/v1/status")["height"]);
+    let is_attackers = |height: &u64| {
+        let block = get(&apis[0], &format!("/v1/blocks/{height}"));
+        honest.iter().all(|wallet| wallet["address"] != block["miner"])
+    };
     // The weak attacker mines a block in two attacks of three, and the strong one mostly wins.
     for options in ["--share 0.25 -z 4 --give-up 1 --runs 3", "--share 0.8 -z 1"] {
-        let before = merchants_balance(&net);
+        let (before, first_height) = (merchants_balance(&net), height() + 1);
         let report = net.run(&format!("attack double-spend --amount 120 {options}"));
         net.run("wait agreement");
         let mut kept = 0;
@@ -34,7 +40,7 @@ fn a_real_attacker_steals_what_the_merchant_lacks_and_forfeits_its_stale_coinbas
             if run["outcome"] == "undone" {
                 assert_eq!(stolen, 120 * COIN, "{run:#}");
             } else {
-                assert!(stolen == 0 && blocks >= number(&run["costs"]["blocks"]), "{run:#}");
+                assert_eq!(stolen, 0, "{run:#}");
                 kept += 120 * COIN;
             }
             // A block has the subsidy, and perhaps the fee of one of the two transactions.
@@ -42,6 +48,11 @@ fn a_real_attacker_steals_what_the_merchant_lacks_and_forfeits_its_stale_coinbas
             assert_eq!(balance["gain"], stolen.cast_signed() - forfeited.cast_signed());
         }
         assert_eq!(merchants_balance(&net) - before, kept, "{report:#}");
+        // A block from just before the attacker hid is on the chain, even if the attack has failed.
+        let on_chain = (first_height..=height()).filter(is_attackers).count() as u64;
+        let mined: u64 =
+            list(&report["runs"]).iter().map(|it| number(&it["costs"]["blocks"])).sum();
+        assert!(mined <= on_chain + number(&report["balance"]["forfeited_blocks"]), "{report:#}");
     }
 }
 
