@@ -89,6 +89,8 @@ mod machines;
 mod membership;
 #[path = "system/metrics.rs"]
 mod metrics;
+#[path = "system/node_costs.rs"]
+mod node_costs;
 #[path = "system/output.rs"]
 mod output;
 #[path = "system/outside.rs"]

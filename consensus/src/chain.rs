@@ -10,8 +10,8 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, PublicKey, Rules,
-    SharedHeader, State, U256, VersionedGenesis,
+    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, Payload, PublicKey,
+    Rules, SharedHeader, State, U256, VersionedGenesis,
 };
 use synod_machine::Time;
 
@@ -307,6 +307,13 @@ impl Chain {
     /// asks this for their lengths and their numbers of transactions.
     pub const fn bundling(&self) -> Bundling {
         self.bundling
+    }
+
+    /// What the engine's seals in a value add to its payload.
+    #[doc(hidden)]
+    pub fn payload_in_seals(&self, value: &impl Serialize) -> Payload {
+        let seals = self.other().and_then(|rule| rule.engine().seal_reader);
+        self.bundling.payload_in_seals(value, seals)
     }
 
     /// Whether the engine makes blocks final, at once or later.

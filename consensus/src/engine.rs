@@ -35,6 +35,8 @@ pub use synod_ledger::{
     Height, IdMap, IdSet, PublicKey, SharedHeader, Signature, Tx, TxId, U256, commit_digest,
     digest, faulty_max, quorum,
 };
+#[doc(hidden)]
+pub use synod_ledger::{Payload, SealReader};
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
 pub use self::about::{About, Faults, HeaderProof, Makers, all, find};
@@ -78,6 +80,10 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// Light clients run no engine, so after the last final block they go by
     /// [weight](Self::weight).
     const CHOOSES_HEAD: bool = false;
+    /// Finds the signatures in what it encodes into headers, so that a simulation can give them the
+    /// size of another scheme.
+    #[doc(hidden)]
+    const SEAL_READER: Option<SealReader> = None;
     /// Whether it weighs validators by [`Config::stakes`]. Other engines refuse unequal stakes.
     const WEIGHS_STAKES: bool = false;
     /// Whether it draws its leaders itself, and never calls [`Stakes::turns`]. Its genesis then

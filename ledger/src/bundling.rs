@@ -1,5 +1,6 @@
 //! Bundles: in the simulator, one [`Tx`] may stand for many transactions, of any size. Likewise,
-//! the signatures of a certificate may stand for one aggregate signature.
+//! keys and signatures may stand for those of another scheme, and the signatures of a certificate
+//! for one aggregate signature.
 //!
 //! The factor is a constant of a run, so no encoding changes. What costs time or is a matter of
 //! policy uses the *weighed length*, which the transactions would have. Limits that guard memory
@@ -9,11 +10,14 @@ mod payload;
 
 use core::num::{NonZeroU8, NonZeroU32};
 
+use serde::Serialize;
 use synod_machine::wire;
 
-pub use self::payload::Payload;
-pub(crate) use self::payload::{PAYMENT_ID_NAME, PAYMENT_NAME};
-use crate::{Block, OTHER_VALIDATORS_MAX, Tx, TxId};
+pub(crate) use self::payload::{
+    PAYMENT_ID_NAME, PAYMENT_NAME, SIGNATURE_NAME, serialize_seal_data,
+};
+pub use self::payload::{Payload, SealReader};
+use crate::{Block, OTHER_VALIDATORS_MAX, PublicKey, Signature, Tx, TxId};
 
 /// What each transaction and certificate of a run stands for. On real nodes it is always
 /// [`NONE`](Self::NONE).
@@ -23,11 +27,21 @@ pub struct Bundling {
     transaction_bytes: Option<NonZeroU32>,
     /// The length of an aggregate certificate, unless certificates are lists.
     aggregate_bytes: Option<NonZeroU8>,
+    /// How much longer a key is than one of ed25519.
+    further_key_bytes: u16,
+    /// The same for a signature.
+    further_signature_bytes: u16,
 }
 
 impl Bundling {
     /// Each `Tx` is one transaction, of its own length.
-    pub const NONE: Self = Self { size: 1, transaction_bytes: None, aggregate_bytes: None };
+    pub const NONE: Self = Self {
+        size: 1,
+        transaction_bytes: None,
+        aggregate_bytes: None,
+        further_key_bytes: 0,
+        further_signature_bytes: 0,
+    };
 
     /// Each `Tx` stands for `size` transactions. They are as long as it is, unless
     /// `transaction_bytes` says otherwise.
@@ -39,7 +53,32 @@ impl Bundling {
         assert!(size > 0, "a bundle must have a transaction");
         let transaction_bytes = transaction_bytes
             .map(|bytes| NonZeroU32::new(bytes).expect("a transaction must have a byte"));
-        Self { size, transaction_bytes, aggregate_bytes: None }
+        Self { size, transaction_bytes, ..Self::NONE }
+    }
+
+    /// The same, where signatures and the keys of inputs have these lengths, which are no less than
+    /// those of ed25519. A chosen length of transactions includes them.
+    pub const fn with_signatures(self, key_bytes: u16, signature_bytes: u16) -> Self {
+        Self {
+            further_key_bytes: key_bytes.saturating_sub(size_of::<PublicKey>() as u16),
+            further_signature_bytes: signature_bytes.saturating_sub(size_of::<Signature>() as u16),
+            ..self
+        }
+    }
+
+    /// How much longer an input is than its encoding.
+    #[inline]
+    pub const fn further_input_bytes(self) -> usize {
+        self.further_key_bytes as usize + self.further_signature_bytes as usize
+    }
+
+    /// What the seals of a plugin engine add to the payload of a value. It matters only where
+    /// signatures have another length.
+    pub fn payload_in_seals(self, value: &impl Serialize, seals: Option<SealReader>) -> Payload {
+        if seals.is_none() || self.further_signature_bytes == 0 {
+            return Payload::default();
+        }
+        Payload::with_seals(value, seals).signatures_beyond(Payload::of(value))
     }
 
     /// The same, where the signatures of a certificate weigh as much as one aggregate signature and
@@ -76,19 +115,24 @@ impl Bundling {
     /// its real one, by which nodes check what they receive.
     #[inline]
     pub fn room_for(self, tx: &Tx) -> usize {
-        self.room_for_all(1, tx.len())
+        self.room_with_inputs(1, tx.len(), tx.inputs.len())
     }
 
-    /// The same for so many transactions, which really have so many bytes together.
+    /// The same for so many transactions with one input each, which really have so many bytes
+    /// together.
     #[inline]
     pub fn room_for_all(self, payments: usize, bytes: usize) -> usize {
-        self.payments_len(payments, bytes).max(bytes)
+        self.room_with_inputs(payments, bytes, payments)
+    }
+
+    #[inline]
+    pub(crate) fn room_with_inputs(self, payments: usize, bytes: usize, inputs: usize) -> usize {
+        self.payments_len(payments, bytes, inputs).max(bytes)
     }
 
     /// The weighed length of a block.
     pub fn block_len(self, block: &Block) -> usize {
-        let certificate = block.header().seal.certificate();
-        self.weigh(block.len(), || Payload::of(&(block.payments(), certificate)))
+        self.weigh(block.len(), || Payload::of(block))
     }
 
     /// The weighed length of a value whose encoding has `len` bytes. Its payload is counted only
@@ -98,22 +142,29 @@ impl Bundling {
         if self == Self::NONE {
             return len;
         }
-        let Payload { payments, bytes, ids, certificates, certificate_bytes } = payload();
+        let payload = payload();
+        let Payload { payments, bytes, ids, inputs, .. } = payload;
+        let further_signature_bytes = usize::from(self.further_signature_bytes);
         let len = match self.aggregate_bytes {
             Some(each) => {
-                len.saturating_sub(certificate_bytes) + certificates * usize::from(each.get())
+                len.saturating_sub(payload.certificate_bytes)
+                    + payload.certificates * usize::from(each.get())
             }
-            None => len,
+            None => len + payload.certificate_signatures * further_signature_bytes,
         };
         let further_ids = self.transactions(ids) - ids;
         len.saturating_sub(bytes)
-            + self.payments_len(payments, bytes)
+            + self.payments_len(payments, bytes, inputs)
+            + payload.signatures * further_signature_bytes
             + further_ids * wire::encoded_len(&TxId::default())
     }
 
     #[inline]
-    fn payments_len(self, payments: usize, bytes: usize) -> usize {
-        let single = self.transaction_bytes.map_or(bytes, |each| payments * each.get() as usize);
+    fn payments_len(self, payments: usize, bytes: usize, inputs: usize) -> usize {
+        let single = match self.transaction_bytes {
+            Some(each) => payments * each.get() as usize,
+            None => bytes + inputs * self.further_input_bytes(),
+        };
         single * self.size as usize
     }
 }
@@ -143,8 +194,8 @@ mod tests {
     fn payments_and_their_ids_are_found_at_any_depth() {
         let (short, long) = (payment(1), payment(3));
         let value = (Some(vec![Ok::<_, ()>(&short)]), BTreeMap::from([(long.id(), &long)]), "text");
-        let expected =
-            Payload { payments: 2, bytes: short.len() + long.len(), ..Payload::of_ids(1) };
+        let bytes = short.len() + long.len();
+        let expected = Payload { payments: 2, bytes, inputs: 4, ..Payload::of_ids(1) };
         assert_eq!(Payload::of(&value), expected, "the ids within payments must not count");
     }
 

@@ -53,6 +53,7 @@ pub enum Seal {
     /// The seal of an engine that is not built in.
     Other {
         /// The encoding of what the engine puts into headers. The block's id covers it.
+        #[serde(serialize_with = "crate::bundling::serialize_seal_data")]
         data: Vec<u8>,
         /// Signatures of the block's id; empty in a proposal.
         certificate: Certificate,

@@ -10,11 +10,12 @@ use ed25519_dalek::{Signer, SigningKey};
 use ed25519_zebra::{VerificationKey, VerificationKeyBytes, batch};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 use synod_machine::Bytes;
 use zeroize::Zeroizing;
 
+use crate::bundling::SIGNATURE_NAME;
 use crate::{Address, Tx, digest, keyed_hash, signature_count};
 
 /// An ed25519 public key. Bytes that do not encode a point of the curve are allowed, but no
@@ -47,11 +48,15 @@ impl PublicKey {
 }
 
 /// An ed25519 signature. Any 64 bytes are allowed; [`PublicKey::verify`] checks them.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
 #[serde(transparent)]
 pub struct Signature(pub Bytes<64>);
+
+impl Serialize for Signature {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_newtype_struct(SIGNATURE_NAME, &self.0)
+    }
+}
 
 impl Signature {
     /// The placeholder in a value that is not signed yet.

@@ -53,7 +53,7 @@ pub use amount::{Amount, ParseAmountError};
 pub use block::{BLOCK_BYTES_MAX, Block};
 pub use bundling::Bundling;
 #[doc(hidden)]
-pub use bundling::Payload;
+pub use bundling::{Payload, SealReader};
 pub use certificate::{Certificate, VOTES_MAX, commit_digest};
 pub use check::{
     CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max,

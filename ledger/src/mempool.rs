@@ -71,6 +71,8 @@ pub struct Mempool {
     spent_stakes: BTreeMap<TxId, Vec<OutPoint>>,
     /// The total length of the encoded transactions.
     bytes: usize,
+    /// The number of their inputs.
+    inputs: usize,
     /// The number of transactions added so far. It orders transactions with equal fee rates.
     arrivals: u64,
 }
@@ -96,6 +98,7 @@ impl Mempool {
             conflicts: Conflicts::new(limits.conflicts_max),
             spent_stakes: BTreeMap::new(),
             bytes: 0,
+            inputs: 0,
             arrivals: 0,
         }
     }

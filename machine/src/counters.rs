@@ -42,11 +42,18 @@ pub struct Traffic {
 /// compared by the address of their name. The compiler may store a name twice; such a kind has two
 /// entries, which `by_kind` and `of` add up.
 #[derive(Clone, Debug, Default)]
-pub struct TrafficTable(Vec<Traffic>);
+pub struct TrafficTable {
+    kinds: Vec<Traffic>,
+    /// The sum over all kinds.
+    sent: MessageCount,
+}
 
 /// Counters that are all zero.
-pub(crate) static EMPTY: Counters =
-    Counters { rejects: BTreeMap::new(), steps: 0, traffic: TrafficTable(Vec::new()) };
+pub(crate) static EMPTY: Counters = Counters {
+    rejects: BTreeMap::new(),
+    steps: 0,
+    traffic: TrafficTable { kinds: Vec::new(), sent: MessageCount { messages: 0, bytes: 0 } },
+};
 
 impl MessageCount {
     /// Adds messages and bytes to this count.
@@ -54,6 +61,16 @@ impl MessageCount {
     pub const fn add(&mut self, messages: u64, bytes: u64) {
         self.messages += messages;
         self.bytes += bytes;
+    }
+
+    /// What was added since an earlier count.
+    #[inline]
+    #[must_use]
+    pub const fn since(self, earlier: Self) -> Self {
+        Self {
+            messages: self.messages.saturating_sub(earlier.messages),
+            bytes: self.bytes.saturating_sub(earlier.bytes),
+        }
     }
 }
 
@@ -90,7 +107,7 @@ impl Traffic {
 impl TrafficTable {
     /// The traffic of every kind that was sent or received, sorted by the kind's name.
     pub fn by_kind(&self) -> Vec<Traffic> {
-        let mut sorted = self.0.clone();
+        let mut sorted = self.kinds.clone();
         sorted.sort_by_key(|traffic| traffic.kind);
         sorted.dedup_by(|later, earlier| {
             let is_same = later.kind == earlier.kind;
@@ -106,13 +123,23 @@ impl TrafficTable {
     pub fn of(&self, kind: &'static str) -> Traffic {
         let mut sum =
             Traffic { kind, sent: MessageCount::default(), received: MessageCount::default() };
-        self.0.iter().filter(|traffic| traffic.kind == kind).for_each(|traffic| sum.add(traffic));
+        self.kinds
+            .iter()
+            .filter(|traffic| traffic.kind == kind)
+            .for_each(|traffic| sum.add(traffic));
         sum
+    }
+
+    /// The sent messages of all kinds.
+    #[inline]
+    pub const fn sent(&self) -> MessageCount {
+        self.sent
     }
 
     /// Adds the traffic of another host.
     pub fn merge(&mut self, other: &Self) {
-        for traffic in &other.0 {
+        self.sent.add(other.sent.messages, other.sent.bytes);
+        for traffic in &other.kinds {
             self.entry(traffic.kind).add(traffic);
         }
     }
@@ -124,20 +151,22 @@ impl TrafficTable {
 
     #[inline]
     pub(crate) fn count_sent(&mut self, kind: &'static str, receivers: usize, len: usize) {
-        self.entry(kind).sent.add(receivers as u64, (receivers * len) as u64);
+        let (messages, bytes) = (receivers as u64, (receivers * len) as u64);
+        self.sent.add(messages, bytes);
+        self.entry(kind).sent.add(messages, bytes);
     }
 
     #[inline]
     fn entry(&mut self, kind: &'static str) -> &mut Traffic {
-        let index = self.0.iter().position(|traffic| core::ptr::eq(traffic.kind, kind));
+        let index = self.kinds.iter().position(|traffic| core::ptr::eq(traffic.kind, kind));
         let index = index.unwrap_or_else(|| {
-            self.0.push(Traffic {
+            self.kinds.push(Traffic {
                 kind,
                 sent: MessageCount::default(),
                 received: MessageCount::default(),
             });
-            self.0.len() - 1
+            self.kinds.len() - 1
         });
-        &mut self.0[index]
+        &mut self.kinds[index]
     }
 }

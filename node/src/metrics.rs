@@ -145,10 +145,33 @@ pub fn encode_as(
         submits.clone(),
     );
     own_registry.register_collector(Box::new(SnapshotCollector { snapshot, sizes }));
+    page_of(format, [registry, &own_registry])
+}
+
+/// A page with only the counters of messages, and libp2p's `registry`. It needs no store.
+pub fn encode_traffic(
+    format: Format,
+    registry: &Registry,
+    snapshot: Snapshot,
+) -> Result<String, fmt::Error> {
+    let mut own_registry = Registry::default();
+    own_registry.register_collector(Box::new(TrafficCollector(snapshot)));
+    page_of(format, [registry, &own_registry])
+}
+
+fn page_of(format: Format, registries: [&Registry; 2]) -> Result<String, fmt::Error> {
     let mut page = String::new();
-    text::encode_registry(&mut page, registry)?;
-    text::encode_registry(&mut page, &own_registry)?;
+    registries.iter().try_for_each(|registry| text::encode_registry(&mut page, registry))?;
     Ok(format.page(&page))
+}
+
+#[derive(Debug)]
+struct TrafficCollector(Snapshot);
+
+impl Collector for TrafficCollector {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        SnapshotCollector::encode_host(&self.0.counters, &mut MetricWriter(encoder))
+    }
 }
 
 #[derive(Debug)]
@@ -161,7 +184,7 @@ impl Collector for SnapshotCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut writer = MetricWriter(encoder);
         self.encode_chain(&mut writer)?;
-        self.encode_host(&mut writer)?;
+        Self::encode_host(&self.snapshot.counters, &mut writer)?;
         self.encode_process(&mut writer)
     }
 }
@@ -219,8 +242,7 @@ impl SnapshotCollector {
         )
     }
 
-    fn encode_host(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
-        let counters = &self.snapshot.counters;
+    fn encode_host(counters: &Counters, writer: &mut MetricWriter<'_>) -> fmt::Result {
         writer.counter("synod_steps", "Steps of the node's state machine", counters.steps)?;
         let rejects =
             counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect_map();
@@ -288,6 +310,10 @@ impl SnapshotCollector {
             self.sizes.file_bytes,
         )?;
         writer.gauge("synod_store_records", "Records in the store", None, self.sizes.records)?;
+        let help = "Syncs of the store's log since the start, one for each commit";
+        writer.counter("synod_store_syncs", help, self.sizes.commits)?;
+        let help = "Bytes written to the store's log since the start";
+        writer.counter("synod_store_written_bytes", help, self.sizes.committed_bytes)?;
         let help = "Entries in the store's index of transactions";
         writer.gauge("synod_store_index_entries", help, None, self.sizes.index_entries)
     }

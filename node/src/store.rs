@@ -31,6 +31,7 @@ mod writer;
 use std::borrow::Borrow;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use redb::{Database, ReadableDatabase as _};
@@ -76,7 +77,7 @@ pub enum Write {
     },
 }
 
-/// The size of a store.
+/// The size of a store, and what was written to it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoreSizes {
     /// The size of its files in bytes, or 0 if the store has none.
@@ -85,6 +86,10 @@ pub struct StoreSizes {
     pub index_entries: u64,
     /// The number of records.
     pub records: u64,
+    /// The commits since the store was opened. Each has synced the log once.
+    pub commits: u64,
+    /// The bytes of these commits. The tables get them again later.
+    pub committed_bytes: u64,
 }
 
 /// A node's disk.
@@ -93,6 +98,8 @@ pub struct Store {
     tables: Arc<Tables>,
     writer: Mutex<Writer>,
     path: Option<PathBuf>,
+    commits: AtomicU64,
+    committed_bytes: AtomicU64,
 }
 
 impl Store {
@@ -156,7 +163,7 @@ impl Store {
         let tables = Arc::new(Tables::new(database, damage.clone())?);
         tables.merge_coin_records()?;
         let writer = Mutex::new(Writer::resume(Arc::clone(&tables), log)?);
-        Ok(Self { tables, writer, path })
+        Ok(Self { tables, writer, path, commits: 0.into(), committed_bytes: 0.into() })
     }
 
     /// The store's file, if it has one.
@@ -174,7 +181,13 @@ impl Store {
     /// loss. After an error the store accepts no more writes and must be opened again.
     pub fn commit(&self, writes: impl IntoIterator<Item: Borrow<Write>>) -> Result<(), StoreError> {
         let commit = layer::encode(writes);
-        if commit.is_empty() { Ok(()) } else { self.writer().commit(commit) }
+        let bytes = commit.len() as u64;
+        if bytes > 0 {
+            self.writer().commit(commit)?;
+            self.commits.fetch_add(1, Ordering::Relaxed);
+            self.committed_bytes.fetch_add(bytes, Ordering::Relaxed);
+        }
+        Ok(())
     }
 
     /// Makes a copy of a store that of the node with this public key, and closes it. That node
@@ -226,7 +239,9 @@ impl Store {
             let logged: usize = layers.oldest_first().map(|layer| layer.index().len()).sum();
             let index_entries = tx_index::entry_count(&transaction)? + logged as u64;
             let records = self.tables.record_count(&transaction, layers)?;
-            Ok(StoreSizes { file_bytes, index_entries, records })
+            let commits = self.commits.load(Ordering::Relaxed);
+            let committed_bytes = self.committed_bytes.load(Ordering::Relaxed);
+            Ok(StoreSizes { file_bytes, index_entries, records, commits, committed_bytes })
         })
     }
 

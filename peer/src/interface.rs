@@ -121,7 +121,7 @@ impl Message {
             Self::Gossip(IHave(ids) | IWant(ids) | Known(ids)) if are_payments_gossiped => {
                 Payload::of_ids(ids.len())
             }
-            _ => self.payload(),
+            _ => self.payload() + chain.payload_in_seals(self),
         });
         let Self::Relay(message) = self else { return len };
         let short_ids = message.short_id_bytes();

@@ -26,6 +26,7 @@ mod places;
 mod reference;
 mod schedule;
 mod sections;
+mod signatures;
 mod size;
 mod stakes;
 mod switch;
@@ -76,6 +77,7 @@ pub use reference::{reference, schema};
 pub(crate) use schedule::SCHEDULED;
 pub use schedule::{Move, MoveKind, Mutation};
 pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
+pub use signatures::{SignatureCosts, SignatureScheme};
 pub(crate) use size::PEERS_MAX;
 pub(crate) use stakes::STAKES;
 pub use stakes::read_stakes;
@@ -227,8 +229,9 @@ impl Scenario {
     /// Parses and checks a scenario. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         input::check_nesting(text)?;
-        let scenario: Self =
+        let mut scenario: Self =
             synod_formats::from_toml(text).map_err(|error| ScenarioError::syntax(text, &error))?;
+        scenario.fill_in_signature_times(text);
         scenario.check().map_err(|error| error.located(text))?;
         Ok(scenario)
     }
@@ -381,6 +384,7 @@ impl Scenario {
             overlays: drawn.overlays,
             eras: drawn.eras.with_bundling(self.bundling(workload.bundle)),
             workload,
+            signatures: self.chain.signatures,
             has_real_signatures: self.real_signatures,
             warnings,
         };

@@ -12,6 +12,7 @@ mod eras;
 mod formulas;
 mod latency;
 mod log;
+mod nodes;
 mod saturation;
 mod search;
 mod simulated;
@@ -30,10 +31,14 @@ use std::time::Duration;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
+#[doc(hidden)]
+pub use self::client::ClientTimes;
+pub use self::client::LatencyPhases;
 pub use self::eras::{EraSpan, LoggedEra};
 use self::formulas::Run;
 pub use self::latency::LatencyHistogram;
 pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
+pub use self::nodes::{NodeCosts, NodeUsage};
 pub(crate) use self::saturation::LoadSamples;
 use self::saturation::Sample;
 pub use self::saturation::{Bottleneck, Bound, Busiest, CoreUse, Saturation};
@@ -116,6 +121,7 @@ impl Measurement {
             let (trial, net) = world.parts_mut();
             trial.keep_arrivals();
             net.count_work();
+            net.value_work_at(trial.scenario_plan().signatures.processor());
         }
         let mut samples = Vec::new();
         let mut loads = Vec::new();
@@ -170,13 +176,7 @@ impl Measurement {
 
     /// The window's transactions, in order of time. A bundle is one of them.
     pub fn payments(&self) -> Vec<MeasuredPayment> {
-        let mut accepted: Vec<&LoggedTx> = self.log.accepted().collect();
-        accepted.sort_unstable_by_key(|tx| (tx.accepted, tx.committed));
-        let payment = |tx: &LoggedTx| {
-            let at = secs(tx.accepted?.since(Time::ZERO));
-            Some(MeasuredPayment { at, took: tx.latency().map(secs) })
-        };
-        accepted.into_iter().filter_map(payment).collect()
+        self.log.payments().into_iter().map(|(payment, _)| payment).collect()
     }
 
     /// `ends` has the totals at both ends of the window.

@@ -73,6 +73,7 @@ pub struct ScenarioPlan {
     pub(crate) overlays: Option<OverlayPlan>,
     pub(crate) eras: EraPlan,
     pub(crate) workload: Workload,
+    pub(crate) signatures: crate::config::SignatureScheme,
     /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
     pub(crate) has_real_signatures: bool,
     pub(crate) warnings: Vec<String>,
@@ -99,6 +100,13 @@ impl ScenarioPlan {
     /// The size of a transaction, if the scenario chooses one.
     pub const fn transaction_bytes(&self) -> Option<u32> {
         self.workload.transaction_bytes
+    }
+
+    /// The name of each node's region. It is empty if the links have no regions.
+    pub fn region_names(&self) -> Vec<&str> {
+        let Some(known) = self.links.regions() else { return Vec::new() };
+        let regions = self.links.regions_of(self.graph.peer_count(), self.seed).into_iter();
+        regions.map(|region| known.regions[usize::from(region)].name.as_str()).collect()
     }
 
     /// Whether the nodes have a chain.

@@ -8,7 +8,7 @@ use synod_sim::model::Span;
 pub use crate::compat::real::*;
 use crate::config::{
     Action, Certificates, Check, GossipConfig, PeerBehaviour, PeerSelection, Relay, SCHEDULED,
-    Tail, ValidatorBehaviour,
+    SignatureScheme, Tail, ValidatorBehaviour,
 };
 pub use crate::plan::by_role::{Roles, Standing};
 use crate::plan::twins::TWINS;
@@ -49,6 +49,11 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             chain.certificates != Certificates::List,
             "chain.certificates",
             "nodes have no aggregate signatures",
+        ),
+        (
+            chain.signatures != SignatureScheme::Ed25519,
+            "chain.signatures",
+            "nodes sign with ed25519",
         ),
         (chain.block_bytes_min > 0, "chain.block-bytes-min", "nodes do not pad blocks"),
         (

@@ -79,6 +79,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         overlays: None,
         eras: Default::default(),
         workload: Workload::PLAIN,
+        signatures: crate::config::SignatureScheme::default(),
         has_real_signatures: false,
         warnings: Vec::new(),
     }

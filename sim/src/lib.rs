@@ -29,6 +29,7 @@ mod slab;
 #[cfg(test)]
 mod testing;
 pub mod trace;
+mod usage;
 mod world;
 
 pub use busy::{BusyShare, BusyTimes, Resource};
@@ -40,6 +41,7 @@ pub use observer::NetEvent;
 pub use processors::Work;
 pub use simulation::{Network, Simulation};
 pub use trace::{TraceEvent, TraceEventKind, TraceFilter, TraceRecorder};
+pub use usage::{BusiestSeconds, PeerUsage};
 pub use world::{RunStatus, World};
 
 /// Whether the simulator was compiled with optimisation.

@@ -25,6 +25,7 @@ use crate::processors::Processors;
 use crate::queue::{Entry, Queue};
 use crate::slab::Slab;
 use crate::trace::{Digest, TraceRecorder, name_word};
+use crate::usage::NetMeter;
 use duplicates::Duplicates;
 use envelopes::Envelopes;
 pub(crate) use faults::Cut;
@@ -161,6 +162,7 @@ pub struct Net<P: Protocol, A> {
     pub(crate) observer: Option<Observer<P>>,
     pub(crate) stop_reason: Option<String>,
     pub(crate) counters: Counters,
+    pub(crate) meter: NetMeter,
 }
 
 impl<P: Protocol, A> Net<P, A> {
@@ -208,6 +210,7 @@ impl<P: Protocol, A> Net<P, A> {
             observer: None,
             stop_reason: None,
             counters: Counters::default(),
+            meter: NetMeter::default(),
         };
         net.peer_states.extend((0..graph.peer_count()).map(|_| PeerState::new()));
         for peer in 0..graph.peer_count() {

@@ -9,6 +9,7 @@ use crate::clock::Clock;
 use crate::disk::{Disk, Outbox};
 use crate::model::Chance;
 use crate::trace::Origin;
+use crate::usage::PeerMeter;
 
 /// One end of a link to another node.
 ///
@@ -79,6 +80,7 @@ pub(crate) struct PeerState<P: Protocol> {
     pub(crate) upload_free_at: Time,
     /// The time at which the downlink will have received all waiting bytes.
     pub(crate) download_free_at: Time,
+    pub(crate) meter: PeerMeter,
     pub(crate) host: Option<Host<P>>,
     pub(crate) disk: Disk<P::Record>,
 }
@@ -124,6 +126,7 @@ impl<P: Protocol> PeerState<P> {
             traffic: PeerTraffic::default(),
             upload_free_at: Time::ZERO,
             download_free_at: Time::ZERO,
+            meter: PeerMeter::default(),
             host: None,
             disk: Disk::new(),
         }

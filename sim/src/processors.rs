@@ -26,7 +26,9 @@ use crate::peer_state::DelayedInput;
 pub struct Work {
     /// Signatures that are checked, at the price of one in a large batch.
     pub verified: u64,
-    /// What checks outside of a batch cost beyond that, in the same unit.
+    /// Signatures that are checked alone.
+    pub verified_singly: u64,
+    /// What further checks cost, in the unit of `verified`.
     pub unbatched: u64,
     /// Aggregate signatures that are checked.
     pub aggregates: u64,
@@ -49,6 +51,7 @@ pub struct Work {
 impl AddAssign for Work {
     fn add_assign(&mut self, other: Self) {
         self.verified += other.verified;
+        self.verified_singly += other.verified_singly;
         self.unbatched += other.unbatched;
         self.aggregates += other.aggregates;
         self.signed += other.signed;
@@ -74,6 +77,7 @@ impl Work {
 
     fn nanos(&self, processor: &Processor) -> Nanos {
         let serial = (self.verified + self.unbatched) * processor.verify.nanos()
+            + self.verified_singly * processor.single_verification().nanos()
             + self.aggregates * processor.verify_aggregate.nanos()
             + self.signed * processor.sign.nanos()
             + self.executed * processor.execute.nanos()
@@ -98,15 +102,15 @@ struct Nanos {
 pub(crate) struct Processors<P: Protocol> {
     pub(crate) threads: Vec<Thread<P>>,
     machines: Vec<Machine>,
-    /// The processor time of all steps so far.
-    used: Duration,
-    /// The work of these steps.
+    /// The work of all steps so far.
     done: Work,
 }
 
 /// The thread that runs a peer's protocol.
 pub(crate) struct Thread<P: Protocol> {
     processor: Processor,
+    /// The node's processor time so far, with that of its commits and its worker.
+    pub(crate) used: Duration,
     /// An index into [`Processors::machines`]. `None` if the peer's work is counted, but takes no
     /// time.
     machine: Option<usize>,
@@ -142,6 +146,7 @@ impl<P: Protocol> Processors<P> {
     pub(crate) fn new(peers: usize, places: &[Place]) -> Self {
         let thread = |_| Thread {
             processor: Processor::default(),
+            used: Duration::ZERO,
             machine: None,
             inbox: VecDeque::new(),
             is_timer_due: false,
@@ -167,7 +172,7 @@ impl<P: Protocol> Processors<P> {
                 thread.machine = Some(machines.len() - 1);
             }
         }
-        Self { threads, machines, used: Duration::ZERO, done: Work::default() }
+        Self { threads, machines, done: Work::default() }
     }
 
     /// Whether the steps of this peer take time.
@@ -215,18 +220,18 @@ impl<P: Protocol> Processors<P> {
     /// Counts the work of a commit, and returns how long it takes.
     pub(crate) fn spend_on_commit(&mut self, peer: u32, records: u64) -> Duration {
         let work = Work { records, commits: 1, ..Work::default() };
-        let time =
-            Duration::from_nanos(work.nanos(&self.threads[peer as usize].processor).parallel);
-        self.used += time;
+        let thread = &mut self.threads[peer as usize];
+        let time = Duration::from_nanos(work.nanos(&thread.processor).parallel);
+        thread.used += time;
         time
     }
 
     /// Counts the work of a step, and returns how long the step takes.
     pub(crate) fn spend(&mut self, peer: u32, work: &Work) -> Duration {
-        let Thread { processor, was_idle, .. } = &self.threads[peer as usize];
+        let Thread { processor, was_idle, used, .. } = &mut self.threads[peer as usize];
         let Nanos { serial, parallel } = work.nanos(processor);
         let serial = serial + u64::from(*was_idle) * processor.wake.nanos();
-        self.used += Duration::from_nanos(serial + parallel);
+        *used += Duration::from_nanos(serial + parallel);
         self.done += *work;
         // The other cores of a shared processor are there for the other peers.
         let cores = if processor.shared { 1 } else { u64::from(processor.cores) };
@@ -235,8 +240,9 @@ impl<P: Protocol> Processors<P> {
 
     /// Lets a peer's worker begin with its oldest input, if it can. Returns when it will be done.
     pub(crate) fn begin_batch(&mut self, peer: u32, now: Time) -> Option<Time> {
-        let time = self.threads[peer as usize].worker.as_mut()?.begin(now)?;
-        self.used += time;
+        let thread = &mut self.threads[peer as usize];
+        let time = thread.worker.as_mut()?.begin(now)?;
+        thread.used += time;
         Some(now + time)
     }
 
@@ -288,9 +294,17 @@ impl<P: Protocol, A> Net<P, A> {
         self.processors.get_or_insert_with(|| Box::new(Processors::new(peers, &[])));
     }
 
+    /// Values the work of peers without a processor at other times than the default ones, as far as
+    /// it is counted already.
+    #[doc(hidden)]
+    pub fn value_work_at(&mut self, times: Processor) {
+        let threads = self.processors.iter_mut().flat_map(|processors| &mut processors.threads);
+        threads.filter(|it| it.machine.is_none()).for_each(|thread| thread.processor = times);
+    }
+
     /// The processor time of all peers so far, as far as it is counted.
     pub fn processor_time(&self) -> Duration {
-        self.processors.as_ref().map_or(Duration::ZERO, |processors| processors.used)
+        self.processors.iter().flat_map(|all| &all.threads).map(|thread| thread.used).sum()
     }
 
     /// The work of all steps so far, as far as it is counted.

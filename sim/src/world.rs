@@ -256,6 +256,7 @@ impl<E: Experiment> World<E> {
         }
         self.net.stats.steps += 1;
         state.traffic.received.add(1, u64::from(bytes));
+        self.net.meter.on_received(peer, || message.kind());
         let input = Input::Message { from, message };
         if let Some(observer) = &mut self.net.observer {
             observer.notify(self.net.now, NetEvent::Input(PeerId(peer), &input, bytes));
@@ -264,6 +265,7 @@ impl<E: Experiment> World<E> {
         if let Some(observer) = &mut self.net.observer {
             observer.notify(self.net.now, NetEvent::State(PeerId(peer), host.protocol()));
         }
+        self.net.count_step(peer, &self.out);
         self.process_effects(peer);
         self.net.schedule_timer_check(peer);
     }
@@ -303,6 +305,9 @@ impl<E: Experiment> World<E> {
         if let Some(bytes) = bytes {
             state.traffic.received.add(1, u64::from(bytes));
         }
+        if let Input::Message { message, .. } = &input {
+            self.net.meter.on_received(peer, || message.kind());
+        }
         if let Some(observer) = &mut self.net.observer {
             observer.notify(
                 self.net.now,
@@ -313,6 +318,7 @@ impl<E: Experiment> World<E> {
         if let Some(observer) = &mut self.net.observer {
             observer.notify(self.net.now, NetEvent::State(PeerId(peer), host.protocol()));
         }
+        self.net.count_step(peer, &self.out);
         true
     }
 
@@ -373,6 +379,7 @@ impl<E: Experiment> World<E> {
         if let Some(observer) = &mut self.net.observer {
             observer.notify(self.net.now, NetEvent::State(PeerId(peer), host.protocol()));
         }
+        self.net.count_step(peer, &self.out);
         self.net.stats.steps += 1;
         self.net.digest.step(self.net.now, self.net.sequence, peer, name_word("timer"));
         if let Some(recorder) = &mut self.net.recorder {
@@ -404,6 +411,7 @@ impl<E: Experiment> World<E> {
         let now = state.clock().at(self.net.now);
         state.host =
             Some(Host::start_with_counters(protocol, now, &mut self.out, &mut self.net.counters));
+        self.net.count_step(peer, &self.out);
         self.process_effects(peer);
         self.net.schedule_timer_check(peer);
         self.experiment.on_start(&mut self.net, id);

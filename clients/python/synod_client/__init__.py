@@ -1,6 +1,6 @@
 """Wallets, transactions, devnets, simulations and experiments for synod.
 
-The formats are those of docs/how-to/write-a-wallet.md.
+The formats are those of docs/reference/transaction-format.md.
 """
 
 from .network import Network

@@ -120,6 +120,7 @@ pub struct EngineType {
     weighs_stakes: bool,
     draws_leaders: bool,
     chooses_head: bool,
+    pub(crate) seal_reader: Option<synod_ledger::SealReader>,
     oracle: fn() -> Option<Box<dyn Oracle>>,
 }
 
@@ -142,6 +143,7 @@ impl EngineType {
             weighs_stakes: variant.weighs_stakes(),
             draws_leaders: E::DRAWS_LEADERS,
             chooses_head: E::CHOOSES_HEAD,
+            seal_reader: E::SEAL_READER,
             oracle: E::oracle,
         }
     }

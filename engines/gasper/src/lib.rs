@@ -46,8 +46,8 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
     About, Adversary, BlockId, BlockTree, Config, Context, Description, Engine, EngineState,
-    EventOf, Family, Faults, Header, HeaderError, Height, Key, Oracle, Params, Profile,
-    SharedHeader, Time, ValidatorId, seal_of,
+    EventOf, Family, Faults, Header, HeaderError, Height, Key, Oracle, Params, Payload, Profile,
+    SealReader, SharedHeader, Time, ValidatorId, seal_of,
 };
 
 use self::attestation::{AttestationData, Gossiped};
@@ -135,6 +135,7 @@ impl Engine for Gasper {
     };
     const PROFILE: Profile = Profile::new(Family::Lottery, "n(n − 1) an epoch");
     const CHOOSES_HEAD: bool = true;
+    const SEAL_READER: Option<SealReader> = Some(Payload::of_encoded::<seal::Seal>);
     const WEIGHS_STAKES: bool = true;
     const DRAWS_LEADERS: bool = true;
 

@@ -4,7 +4,7 @@
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::engine::{Header, PublicKey, Signature, ValidatorId, seal_of};
+use synod_consensus::engine::{Header, Payload, PublicKey, Signature, ValidatorId, seal_of};
 
 use crate::attestation::{Attestation, AttestationData, Slashing};
 use crate::schedule::Schedule;
@@ -23,6 +23,7 @@ pub(crate) struct Seal {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Aggregate {
     pub(crate) data: AttestationData,
+    #[serde(serialize_with = "Payload::serialize_signatures")]
     pub(crate) votes: Vec<(ValidatorId, Signature)>,
 }
 

@@ -4,7 +4,7 @@
 //! The path is `runs/NAME/TIME/`, and `runs/NAME/latest` links to the newest directory. The outcome
 //! of a run is written as soon as the run ends, to its own file and atomically. An interrupted
 //! experiment therefore loses no completed run, and can be resumed. The tables (`records.csv`,
-//! `records.jsonl`, `traffic.csv`, `payments.csv`, `costs.csv`) and the summary can be made again
+//! `records.jsonl`, `traffic.csv`, `payments.csv` and others) and the summary can be made again
 //! from the runs' files at any time. If the runs were simulated, the experiment determines every
 //! byte of the tables and the summary, except for `costs.csv`.
 

@@ -73,7 +73,7 @@ impl GridCell {
 
     /// The plan of the cell's scenario, with another rate if one is given. Its bundles and coins
     /// follow that rate.
-    pub(crate) fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
+    pub fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
         self.draft(seed, rate)?.finish().map_err(|it| it.unplaced().to_string())
     }
 

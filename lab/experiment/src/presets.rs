@@ -134,6 +134,16 @@ pub const SELFISH_MINING: Preset = Preset {
 pub const WITHHOLDING: Preset =
     Preset { name: "withholding", text: include_str!("../presets/withholding.toml"), small: &[] };
 
+/// What each signature scheme costs. By default, one engine of each family runs.
+pub const SIGNATURES: Preset = Preset {
+    name: "signatures",
+    text: include_str!("../presets/signatures.toml"),
+    small: &[
+        ("peers", &["4", "8", "16", "32"]),
+        ("engine", &["pbft", "pos", "jolteon", "mysticeti", "snowman"]),
+    ],
+};
+
 /// Latency against load, for all engines in five regions.
 pub const THROUGHPUT: Preset = Preset {
     name: "throughput",
@@ -204,7 +214,7 @@ pub const GOSSIPSUB_LARGE: Preset = Preset {
 };
 
 /// The built-in experiments that need no added engine.
-pub const ALL: [Preset; 19] = [
+pub const ALL: [Preset; 20] = [
     ADVERSARIES,
     BITCOIN,
     CENSORSHIP,
@@ -222,6 +232,7 @@ pub const ALL: [Preset; 19] = [
     SEARCH,
     SEARCH_REAL,
     SELFISH_MINING,
+    SIGNATURES,
     THROUGHPUT,
     THROUGHPUT_REAL,
 ];

@@ -194,8 +194,7 @@ fn measure_scenario(
     let plan = cell.plan(seed, knee.as_ref().map(|search| search.measured_rate))?;
     let Some((measurement, world)) = measure(plan, params.until)? else { return Ok(None) };
     let mut record = RunRecord::new(&measurement.figures, &measurement.log.sent);
-    record.saturation.clone_from(&measurement.log.saturation);
-    record.payments = measurement.payments().iter().map(|it| (it.at, it.took)).collect();
+    record.add_details(&measurement.log, world.experiment().scenario_plan());
     let actions = &world.experiment().scenario_plan().actions;
     record.timeline =
         experiment.timeline.then(|| Timeline::of(&measurement.log).with_faults(actions));

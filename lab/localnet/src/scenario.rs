@@ -6,6 +6,7 @@
 //! transactions, sends the searches and executes the actions, on the scenario's clock.
 
 pub mod actions;
+mod bursts;
 mod emulation;
 pub mod meter;
 pub mod metrics_page;

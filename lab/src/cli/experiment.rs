@@ -209,6 +209,9 @@ enum Comparison {
     Search,
     /// What a pool earns by withholding blocks
     SelfishMining,
+    /// What each signature scheme, post-quantum ones too, costs each family of engines in traffic,
+    /// processor time and latency
+    Signatures,
     /// Latency against load for each engine, with validators in five regions of the world
     Throughput,
     /// The honest blocks that withheld blocks and votes orphan in Ethereum's proof of stake, with
@@ -236,6 +239,7 @@ Example:
   synod compare gossip --full --jobs 1
   synod compare load --only line=1-Mbit,5-Mbit
   synod compare forks --only block-bytes=500000 --only block-time=5s,15s,1min
+  synod compare signatures --only consensus=jolteon --only nodes=16,64
   synod compare double-spend --only share=0.25
   synod compare search --only nodes=100,1000,10000
   synod compare consensus --real --only nodes=4,8
@@ -344,6 +348,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::Search, false) => presets::SEARCH,
         (Comparison::Search, true) => presets::SEARCH_REAL,
         (Comparison::SelfishMining, false) => presets::SELFISH_MINING,
+        (Comparison::Signatures, false) => presets::SIGNATURES,
         (Comparison::Throughput, false) => presets::THROUGHPUT,
         (Comparison::Throughput, true) => presets::THROUGHPUT_REAL,
         (Comparison::Withholding, false) => presets::WITHHOLDING,

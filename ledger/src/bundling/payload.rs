@@ -1,11 +1,14 @@
-//! Finds the transactions and certificates in any value, such as the message of a user's engine.
+//! Finds the transactions and signatures in any value, such as the message of a user's engine.
 //!
-//! [`Tx`](crate::Tx), [`TxId`](crate::TxId) and lists of signatures tell serde their names, which
-//! no encoding keeps. A serializer that writes nothing counts these names.
+//! [`Tx`](crate::Tx), [`TxId`](crate::TxId), signatures and their lists tell serde their names,
+//! which no encoding keeps. A serializer that writes nothing counts these names.
 
+use alloc::vec::Vec;
 use core::fmt;
+use core::ops::Add;
 
 use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde::ser::{
     SerializeMap, SerializeSeq, SerializeStruct, SerializeStructVariant, SerializeTuple,
     SerializeTupleStruct, SerializeTupleVariant, Serializer,
@@ -14,7 +17,12 @@ use synod_machine::wire;
 
 pub(crate) const PAYMENT_NAME: &str = "synod payment";
 pub(crate) const PAYMENT_ID_NAME: &str = "synod payment id";
+pub(crate) const SIGNATURE_NAME: &str = "synod signature";
 const SIGNATURES_NAME: &str = "synod signatures";
+const SEAL_DATA_NAME: &str = "synod seal data";
+
+/// Finds the payload of what a plugin engine has encoded into a header.
+pub type SealReader = fn(&[u8]) -> Payload;
 
 /// The parts of a value whose length a simulation can change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,19 +38,80 @@ pub struct Payload {
     pub certificates: usize,
     /// The length of their encodings.
     pub certificate_bytes: usize,
+    /// The number of signatures in these lists.
+    pub certificate_signatures: usize,
+    /// The number of inputs of its transactions. Each has a key and a signature.
+    pub inputs: usize,
+    /// The number of its other signatures.
+    pub signatures: usize,
+}
+
+impl Add for Payload {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            payments: self.payments + other.payments,
+            bytes: self.bytes + other.bytes,
+            ids: self.ids + other.ids,
+            certificates: self.certificates + other.certificates,
+            certificate_bytes: self.certificate_bytes + other.certificate_bytes,
+            certificate_signatures: self.certificate_signatures + other.certificate_signatures,
+            inputs: self.inputs + other.inputs,
+            signatures: self.signatures + other.signatures,
+        }
+    }
+}
+
+pub(crate) fn serialize_seal_data<S: Serializer>(
+    data: &[u8],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    serializer.serialize_newtype_struct(SEAL_DATA_NAME, data)
 }
 
 impl Payload {
     /// The payload of a message or record.
     pub fn of(value: &impl Serialize) -> Self {
-        let mut counter = Counter(Self::default());
+        Self::with_seals(value, None)
+    }
+
+    /// The same for an encoded value. What is no such value has none.
+    #[doc(hidden)]
+    pub fn of_encoded<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Self {
+        wire::decode_value::<T>(bytes).map(|value| Self::of(&value)).unwrap_or_default()
+    }
+
+    /// The same, with what a reader finds in the seals of its headers.
+    pub(super) fn with_seals(value: &(impl Serialize + ?Sized), seals: Option<SealReader>) -> Self {
+        let mut counter = Counter { found: Self::default(), seals };
         value.serialize(&mut counter).expect("every message and record can be serialised");
-        counter.0
+        counter.found
+    }
+
+    /// The signatures and certificates that are not in a part of this payload.
+    pub(super) fn signatures_beyond(self, part: Self) -> Self {
+        Self {
+            certificates: self.certificates - part.certificates,
+            certificate_bytes: self.certificate_bytes - part.certificate_bytes,
+            certificate_signatures: self.certificate_signatures - part.certificate_signatures,
+            signatures: self.signatures - part.signatures,
+            ..Self::default()
+        }
     }
 
     /// That of a list of so many ids.
     pub const fn of_ids(ids: usize) -> Self {
-        Self { payments: 0, bytes: 0, ids, certificates: 0, certificate_bytes: 0 }
+        Self {
+            payments: 0,
+            bytes: 0,
+            ids,
+            certificates: 0,
+            certificate_bytes: 0,
+            certificate_signatures: 0,
+            inputs: 0,
+            signatures: 0,
+        }
     }
 
     /// Serialises signatures of one digest as a plain list, so that [`of`](Self::of) finds them. A
@@ -59,7 +128,10 @@ impl Payload {
     }
 }
 
-struct Counter(Payload);
+struct Counter {
+    found: Payload,
+    seals: Option<SealReader>,
+}
 
 type Counted = Result<(), fmt::Error>;
 type Name = &'static str;
@@ -76,15 +148,26 @@ impl Serializer for &mut Counter {
     type SerializeStructVariant = Self;
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, name: Name, value: &T) -> Counted {
+        let found = &mut self.found;
         match name {
             PAYMENT_NAME => {
-                self.0.payments += 1;
-                self.0.bytes += wire::encoded_len(&value);
+                found.payments += 1;
+                found.bytes += wire::encoded_len(&value);
+                found.inputs += Payload::with_seals(value, None).signatures;
             }
-            PAYMENT_ID_NAME => self.0.ids += 1,
+            PAYMENT_ID_NAME => found.ids += 1,
+            SIGNATURE_NAME => found.signatures += 1,
             SIGNATURES_NAME => {
-                self.0.certificates += 1;
-                self.0.certificate_bytes += wire::encoded_len(&value);
+                found.certificates += 1;
+                found.certificate_bytes += wire::encoded_len(&value);
+                found.certificate_signatures += Payload::with_seals(value, None).signatures;
+            }
+            SEAL_DATA_NAME => {
+                if let Some(read) = self.seals {
+                    let data: Vec<u8> =
+                        wire::decode_value(&wire::encode(&value)).map_err(|_| fmt::Error)?;
+                    *found = *found + read(&data);
+                }
             }
             _ => return value.serialize(self),
         }

@@ -75,6 +75,7 @@ impl Mempool {
             self.forget_ancestors_bounds(child);
         }
         self.bytes += tx.len();
+        self.inputs += tx.inputs.len();
         let is_protected = entry.is_protected();
         if let Some(order) = &mut self.order {
             order.part(is_protected).insert(entry.rate, tx.clone());
@@ -92,6 +93,7 @@ impl Mempool {
     pub(super) fn remove_entry(&mut self, id: &TxId) -> Option<Tx> {
         let entry = self.entries.remove(id)?;
         self.bytes -= entry.tx.len();
+        self.inputs -= entry.tx.inputs.len();
         self.spent_stakes.remove(id);
         if self.is_empty() {
             self.order = None;

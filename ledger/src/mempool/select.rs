@@ -9,7 +9,7 @@ use crate::{IdMap, IdSet, Tx, TxId};
 impl Mempool {
     /// The bytes of blocks that all transactions would fill.
     pub fn room_needed(&self) -> usize {
-        self.bundling.room_for_all(self.len(), self.bytes)
+        self.bundling.room_with_inputs(self.len(), self.bytes, self.inputs)
     }
 
     /// Selects transactions for a block, with at most `bytes_max` bytes in total. Bundles count

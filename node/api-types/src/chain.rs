@@ -116,6 +116,9 @@ pub struct EventsQuery {
     /// Leave out the event `transaction`, of which a busy node has thousands a second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_transactions: Option<bool>,
+    /// Add the event `decided`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub with_decided: Option<bool>,
 }
 
 /// A server-sent event of `GET /v1/events?after=…`. Its id is the main chain's last block after it.

@@ -91,6 +91,13 @@ pub struct ErrorDetail {
 pub enum ApiEvent {
     /// A double spend was seen.
     Conflict(ConflictInfo),
+    /// The validator has decided a block by an ordering protocol. The block joins its chain once a
+    /// quorum has endorsed it. Only with `with_decided=true`.
+    Decided {
+        /// The block.
+        #[schema(value_type = String)]
+        id: BlockId,
+    },
     /// The client was too slow and missed events.
     Lagged {
         /// The number of missed events.
@@ -136,6 +143,7 @@ impl ApiEvent {
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Conflict(_) => "conflict",
+            Self::Decided { .. } => "decided",
             Self::Lagged { .. } => "lagged",
             Self::Peer { .. } => "peer",
             Self::Refused { .. } => "refused",

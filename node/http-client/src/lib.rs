@@ -363,6 +363,12 @@ impl Client {
         Box::pin(async move { self.stream("/v1/events?without_transactions=true").await })
     }
 
+    /// The same with the blocks that a validator decides before they have a certificate.
+    pub fn events_with_decisions(&self) -> BoxFuture<'_, Result<Events, ClientError>> {
+        let path = "/v1/events?without_transactions=true&with_decided=true";
+        Box::pin(async move { self.stream(path).await })
+    }
+
     /// `GET /v1/events?kinds=all,engine`: the node's present state, and then all that it does. A
     /// reader that is too slow gets an error, and must ask again.
     pub fn observations(&self) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
@@ -391,7 +397,16 @@ impl Client {
 
     /// `GET /metrics`: the node's metrics as OpenMetrics text.
     pub async fn metrics(&self) -> Result<String, ClientError> {
-        let (_, page) = self.call(Method::GET, &self.url("/metrics"), Payload::None).await?;
+        self.page("/metrics").await
+    }
+
+    /// The same with only the traffic, which costs the node little.
+    pub async fn traffic_metrics(&self) -> Result<String, ClientError> {
+        self.page("/metrics?only=traffic").await
+    }
+
+    async fn page(&self, path: &str) -> Result<String, ClientError> {
+        let (_, page) = self.call(Method::GET, &self.url(path), Payload::None).await?;
         Ok(String::from_utf8_lossy(&page).into_owned())
     }
 

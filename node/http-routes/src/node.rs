@@ -1,7 +1,7 @@
 //! The node itself: health, status, peers, reloading, metrics.
 
 use axum::Json;
-use axum::extract::State;
+use axum::extract::{RawQuery, State};
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::IntoResponse;
 use synod_node::api::error::Failure;
@@ -91,6 +91,11 @@ pub(crate) async fn reload(State(api): State<Api>) -> Result<Json<Reloaded>, Fai
     get,
     path = "/metrics",
     tag = "node",
+    params((
+        "only" = Option<String>,
+        Query,
+        description = "With `traffic`, leave out what is slow to read: all but messages and libp2p"
+    )),
     responses(
         (
             status = 200,
@@ -103,17 +108,23 @@ pub(crate) async fn reload(State(api): State<Api>) -> Result<Json<Reloaded>, Fai
 )]
 pub(crate) async fn metrics(
     State(api): State<Api>,
+    RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Result<impl IntoResponse, Failure> {
     let format = metrics::Format::accepted(
         headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default(),
     );
     let snapshot = api.handle.query(Snapshot::take).await?;
-    let archive = api.handle.archive();
-    let sizes = api.read(move || Ok(archive.sizes()?)).await?;
-    let page =
-        metrics::encode_as(format, &api.registry, &api.submits, snapshot, sizes).map_err(|_| {
-            Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "metrics", "cannot encode the metrics")
-        })?;
+    // Scrapers may add parameters of their own.
+    let page = if query.is_some_and(|query| query.split('&').any(|it| it == "only=traffic")) {
+        metrics::encode_traffic(format, &api.registry, snapshot)
+    } else {
+        let archive = api.handle.archive();
+        let sizes = api.read(move || Ok(archive.sizes()?)).await?;
+        metrics::encode_as(format, &api.registry, &api.submits, snapshot, sizes)
+    };
+    let page = page.map_err(|_| {
+        Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "metrics", "cannot encode the metrics")
+    })?;
     Ok(([(header::CONTENT_TYPE, format.content_type())], page))
 }

@@ -122,7 +122,7 @@ impl Archive for Disk {
             self.records.lock().expect("no test panics while it holds the lock").len() as u64;
         let index_entries =
             self.index.lock().expect("no test panics while it holds the lock").len() as u64;
-        Ok(StoreSizes { file_bytes: 4_096, index_entries, records })
+        Ok(StoreSizes { file_bytes: 4_096, index_entries, records, ..StoreSizes::default() })
     }
 
     fn tx_blocks(&self, tx: &TxId) -> Result<Vec<(BlockId, u32)>, StoreError> {

@@ -43,7 +43,13 @@ async fn events(
     let after = last_id.filter(|id| !id.is_empty()).or(query.after);
     if after.is_none() && query.address.is_none() {
         let has_transactions = query.without_transactions != Some(true);
-        return Ok(respond(stream(api.handle.subscribe(), has_transactions, api.stop.clone())));
+        let has_decisions = query.with_decided == Some(true);
+        let is_wanted = move |event: &ApiEvent| match event {
+            ApiEvent::Transaction { .. } => has_transactions,
+            ApiEvent::Decided { .. } => has_decisions,
+            _ => true,
+        };
+        return Ok(respond(stream(api.handle.subscribe(), is_wanted, api.stop.clone())));
     }
     let invalid = |error: ParseBlockRefError| {
         Failure::new(StatusCode::BAD_REQUEST, "bad_request", error.to_string())
@@ -62,14 +68,14 @@ pub(super) fn respond(
 /// The stream ends when the node stops, so that readers do not delay the shutdown.
 fn stream(
     events: Receiver<ApiEvent>,
-    has_transactions: bool,
+    is_wanted: impl Fn(&ApiEvent) -> bool + Copy,
     stop: watch::Receiver<bool>,
 ) -> impl Stream<Item = Result<Event, Infallible>> {
     stream::unfold((events, stop), move |(mut events, mut stop)| async move {
         let next = async {
             loop {
                 match events.recv().await {
-                    Ok(ApiEvent::Transaction { .. }) if !has_transactions => {}
+                    Ok(event) if !is_wanted(&event) => {}
                     Ok(event) => return Some(event),
                     Err(RecvError::Lagged(missed)) => return Some(ApiEvent::Lagged { missed }),
                     Err(RecvError::Closed) => return None,

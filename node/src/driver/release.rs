@@ -266,6 +266,7 @@ impl Driver {
                     sentence.escape_debug()
                 );
             }
+            EngineEvent::Decided(id) => self.parts.handle.publish(ApiEvent::Decided { id: *id }),
             EngineEvent::Warning(line) => tracing::warn!("{}", line.escape_debug()),
             EngineEvent::Note(line) => tracing::info!("{line}"),
             EngineEvent::Retired => tracing::warn!(

@@ -142,10 +142,9 @@ fn a_transaction_is_found_in_every_block_that_contains_it() {
     let txs =
         |last: u8, count_max| store.txs_between(&tx, &Bytes([last; 32]), count_max).expect("read");
     assert_eq!((txs(4, 9), txs(9, 9), txs(9, 1)), (vec![tx], vec![tx, other], vec![tx]));
-    assert_eq!(
-        store.sizes().expect("read"),
-        StoreSizes { file_bytes: 0, index_entries: 4, records: 0 }
-    );
+    let StoreSizes { file_bytes, index_entries, records, commits, .. } =
+        store.sizes().expect("read");
+    assert_eq!((file_bytes, index_entries, records, commits), (0, 4, 0, 1));
 }
 
 #[test]

@@ -88,6 +88,7 @@ pub struct RunPlan {
     further_actions: Vec<(usize, Action)>,
     workload: Workload,
     has_real_signatures: bool,
+    signatures: crate::config::SignatureScheme,
     warnings: Vec<String>,
     eras: crate::config::EraPlan,
 }
@@ -198,6 +199,7 @@ impl RunPlan {
             further_actions,
             workload: plan.workload,
             has_real_signatures: plan.has_real_signatures,
+            signatures: plan.signatures,
             warnings: plan.warnings,
             eras: plan.eras,
         }
@@ -235,6 +237,7 @@ impl From<Plan> for RunPlan {
             further_actions: Vec::new(),
             workload: Workload::PLAIN,
             has_real_signatures: false,
+            signatures: crate::config::SignatureScheme::default(),
             warnings: Vec::new(),
             eras: Default::default(),
         }
@@ -254,6 +257,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             overlays,
             workload,
             has_real_signatures,
+            signatures,
             warnings,
             eras,
             ..
@@ -302,6 +306,7 @@ impl<P: Into<RunPlan>> From<P> for ScenarioPlan {
             overlays,
             workload,
             has_real_signatures,
+            signatures,
             warnings,
             eras,
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use synod_consensus::Chain;
 use synod_ledger::Bundling;
 
-use super::{ChainConfig, LoadConfig, Scenario, ScenarioError};
+use super::{ChainConfig, LoadConfig, Scenario, ScenarioError, SignatureCosts, SignatureScheme};
 
 /// A run warns if bundles leave more than this share of a full block unused.
 const UNUSED_SHARE_MAX: f64 = 0.05;
@@ -22,6 +22,7 @@ impl Scenario {
         let mut chain = config.chain(self.peers, seed).map_err(|it| it.within("chain"))?;
         self.check_room(&chain, bundle)?;
         self.check_certificates()?;
+        self.check_signatures()?;
         if let Some(bundling) = self.bundling(bundle) {
             chain = chain.with_bundling(bundling);
         }
@@ -29,7 +30,7 @@ impl Scenario {
         if !lies.is_empty() {
             chain = chain.with_lies(lies);
         }
-        Ok(self.chain.certificates.apply(chain))
+        Ok(self.chain.with_signatures(chain))
     }
 
     /// What each transaction stands for, if the load has bundles or a size.
@@ -39,12 +40,21 @@ impl Scenario {
 
     /// Checks that a bundle fits into a block of the chain.
     pub(super) fn check_room(&self, chain: &Chain, bundle: u32) -> Result<(), ScenarioError> {
-        let Some(load) = self.weighed_load() else { return Ok(()) };
+        let scheme = self.chain.signatures;
+        let of_scheme = self.load.as_ref().filter(|_| scheme != SignatureScheme::Ed25519);
+        let Some(load) = self.weighed_load().or(of_scheme) else { return Ok(()) };
         load.load(&self.stop).map_err(|error| error.within("load"))?;
-        let Room { transactions, field } = Room::of_block(chain, load);
+        let bytes = self.transaction_len(load);
+        let Room { transactions, field } = Room::of_block(chain, bytes);
+        if transactions == 0 && load.transaction_bytes.is_none() && of_scheme.is_some() {
+            let expected = format!(
+                "a scheme whose transactions fit into a block; they have up to {bytes} bytes, so \
+                 raise `{field}`, or lower `load.inputs`"
+            );
+            return Err(ScenarioError::field("chain.signatures", expected, scheme.costs().name));
+        }
         if transactions == 0 {
             let expected = format!("a size that fits into a block; lower it, or raise `{field}`");
-            let bytes = load.transaction_len();
             return Err(ScenarioError::field("load.transaction-bytes", expected, bytes));
         }
         if bundle > transactions {
@@ -62,7 +72,7 @@ impl Scenario {
     /// Says so if the bundles are too large to fill a block.
     pub(super) fn bundle_warning(&self, chain: &Chain) -> Option<String> {
         let load = self.weighed_load()?;
-        let Room { transactions, field } = Room::of_block(chain, load);
+        let Room { transactions, field } = Room::of_block(chain, self.transaction_len(load));
         let bundle = chain.bundling().size();
         let unused = transactions % bundle;
         (f64::from(unused) > UNUSED_SHARE_MAX * f64::from(transactions)).then(|| {
@@ -73,6 +83,13 @@ impl Scenario {
                 transactions - unused
             )
         })
+    }
+
+    /// The greatest size of the load's transactions, with the scheme's keys and signatures.
+    fn transaction_len(&self, load: &LoadConfig) -> u32 {
+        let SignatureCosts { key_bytes, signature_bytes, .. } = self.chain.signatures.costs();
+        let each = Bundling::NONE.with_signatures(key_bytes, signature_bytes).further_input_bytes();
+        load.transaction_bytes.unwrap_or_else(|| load.transaction_len() + load.inputs * each as u32)
     }
 
     pub(super) fn weighed_load(&self) -> Option<&LoadConfig> {
@@ -87,8 +104,8 @@ struct Room {
 }
 
 impl Room {
-    fn of_block(chain: &Chain, load: &LoadConfig) -> Self {
-        let transactions = chain.rules().payload_bytes_max() as u32 / load.transaction_len();
+    fn of_block(chain: &Chain, transaction_len: u32) -> Self {
+        let transactions = chain.rules().payload_bytes_max() as u32 / transaction_len;
         match chain.pbft().map(|rule| rule.params().batch_max) {
             Some(batch_max) if batch_max < transactions => {
                 Self { transactions: batch_max, field: "chain.engine.batch-max" }

@@ -1,10 +1,7 @@
 //! Whether the certificates of a simulated chain are lists of signatures, or aggregate ones.
 
-use std::sync::Arc;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_consensus::Chain;
 
 use super::{Scenario, ScenarioError};
 
@@ -19,18 +16,6 @@ pub enum Certificates {
     /// A signature for each vote, as on real nodes.
     #[default]
     List,
-}
-
-impl Certificates {
-    /// The same chain with such certificates, if its engine has any.
-    pub(super) fn apply(self, chain: Arc<Chain>) -> Arc<Chain> {
-        if self == Self::List || !chain.about().is_final() {
-            return chain;
-        }
-        let validators = chain.genesis().engine.validators().len();
-        let bundling = chain.bundling().with_aggregate_certificates(validators);
-        chain.with_bundling(bundling)
-    }
 }
 
 impl Scenario {

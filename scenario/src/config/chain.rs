@@ -12,7 +12,7 @@ use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode};
 use synod_ledger::{Amount, EngineFields};
 use synod_sim::model::{Span, number_or_text};
 
-use super::{Certificates, Founders, OtherEngine, ScenarioError};
+use super::{Certificates, Founders, OtherEngine, ScenarioError, SignatureScheme};
 
 /// An amount in coins with up to eight decimals, such as `"12.5"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,6 +54,10 @@ pub struct ChainConfig {
     /// The form of quorum certificates, which sets their size and the time to verify one.
     #[serde(default, skip_serializing_if = "is_default")]
     pub certificates: Certificates,
+    /// The signature scheme, which sets the sizes of transactions, votes and certificates, and the
+    /// times of `processor` that the file leaves out. Real nodes have only ed25519.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub signatures: SignatureScheme,
     /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
     /// the online stake.
     #[serde(deserialize_with = "super::kinds::read_retarget")]
@@ -327,6 +331,7 @@ impl Default for ChainConfig {
             relay: Relay::Push,
             payments: None,
             certificates: Certificates::List,
+            signatures: SignatureScheme::Ed25519,
             retarget: Retarget::Off,
             lottery: Lottery::Epoch,
             subsidy: Coins(Amount::from_coins(50)),

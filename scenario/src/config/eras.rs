@@ -252,7 +252,7 @@ impl EraPlan {
         let validators = ValidatorNodes::listed(next.switch.validator_nodes().collect());
         Ok(PlannedEra {
             at: Time(switch.at.nanos()),
-            chain: self.config.certificates.apply(chain),
+            chain: self.config.with_signatures(chain),
             adversaries: self.adversaries.in_later_era(&next.engine, &validators),
             validators,
             engine: next.engine,

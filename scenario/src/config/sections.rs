@@ -93,11 +93,14 @@ pub struct OutputsConfig {
     /// The finder and time of each block, and the times at which 50, 90, 99 and 100 percent of the
     /// nodes had received it: `NAME-SEED.blocks.csv`.
     pub blocks: bool,
+    /// The costs of each node: `NAME-SEED.nodes.csv`. The outcome has them for up to 1,000 nodes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub nodes: bool,
 }
 
 impl Default for OutputsConfig {
     fn default() -> Self {
-        Self { outcome: true, blocks: false }
+        Self { outcome: true, blocks: false, nodes: false }
     }
 }
 

@@ -52,7 +52,7 @@ fn omitted_fields_have_their_defaults() {
         format!("{:?}", scenario.limits.limits()),
         format!("{:?}", Ok::<_, ()>(Limits::default()))
     );
-    assert_eq!(scenario.outputs, OutputsConfig { outcome: true, blocks: false });
+    assert_eq!(scenario.outputs, OutputsConfig { outcome: true, blocks: false, nodes: false });
     let plan = plan(&scenario, 1);
     assert_eq!(plan.power, [1; 12]);
     assert_eq!(

@@ -12,27 +12,87 @@ use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
 
 use super::switches::CommitRule;
-use super::{LatencyHistogram, MeasureParams, ratio};
+use super::{LatencyHistogram, MeasureParams, RunLog, ratio};
 use crate::{Acknowledged, Found, Trial};
 
-/// The phases of a transaction's latency, in their order.
-#[derive(Clone, Copy)]
-pub(super) enum Phase {
-    /// Until the client's peer has accepted it.
-    Accept,
+/// The phases of a client's latency, in their order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LatencyPhases {
+    /// Until the client's node has accepted the transaction.
+    pub accept: Duration,
     /// Until a block with it is mined or proposed.
-    Wait,
-    /// Until the client's peer has that block.
-    Agree,
+    pub wait: Duration,
+    /// Until the client's node has that block, or has decided it.
+    pub agree: Duration,
     /// Until it is confirmed there.
-    Confirm,
+    pub confirm: Duration,
+    /// If the node has decided the block by an ordering protocol: the time from then until it had
+    /// the block's certificate. It is no part of the latency.
+    pub endorsement: Option<Duration>,
 }
 
-/// The phases of the window's confirmed transactions.
+impl LatencyPhases {
+    /// The client's latency.
+    pub fn total(&self) -> Duration {
+        self.accept + self.wait + self.agree + self.confirm
+    }
+}
+
+/// What either backend has seen of a transaction that the client's node has confirmed.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub struct ClientTimes {
+    pub submitted: Time,
+    pub accepted: Time,
+    /// When its block was mined or proposed.
+    pub made: Time,
+    /// When the node had that block on its chain.
+    pub arrived: Time,
+    /// When the node decided the block, if that was before it had a certificate.
+    pub decided: Option<Time>,
+    pub confirmed: Time,
+}
+
+impl ClientTimes {
+    pub fn phases(self) -> LatencyPhases {
+        let Self { submitted: mut begin, accepted, made, arrived, decided, confirmed } = self;
+        let ends = match decided {
+            Some(decided) => [accepted, made.min(decided), decided, decided],
+            None => [accepted, made, arrived, confirmed],
+        };
+        // Clocks, and the rounding of a header's time, can put the end of a phase before its
+        // beginning.
+        let [accept, wait, agree, confirm] = ends.map(|end| {
+            let phase = end.max(begin).since(begin);
+            begin = end.max(begin);
+            phase
+        });
+        let endorsement = decided.map(|decided| confirmed.max(decided).since(decided));
+        LatencyPhases { accept, wait, agree, confirm, endorsement }
+    }
+}
+
+impl RunLog {
+    /// A phase's share of the latencies of all the window's clients together.
+    pub(super) fn phase_share(&self, phase: fn(&LatencyPhases) -> Duration) -> Option<f64> {
+        let sum = |part: fn(&LatencyPhases) -> Duration| {
+            self.accepted().filter_map(|tx| tx.phases.as_ref().map(part)).sum::<Duration>()
+        };
+        ratio(sum(phase).as_secs_f64(), sum(LatencyPhases::total).as_secs_f64())
+    }
+
+    /// The mean time from a validator's commit until it has the certificate, in seconds.
+    pub(super) fn certificate_delay(&self) -> Option<f64> {
+        let delays: LatencyHistogram =
+            self.accepted().filter_map(|tx| tx.phases?.endorsement).collect();
+        Some(delays.mean_micros()? / 1e6)
+    }
+}
+
+/// The phases of the window's confirmed transactions in a simulated run.
 pub(super) struct Phases {
-    /// The length of each [`Phase`].
-    of_payments: BTreeMap<TxId, [Duration; 4]>,
-    certificate_delays: Vec<Duration>,
+    pub(super) of_payments: BTreeMap<TxId, LatencyPhases>,
     /// The times from submission until the first peer has committed.
     first_latencies: Vec<Duration>,
 }
@@ -47,7 +107,6 @@ impl Phases {
         main: &[&Found],
         heights: &BTreeMap<TxId, usize>,
     ) -> Self {
-        let mut certificate_delays = Vec::new();
         let mut first_latencies = Vec::new();
         let confirmed_at = |height: usize, peer: PeerId| {
             let rule = CommitRule::at(trial, height);
@@ -68,57 +127,29 @@ impl Phases {
             let height = *heights.get(id)?;
             let block = main.get(height)?;
             let confirmed = confirmed_at(height, payment.by)?;
-            let mut begin: Time = *trial.submitted_at.get(id)?;
+            let begin: Time = *trial.submitted_at.get(id)?;
             if begin < era.start || confirmed >= era.end {
                 return None;
             }
             let rule = CommitRule::at(trial, height);
             let made = if rule.is_final { block.stamp.min(block.at) } else { block.at };
-            let ends = match trial.engine_log.decided.get(&(block.id, payment.by)) {
-                Some(&decided) => {
-                    certificate_delays.push(confirmed.since(decided));
-                    [payment.at, made.min(decided), decided, decided]
-                }
-                None => [payment.at, made, rule.or_switch(block.arrival(payment.by))?, confirmed],
-            };
+            let decided = trial.engine_log.decided.get(&(block.id, payment.by)).copied();
+            let arrived = rule.or_switch(block.arrival(payment.by)).or(decided)?;
             let first = *first_commits.entry(height).or_insert_with(|| first_commit(height));
             first_latencies.extend(first.map(|first| first.max(begin).since(begin)));
-            // Clocks, and the rounding of a header's time, can put the end of a phase before its
-            // beginning.
-            let phases = ends.map(|end| {
-                let phase = end.max(begin).since(begin);
-                begin = end.max(begin);
-                phase
-            });
-            Some((*id, phases))
+            let accepted = payment.at;
+            let times =
+                ClientTimes { submitted: begin, accepted, made, arrived, decided, confirmed };
+            Some((*id, times.phases()))
         };
         let in_window = trial.acknowledged().iter().filter(|(_, it)| params.contains(it.at));
         let of_payments = in_window.filter_map(phases_of).collect();
-        Self { of_payments, certificate_delays, first_latencies }
-    }
-
-    /// The sum of a transaction's phases.
-    pub(super) fn latency(&self, id: &TxId) -> Option<Duration> {
-        self.of_payments.get(id).map(|phases| phases.iter().sum())
-    }
-
-    /// A phase's share of all latencies together.
-    pub(super) fn share(&self, phase: Phase) -> Option<f64> {
-        let sums = [0, 1, 2, 3].map(|index| {
-            self.of_payments.values().map(|phases| phases[index].as_secs_f64()).sum::<f64>()
-        });
-        ratio(sums[phase as usize], sums.iter().sum())
+        Self { of_payments, first_latencies }
     }
 
     /// The mean time from submission until the first peer has committed, in seconds.
     pub(super) fn first_commit_latency(&self) -> Option<f64> {
         let latencies: LatencyHistogram = self.first_latencies.iter().copied().collect();
         Some(latencies.mean_micros()? / 1e6)
-    }
-
-    /// The mean time from a validator's commit until it has the certificate, in seconds.
-    pub(super) fn certificate_delay(&self) -> Option<f64> {
-        let delays: LatencyHistogram = self.certificate_delays.iter().copied().collect();
-        Some(delays.mean_micros()? / 1e6)
     }
 }

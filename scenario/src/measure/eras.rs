@@ -148,7 +148,8 @@ impl LoggedTx {
         };
         let is_in_time = |took: &Duration| self.submitted.is_some_and(|at| at + *took < span.end);
         let client_latency = self.client_latency.filter(is_in_time);
-        let mut tx = Self { client_latency, is_carried_over, ..*self };
+        let phases = client_latency.and(self.phases);
+        let mut tx = Self { client_latency, phases, is_carried_over, ..*self };
         if self.accepted.is_some_and(|at| at >= span.end) {
             // It counts at the era's last moment. The wait for its acknowledgement is no latency
             // of this engine.

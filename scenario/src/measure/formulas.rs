@@ -4,15 +4,17 @@
 //! the plan holds for both backends.
 
 use std::borrow::Cow;
+use std::time::Duration;
 
 use synod_consensus::engine::Makers;
 use synod_ledger::SignatureCount;
 use synod_machine::{MessageCount, Time};
 
-use super::client::Phase;
 use super::simulated::SimulatedRun;
 use super::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
-use super::{LatencyHistogram, LoggedTx, ProcessUsage, RunLog, ratio, secs, theory};
+use super::{
+    LatencyHistogram, LatencyPhases, LoggedTx, NodeUsage, ProcessUsage, RunLog, ratio, secs, theory,
+};
 use crate::ScenarioPlan;
 use crate::attack::orphaning;
 use crate::energy::{EnergyModel, Usage};
@@ -55,11 +57,11 @@ fn formula(metric: ChainMetric) -> Formula {
         M::ClientLatencyP99 => Both(|run| run.latency(run.of_clients.quantile_micros(0.99))),
         M::FirstCommitLatencyMean => Simulated(|run, sim| sim.first_commit_latency(run)),
         M::LatencyTheory => Simulated(|run, _| theory::latency(run.plan)),
-        M::AcceptShare => Simulated(|run, sim| sim.phase_share(run, Phase::Accept)),
-        M::WaitShare => Simulated(|run, sim| sim.phase_share(run, Phase::Wait)),
-        M::AgreeShare => Simulated(|run, sim| sim.phase_share(run, Phase::Agree)),
-        M::ConfirmShare => Simulated(|run, sim| sim.phase_share(run, Phase::Confirm)),
-        M::CertificateDelay => Simulated(|run, sim| sim.certificate_delay(run)),
+        M::AcceptShare => Both(|run| run.phase_share(|phases| phases.accept)),
+        M::WaitShare => Both(|run| run.phase_share(|phases| phases.wait)),
+        M::AgreeShare => Both(|run| run.phase_share(|phases| phases.agree)),
+        M::ConfirmShare => Both(|run| run.phase_share(|phases| phases.confirm)),
+        M::CertificateDelay => Both(|run| run.certificate_delay()),
         M::RecoveryTime => Both(|run| run.recovery_time()),
 
         // Traffic.
@@ -87,6 +89,16 @@ fn formula(metric: ChainMetric) -> Formula {
         M::BytesPerPeerSecond => Both(|run| Ok(run.bytes_per_peer_second())),
         M::MessagesToDecide => Simulated(|run, _| theory::measured_messages_to_decide(run)),
         M::MessagesToDecideTheory => Simulated(|run, _| theory::messages_to_decide(run.plan)),
+
+        // The nodes.
+        M::BusiestNodeBytesPerSecond => Both(|run| run.log.busiest(bytes_sent)[0]),
+        M::BusiestNodeRatio => Both(|run| run.log.busiest(bytes_sent)[1]),
+        M::BusiestSecondBytes => {
+            Both(|run| run.log.busiest_second_bytes.ok_or("no second of the window was counted"))
+        }
+        M::BusiestNodeCores => Both(|run| run.log.busiest(|node| node.cpu_seconds)[0]),
+        M::BusiestNodeCpuRatio => Both(|run| run.log.busiest(|node| node.cpu_seconds)[1]),
+        M::BlockEvenness => Both(|run| run.block_evenness()),
 
         // Work and energy.
         M::CpuSecondsPerPayment => Both(|run| Ok(run.cpu_seconds()? / run.committed()?)),
@@ -116,6 +128,11 @@ fn formula(metric: ChainMetric) -> Formula {
         M::SafetyTimePreMining => Simulated(|run, sim| sim.safety_time_against_pre_mining(run)),
         M::RewardDistance => Simulated(|_, sim| sim.reward_distance()),
     }
+}
+
+#[expect(clippy::unnecessary_wraps, reason = "other counters of a node may be missing")]
+const fn bytes_sent(node: &NodeUsage) -> Option<f64> {
+    Some(node.sent.bytes as f64)
 }
 
 impl ChainMetric {
@@ -172,6 +189,7 @@ pub(super) struct Run<'a> {
     pub(super) plan: &'a ScenarioPlan,
     energy: &'a EnergyModel,
     recovery_start: Option<Time>,
+    has_switch: bool,
     /// The times from acknowledgement to commit.
     latencies: LatencyHistogram,
     /// The latencies as clients have them.
@@ -181,10 +199,11 @@ pub(super) struct Run<'a> {
 impl<'a> Run<'a> {
     pub(super) fn new(log: &'a RunLog, plan: &'a ScenarioPlan, energy: &'a EnergyModel) -> Self {
         let recovery_start = plan.recovery_start().map(|at| log.unpaused(at));
+        let has_switch = !log.eras.is_empty();
         let log = log.without_pauses();
         let latencies = log.accepted().filter_map(LoggedTx::latency).collect();
         let of_clients = log.client_latencies();
-        Self { log, plan, energy, recovery_start, latencies, of_clients }
+        Self { log, plan, energy, recovery_start, has_switch, latencies, of_clients }
     }
 
     fn transactions(&self) -> Result<&[LoggedTx], &'static str> {
@@ -242,6 +261,23 @@ impl<'a> Run<'a> {
             return "none of the era's transactions was committed within it";
         }
         self.committed().err().unwrap_or("the run did not follow commits at the clients' nodes")
+    }
+
+    fn phase_share(&self, phase: fn(&LatencyPhases) -> Duration) -> Figure {
+        self.log.phase_share(phase).ok_or_else(|| self.why_no_latency())
+    }
+
+    fn certificate_delay(&self) -> Figure {
+        let reason = self.committed().err();
+        let reason = reason.unwrap_or("no commit was observed ahead of its certificate");
+        self.log.certificate_delay().ok_or(reason)
+    }
+
+    fn block_evenness(&self) -> Figure {
+        if self.has_switch {
+            return Err("each era of the run has its own stakes");
+        }
+        self.log.block_evenness(self.plan)
     }
 
     fn recovery_time(&self) -> Figure {
@@ -368,6 +404,7 @@ mod tests {
             height: Height(height),
             is_on_chain,
             transactions: 2,
+            maker: None,
         };
         let transactions = [tx(9, Some(12)), tx(11, Some(12)), tx(19, Some(22)), tx(19, None)];
         RunLog {

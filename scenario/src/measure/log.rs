@@ -5,9 +5,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use synod_ledger::{Bundling, Height, SignatureCount};
-use synod_machine::{MessageCount, Time};
+use synod_machine::{MessageCount, PeerId, Time};
 
-use super::{LatencyHistogram, LoggedEra, Saturation, Throughput, ratio, secs};
+use super::{
+    LatencyHistogram, LatencyPhases, LoggedEra, MeasuredPayment, NodeUsage, Saturation, Throughput,
+    ratio, secs,
+};
 use crate::metrics::Figure;
 
 /// The transactions, blocks and counters of a simulated or real run.
@@ -35,6 +38,10 @@ pub struct RunLog {
     pub rounds: Option<u64>,
     /// The processor time of all peers within the window, if it was counted.
     pub cpu_seconds: Option<f64>,
+    /// What each node has used within the window, in the order of their numbers.
+    pub nodes: Vec<NodeUsage>,
+    /// The most bytes that a node has sent within one second of the window, if that was counted.
+    pub busiest_second_bytes: Option<f64>,
     /// The estimator of the metric `payments_per_second`.
     pub throughput: Throughput,
     /// What was saturated within the window, if the backend has measured that.
@@ -58,8 +65,12 @@ pub struct LoggedTx {
     /// lost more than half, the first peer stands in for them. The load generator follows one
     /// chain instead, and logs when it has seen the transaction there.
     pub committed: Option<Time>,
-    /// The time from its submission until its client had it committed.
+    /// The node that has acknowledged it.
+    pub node: Option<PeerId>,
+    /// The time from its submission until that node had committed it.
     pub client_latency: Option<Duration>,
+    /// The parts of that time, if the backend has followed them.
+    pub phases: Option<LatencyPhases>,
     /// Whether neither the chain nor a running node has it at the end, as with the loser of a
     /// double spend. Nobody waits for it then.
     pub is_dropped: bool,
@@ -79,6 +90,8 @@ pub struct LoggedBlock {
     pub is_on_chain: bool,
     /// The number of its transactions.
     pub transactions: usize,
+    /// The node that has made it, if that is known.
+    pub maker: Option<PeerId>,
 }
 
 /// What the processes of real nodes have used within a window.
@@ -121,6 +134,17 @@ impl RunLog {
     /// The transactions that were accepted within the window.
     pub fn accepted(&self) -> impl Iterator<Item = &LoggedTx> {
         self.transactions.iter().flatten().filter(|tx| tx.is_accepted_in(&self.window))
+    }
+
+    /// The same in order of time, each with its times in seconds. A bundle is one of them.
+    pub fn payments(&self) -> Vec<(MeasuredPayment, &LoggedTx)> {
+        let mut accepted: Vec<&LoggedTx> = self.accepted().collect();
+        accepted.sort_by_key(|tx| (tx.accepted, tx.committed));
+        let payment = |tx: &LoggedTx| {
+            let at = secs(tx.accepted?.since(Time::ZERO));
+            Some(MeasuredPayment { at, took: tx.latency().map(secs) })
+        };
+        accepted.into_iter().filter_map(|tx| Some((payment(tx)?, tx))).collect()
     }
 
     /// Their number.

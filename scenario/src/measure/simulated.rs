@@ -8,11 +8,13 @@ use synod_ledger::{Height, TxId};
 use synod_machine::{PeerId, Time};
 use synod_sim::World;
 
-use super::client::{Phase, Phases};
+use super::client::Phases;
 use super::formulas::Run;
 use super::switches::CommitRule;
 use super::totals::Totals;
-use super::{LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs};
+use super::{
+    LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs,
+};
 use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
 use crate::metrics::Figure;
 use crate::private_mining::Wait;
@@ -70,8 +72,11 @@ impl<'a> SimulatedRun<'a> {
 
     /// A log with the counters of its window.
     pub(super) fn with_counters(&self, log: RunLog, totals: &Totals) -> RunLog {
-        let Totals { sent, processor_time, .. } = totals;
+        let Totals { sent, processor_time, nodes, busiest_seconds, .. } = totals;
+        let busiest = busiest_seconds.since(log.window.start);
         RunLog {
+            nodes: nodes.clone(),
+            busiest_second_bytes: Some(busiest.unwrap_or_default() as f64),
             sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
             rounds: self.world.experiment().engine_log.rounds_in(log.window.clone()),
             cpu_seconds: (!processor_time.is_zero()).then(|| secs(*processor_time)),
@@ -93,7 +98,9 @@ impl<'a> SimulatedRun<'a> {
             submitted: trial.submitted_at.get(id).copied(),
             accepted: acknowledged.get(id).map(|payment| payment.at),
             committed: self.committed_at(id),
-            client_latency: self.phases.latency(id),
+            node: acknowledged.get(id).map(|payment| payment.by),
+            client_latency: self.phases.of_payments.get(id).map(LatencyPhases::total),
+            phases: self.phases.of_payments.get(id).copied(),
             is_dropped: !self.heights.contains_key(id) && is_in_no_mempool(id),
             is_carried_over: false,
         };
@@ -121,6 +128,7 @@ impl<'a> SimulatedRun<'a> {
             height: block.height,
             is_on_chain: self.is_on_chain(block),
             transactions: block.payments,
+            maker: block.maker,
         };
         let found = self.world.experiment().observed().found()[1..].iter().map(logged);
         found.filter(|block| !(block.is_on_chain && self.is_era_block(block.height))).collect()
@@ -151,18 +159,8 @@ impl<'a> SimulatedRun<'a> {
         self.world.experiment().switch_log.meter.is_era_block(height)
     }
 
-    pub(super) fn phase_share(&self, run: &Run<'_>, phase: Phase) -> Figure {
-        self.phases.share(phase).ok_or_else(|| run.why_no_latency())
-    }
-
     pub(super) fn first_commit_latency(&self, run: &Run<'_>) -> Figure {
         self.phases.first_commit_latency().ok_or_else(|| run.why_no_latency())
-    }
-
-    pub(super) fn certificate_delay(&self, run: &Run<'_>) -> Figure {
-        let reason = run.committed().err();
-        let reason = reason.unwrap_or("no commit was observed ahead of its certificate");
-        self.phases.certificate_delay().ok_or(reason)
     }
 
     /// The mean time from finding a block until so many per cent of the peers had it, over the

@@ -90,12 +90,12 @@ pub(crate) struct SwitchLog {
 }
 
 impl SwitchLog {
-    pub(crate) fn pause(&mut self, net: &NetOf<Trial>, old: &Arc<Chain>) {
-        self.meter.pause(net.now(), old, Totals::of(net, old));
+    pub(crate) fn pause(&mut self, net: &NetOf<Trial>, old: &Arc<Chain>, written_bytes: &[u64]) {
+        self.meter.pause(net.now(), old, Totals::of(net, old, written_bytes));
     }
 
-    pub(crate) fn resume(&mut self, net: &NetOf<Trial>, new: &Arc<Chain>) {
-        self.meter.resume(net.now(), new, Totals::of(net, new));
+    pub(crate) fn resume(&mut self, net: &NetOf<Trial>, new: &Arc<Chain>, written_bytes: &[u64]) {
+        self.meter.resume(net.now(), new, Totals::of(net, new, written_bytes));
     }
 }
 

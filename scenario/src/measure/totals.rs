@@ -5,41 +5,55 @@ use std::time::Duration;
 use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_ledger::SignatureCount;
-use synod_machine::MessageCount;
-use synod_sim::{NetOf, World};
+use synod_machine::{MessageCount, PeerId};
+use synod_sim::{BusiestSeconds, NetOf, World};
 
-use super::{SentByKind, is_sent_per_transaction};
+use super::{NodeUsage, SentByKind, is_sent_per_transaction};
 use crate::Trial;
 
-/// The traffic and the work of all nodes together.
+/// The traffic and the work of all nodes together, and of each.
 #[derive(Clone, Default)]
 pub(super) struct Totals {
     pub(super) sent: SentByKind,
     pub(super) processor_time: Duration,
     /// An aggregate signature counts as one.
     pub(super) signatures: SignatureCount,
+    pub(super) nodes: Vec<NodeUsage>,
+    /// Those since the start of the run, also in a difference of totals.
+    pub(super) busiest_seconds: BusiestSeconds,
 }
 
 impl Totals {
     pub(super) fn so_far(world: &World<Trial>) -> Self {
-        Self::of(world.net(), world.experiment().chain())
+        Self::of(world.net(), world.experiment().chain(), &world.experiment().written_bytes)
     }
 
-    pub(super) fn of(net: &NetOf<Trial>, chain: &Chain) -> Self {
+    pub(super) fn of(net: &NetOf<Trial>, chain: &Chain, written_bytes: &[u64]) -> Self {
         let work = net.work_done();
-        let checked = work.verified + work.aggregates;
+        let checked = work.verified + work.verified_singly + work.aggregates;
+        let of_node = |peer: PeerId| {
+            let usage = net.usage(peer);
+            NodeUsage {
+                sent: usage.sent,
+                received: usage.received,
+                cpu_seconds: usage.processor_time.map(|time| time.as_secs_f64()),
+                syncs: usage.syncs,
+                bytes_written: written_bytes.get(peer.0 as usize).copied(),
+            }
+        };
         Self {
             sent: sent(net, chain).filter(|(_, sent)| sent.messages > 0).collect_map(),
             processor_time: net.processor_time(),
             signatures: SignatureCount { made: work.signed, checked },
+            nodes: net.peers().map(of_node).collect(),
+            busiest_seconds: net.busiest_seconds().clone(),
         }
     }
 
     pub(super) fn since(&self, earlier: &Self) -> Self {
         let difference = |(kind, count): (&&'static str, &MessageCount)| {
             let before = earlier.sent.get(kind).copied().unwrap_or_default();
-            let messages = count.messages - before.messages;
-            (*kind, MessageCount { messages, bytes: count.bytes - before.bytes })
+            (*kind, count.since(before))
         };
         let made = self.signatures.made - earlier.signatures.made;
         let checked = self.signatures.checked - earlier.signatures.checked;
@@ -47,6 +61,8 @@ impl Totals {
             sent: self.sent.iter().map(difference).filter(|(_, it)| it.messages > 0).collect_map(),
             processor_time: self.processor_time - earlier.processor_time,
             signatures: SignatureCount { made, checked },
+            nodes: NodeUsage::of_each_since(&self.nodes, &earlier.nodes),
+            busiest_seconds: self.busiest_seconds.clone(),
         }
     }
 }

@@ -77,6 +77,12 @@ pub enum ChainMetric {
     HonestStaleRateTheory,
     HonestBlocksFound,
     PaymentCopies,
+    BusiestNodeBytesPerSecond,
+    BusiestNodeRatio,
+    BusiestSecondBytes,
+    BusiestNodeCores,
+    BusiestNodeCpuRatio,
+    BlockEvenness,
 }
 
 impl ChainMetric {
@@ -205,6 +211,52 @@ impl ChainMetric {
                 better: Better::Less,
                 about: "bytes sent by a node per second",
             },
+            Self::BusiestNodeBytesPerSecond => MetricSpec {
+                name: "busiest_node_bytes_per_second",
+                title: "busiest node's traffic",
+                unit: Unit::BytesPerSecond,
+                better: Better::Less,
+                about: "bytes sent per second by the node that has sent the most",
+            },
+            Self::BusiestNodeRatio => MetricSpec {
+                name: "busiest_node_ratio",
+                title: "busiest node's traffic over the mean",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "bytes sent by the node that has sent the most, divided by the mean of all \
+                        nodes",
+            },
+            Self::BusiestSecondBytes => MetricSpec {
+                name: "busiest_second_bytes",
+                title: "busiest second",
+                unit: Unit::BytesPerSecond,
+                better: Better::Less,
+                about: "the most bytes that any node has sent within one second; it shows the \
+                        bursts of leaders that take turns",
+            },
+            Self::BusiestNodeCores => MetricSpec {
+                name: "busiest_node_cores",
+                title: "busiest node's cores",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "processor time per second of the node that has used the most",
+            },
+            Self::BusiestNodeCpuRatio => MetricSpec {
+                name: "busiest_node_cpu_ratio",
+                title: "busiest node's processor time over the mean",
+                unit: Unit::Number,
+                better: Better::Less,
+                about: "processor time of the node that has used the most, divided by the mean of \
+                        all nodes",
+            },
+            Self::BlockEvenness => MetricSpec {
+                name: "block_evenness",
+                title: "evenness of blocks",
+                unit: Unit::Fraction,
+                better: Better::More,
+                about: "1 if the window's blocks were made in proportion to stake or hash power, \
+                        and 1/n if one of n equal nodes made all",
+            },
             Self::BlocksPerSecond => MetricSpec {
                 name: "blocks_per_second",
                 title: "blocks per second",
@@ -314,7 +366,7 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "mean time from the submission of a transaction until the client's own node \
-                        has it confirmed",
+                        has it confirmed, or decided",
             },
             Self::ClientLatencyP50 => MetricSpec {
                 name: "client_latency_p50",
@@ -322,7 +374,7 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "median time from the submission of a transaction until the client's own \
-                        node has it confirmed",
+                        node has it confirmed, or decided",
             },
             Self::ClientLatencyP99 => MetricSpec {
                 name: "client_latency_p99",

@@ -40,7 +40,7 @@ use self::schedule::Schedule;
 use self::starts::Starts;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
-use crate::measure::{LoadSamples, RunLog, SwitchLog};
+use crate::measure::{LoadSamples, RunLog, SwitchLog, is_sent_per_transaction};
 use crate::oracle::{check_disk_loss, check_mining_tip, check_view_start};
 use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
@@ -136,6 +136,9 @@ pub struct Trial {
     pub(crate) engine_log: EngineLog,
     pub(crate) limits: LimitLog,
     pub(crate) load_samples: LoadSamples,
+    /// The bytes that each node has written. Weighing records takes time, so it is empty unless the
+    /// scenario models the disks.
+    pub(crate) written_bytes: Vec<u64>,
     pub(crate) switch_log: SwitchLog,
     refused_switch: Option<String>,
     conflict_watch: ConflictWatch,
@@ -177,6 +180,8 @@ impl Trial {
         };
         let mut world = World::new(setup, Self::new(plan));
         let (trial, net) = world.parts_mut();
+        net.count_as_bundles(trial.chain().bundling().size(), is_sent_per_transaction);
+        net.value_work_at(trial.plan.signatures.processor());
         trial.begin(net);
         world
     }
@@ -185,6 +190,7 @@ impl Trial {
         // This saves real time only: a node's simulated processor pays for ed25519.
         synod_ledger::accept_keyed_hashes();
         let (rate, target) = mining_pace(&plan);
+        let peers = plan.graph.peer_count() as usize;
         Self {
             race: Race::new(plan.seed, &plan.power, rate, target),
             observed: Observed::new(&plan),
@@ -208,6 +214,7 @@ impl Trial {
             engine_log: EngineLog::new(&plan.chain),
             limits: LimitLog::default(),
             load_samples: LoadSamples::default(),
+            written_bytes: vec![0; if plan.disk_sync.is_zero() { 0 } else { peers }],
             switch_log: SwitchLog::default(),
             refused_switch: None,
             conflict_watch: ConflictWatch::default(),
@@ -642,6 +649,9 @@ impl Experiment for Trial {
     fn on_persist(&mut self, net: &NetOf<Self>, peer: PeerId, record: &Record) {
         if let Record::Replica(synod_consensus::Record::Body(block)) = record {
             self.observed.stored(net.now(), peer, &block.id());
+        }
+        if let Some(bytes) = self.written_bytes.get_mut(peer.0 as usize) {
+            *bytes += work::stored_len(record, self.plan.chain.bundling()) as u64;
         }
     }
 

@@ -11,7 +11,7 @@ use hdrhistogram::Histogram;
 use synod_consensus::Replica;
 use synod_consensus::engine::Makers;
 use synod_consensus::pbft::{ValidatorId, View};
-use synod_ledger::{Address, BlockId, Height};
+use synod_ledger::{Address, BlockId, Height, Payload};
 use synod_machine::{PeerId, Reject, Time};
 
 pub use self::eras::ObservedEra;
@@ -33,6 +33,8 @@ pub struct Found {
     pub at: Time,
     /// The node that found it.
     pub by: PeerId,
+    /// The same, unless the block names no maker and no miner has found it.
+    pub(crate) maker: Option<PeerId>,
     /// Its encoded length in bytes, or its weighed length in a run with bundles.
     pub bytes: usize,
     /// The number of transactions in it.
@@ -158,6 +160,7 @@ impl Observed {
             height: Height::GENESIS,
             at: Time::ZERO,
             by: PeerId(u32::MAX),
+            maker: None,
             bytes: plan.chain.block().len(),
             payments: 0,
             reached: plan.full_count(),
@@ -297,7 +300,8 @@ impl Observed {
         let block = replica.block(&tip);
         let rewarded = || Some(block.as_ref()?.coinbase().outputs.first()?.to);
         let maker = header.seal.staker().map(|key| key.address()).or_else(rewarded);
-        let by = maker.and_then(|address| self.makers.get(&address).copied()).unwrap_or(peer);
+        let maker = maker.and_then(|address| self.makers.get(&address).copied());
+        let maker = maker.or(header.seal.target().map(|_| peer));
         let parent = match self.index.get(&parent) {
             Some(position) => *position,
             None => self.add(now, peer, replica, parent),
@@ -308,8 +312,12 @@ impl Observed {
             parent: Some(parent),
             height,
             at: now,
-            by,
-            bytes: block.as_ref().map_or(0, |block| bundling.block_len(block)),
+            by: maker.unwrap_or(peer),
+            maker,
+            bytes: block.as_ref().map_or(0, |block| {
+                let payload = || Payload::of(block) + replica.chain().payload_in_seals(block);
+                bundling.weigh(block.len(), payload)
+            }),
             payments: block.map_or(0, |block| bundling.transactions(block.payments().len())),
             reached: 0,
             waited: Duration::ZERO,

@@ -32,13 +32,18 @@ pub struct Processor {
     /// Whether the nodes share one processor, as those of a local network do. Otherwise each
     /// has its own.
     pub shared: bool,
-    /// To check a signature. The default is for large batches, from `synod bench connect`.
+    /// To check a signature in a large batch. The default is that of `chain.signatures`; for
+    /// ed25519 it is from `synod bench connect`.
     pub verify: Span,
+    /// To check a signature alone, such as a vote. By default, it is `verify` times the ratio that
+    /// `chain.signatures` has, which is 3 for ed25519.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify_single: Option<Span>,
     /// To check an aggregate certificate, however many have signed it. Without effect unless
-    /// `chain.certificates` is `aggregate`. The default is what the library blst takes for
+    /// certificates are aggregate ones (`chain.certificates`). The default is what the library blst takes for
     /// BLS12-381 on an Intel Xeon (docs/reference/models.md).
     pub verify_aggregate: Span,
-    /// To make a signature.
+    /// To make a signature. The default is that of `chain.signatures`.
     pub sign: Span,
     /// To execute a transaction, once for the mempool and once in its block. The default is from
     /// `synod bench connect`.
@@ -98,6 +103,7 @@ impl Default for Processor {
             cores: 4,
             shared: false,
             verify: micros(13),
+            verify_single: None,
             verify_aggregate: micros(1_100),
             sign: micros(15),
             execute: micros(2),
@@ -113,6 +119,13 @@ impl Default for Processor {
 }
 
 impl Processor {
+    /// The time to check a signature alone.
+    #[inline]
+    pub fn single_verification(&self) -> Span {
+        let of_ed25519 = || Span::from_nanos(self.verify.nanos().saturating_mul(3));
+        self.verify_single.unwrap_or_else(of_ed25519)
+    }
+
     /// Checks the fields.
     pub fn check(&self) -> Result<(), ModelError> {
         if !(1..=CORES_MAX).contains(&self.cores) {
@@ -132,6 +145,7 @@ impl Processor {
             .into_iter()
             .zip([verify, sign, execute, kilobyte, message, record, request, commit, wake])
             .chain([("verify-aggregate", self.verify_aggregate)])
+            .chain(self.verify_single.map(|time| ("verify-single", time)))
             .chain(of_worker);
         match times.find(|(_, time)| *time > TIME_MAX) {
             Some((field, time)) => {

@@ -225,6 +225,7 @@ impl<P: Protocol, A> Net<P, A> {
         self.stats.delivered_bytes += u64::from(len);
         self.counters.count_ignored(kind, len as usize);
         self.duplicates.received[copy.to as usize].add(1, u64::from(len));
+        self.meter.on_received(copy.to, || kind);
         let word = message_word(kind, PeerId(copy.from), len);
         self.digest.step(copy.at, copy.sequence, copy.to, word);
         if let Some(processors) = &mut self.processors {

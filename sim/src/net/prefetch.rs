@@ -22,7 +22,7 @@ const PROTOCOL_PREFETCHES: [(usize, PrefetchHint); 2] =
 /// Cache lines of a node's state that are prefetched for a message. Most messages are duplicates,
 /// which need only the fields of [`PeerState`], the host's timers, and the gossip router's most
 /// recent items.
-const MESSAGE_LINES: usize = 5;
+const MESSAGE_LINES: usize = 6;
 /// A state of at most this many cache lines is prefetched as a whole. The state of a single
 /// protocol is that small, the state of a whole blockchain node is not.
 const SMALL_STATE_LINES: usize = 12;

@@ -62,6 +62,7 @@ impl<E: Experiment> World<E> {
 
     /// Begins a disk sync, after its commit if that takes time.
     pub(super) fn commit_and_sync(&mut self, peer: u32) {
+        self.net.peer_states[peer as usize].meter.syncs += 1;
         if !self.commits_on_processor(peer) {
             self.net.schedule(self.net.now + self.net.disk_sync, peer, Action::SyncDone(peer));
         } else if self.processors().acquire(Job::Commit(peer)) {

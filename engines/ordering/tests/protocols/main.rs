@@ -8,6 +8,7 @@ mod dissemination;
 mod eras;
 mod faults;
 mod leaders;
+mod nodes;
 mod published;
 mod sets;
 mod stakes;

@@ -5,12 +5,14 @@
 //! and report on them. Its names may change.
 
 mod definition;
+mod nodes;
 mod payments;
 mod record;
 mod saved;
 pub mod timeline;
 
 pub use definition::{RunDefinition, digest};
-pub use payments::payments_csv;
+pub use nodes::nodes_csv;
+pub use payments::{ClientRecord, payments_csv};
 pub use record::{RunCost, RunFailure, RunOutcome, RunRecord, SentMessages};
 pub use saved::SavedRun;

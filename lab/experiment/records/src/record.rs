@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use synod_machine::MessageCount;
-use synod_scenario::measure::Saturation;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::measure::waits::Explanation;
+use synod_scenario::measure::{NodeCosts, RunLog, Saturation};
 use synod_scenario::metrics::{ChainMetric, Figures, MetricId};
 
+use crate::payments::ClientRecord;
 use crate::timeline::Timeline;
 
 /// The measurements of a run.
@@ -29,8 +31,14 @@ pub struct RunRecord {
     pub sent: BTreeMap<String, SentMessages>,
     /// The transactions of the measurement window: the time at which a node acknowledged the
     /// transaction, and the time from then until it was committed, or `None` if it was not
-    /// committed. Both are in seconds. Only simulated scenarios record transactions.
+    /// committed. Both are in seconds.
     pub payments: Vec<(f64, Option<f64>)>,
+    /// The same transactions as their clients saw them. Records of early releases have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub clients: Vec<ClientRecord>,
+    /// The costs of each node of a chain. Records of early releases have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeCosts>,
     /// The rates that the search for the knee has tried, each with the clients' median latency in
     /// seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -77,6 +85,15 @@ impl RunRecord {
             record.sent.insert(kind.clone(), SentMessages { messages, bytes });
         }
         record
+    }
+
+    /// Adds the transactions and the nodes of a scenario's run, and what was saturated.
+    pub fn add_details(&mut self, log: &RunLog, plan: &ScenarioPlan) {
+        let payments = log.payments().into_iter();
+        (self.payments, self.clients) =
+            payments.map(|(it, tx)| ((it.at, it.took), ClientRecord::of(tx))).unzip();
+        self.nodes = log.node_costs(plan);
+        self.saturation.clone_from(&log.saturation);
     }
 
     /// The value of a metric of the table, if it was measured.

@@ -35,6 +35,7 @@ pub fn write_results(
     folder.write("records.jsonl", table::json_lines(&results).as_bytes())?;
     folder.write("traffic.csv", table::traffic(&results).as_bytes())?;
     folder.write("payments.csv", table::payments(&results).as_bytes())?;
+    folder.write("nodes.csv", table::nodes(&results).as_bytes())?;
     if let Some(timelines) = crate::timeline::csv_of_cells(&summary) {
         folder.write("timeline.csv", timelines.as_bytes())?;
     }

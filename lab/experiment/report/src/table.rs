@@ -104,6 +104,11 @@ pub fn payments(results: &Results) -> String {
     synod_records::payments_csv(axes(results).collect(), &results.records)
 }
 
+/// The costs of each run's nodes as CSV.
+pub fn nodes(results: &Results) -> String {
+    synod_records::nodes_csv(axes(results).collect(), &results.records)
+}
+
 /// The computing time of each run, and the energy of simulating it, as CSV. Real nodes have no such
 /// energy: their miners hash at a toy rate, which would make proof of work look cheap.
 pub fn costs(results: &Results) -> String {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{BlockRoute, Faults, Makers};
 use synod_scenario::config::{
-    Arrivals, Bundle, Certificates, GossipConfig, LoadConfig, PeerSelection, Relay,
+    Arrivals, Bundle, Certificates, GossipConfig, LoadConfig, PeerSelection, Relay, SignatureScheme,
 };
 use synod_scenario::metrics::{ChainMetric, SearchMetric};
 use synod_scenario::{Scenario, padding};
@@ -42,6 +42,7 @@ pub(super) enum Topic {
     Overlays,
     Places,
     Searches,
+    Signatures,
     Statistics,
     Topology,
     Transactions,
@@ -197,6 +198,7 @@ fn of_chain(
     }
     topics.push((Topic::Load, load(scenario, experiment) + route(scenario)));
     topics.extend(scenario.load.as_ref().map(|load| (Topic::Transactions, transactions(load))));
+    topics.extend(signatures(scenario).map(|text| (Topic::Signatures, text)));
     topics.push((Topic::Faults, faults(scenario).unwrap_or_else(|| "none".to_owned())));
     let ramp = if experiment.ramp { ", in which the load rises" } else { "" };
     topics.push((
@@ -240,6 +242,27 @@ fn consensus(scenario: &Scenario) -> String {
         parts.push(format!("in theory, the votes of n validators are {}", about.votes_formula));
     }
     parts.join("; ")
+}
+
+/// What a signature scheme other than that of real nodes changes.
+fn signatures(scenario: &Scenario) -> Option<String> {
+    let scheme = Some(scenario.chain.signatures).filter(|it| *it != SignatureScheme::Ed25519)?;
+    let costs = scheme.costs();
+    let [key, signature] =
+        [costs.key_bytes, costs.signature_bytes].map(|it| amount(it.into(), "B"));
+    let times = match scenario.processor {
+        Some(it) => format!(
+            "{} to sign, and {} to check a vote, which validators do one by one on one core",
+            time(it.sign),
+            time(it.single_verification())
+        ),
+        None => "its times are counted, but delay nothing without `processor`".to_owned(),
+    };
+    let lists = if scenario.chain.aggregates_certificates() { "aggregated" } else { "lists" };
+    Some(format!(
+        "a key of {key} and a signature of {signature}, in place of 32 B and 64 B; {times}; \
+         certificates are {lists}"
+    ))
 }
 
 /// When blocks come, and when their transactions count.

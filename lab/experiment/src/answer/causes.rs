@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use synod_consensus::engine::Makers;
-use synod_scenario::config::{Certificates, GossipConfig};
+use synod_scenario::config::GossipConfig;
 use synod_scenario::metrics::ChainMetric;
 use synod_text::list;
 
@@ -56,7 +56,7 @@ fn certificates(lineup: &Lineup<'_>, cells: &[GridCell]) -> Option<String> {
          do not have. {shares}"
     );
     let mut scenarios = cells.iter().filter_map(GridCell::scenario);
-    if scenarios.all(|scenario| scenario.chain.certificates == Certificates::List) {
+    if scenarios.all(|scenario| !scenario.chain.aggregates_certificates()) {
         note += " Signatures are not aggregated (`chain.certificates`).";
     }
     Some(note)

@@ -239,7 +239,9 @@ impl Experiment {
                             (`synod compare consensus` measures at given rates)";
             return Err(ExperimentError::invalid_field(field, expected, labels.join(",")));
         }
-        let short = field.rsplit('.').next().unwrap_or(field);
+        let last = field.rsplit('.').next().unwrap_or(field);
+        // The parameters of engines have a `_`, which the name of an axis cannot have.
+        let short = &*last.replace('_', "-");
         let field = if self.section() == Section::Scenario { scenario_field(field) } else { field };
         check_path(field)
             .or_else(|expected| invalid("axis", expected, field.split('.').count()))?;
@@ -252,12 +254,12 @@ impl Experiment {
             return Err(ExperimentError::invalid_field("axis", expected, field));
         }
         let is_taken = RESERVED.contains(&short) || self.axes.iter().any(|axis| axis.name == short);
-        let path = if field == short {
+        let path = if field == last {
             format!("{}.{field}", self.section().name())
         } else {
             field.to_owned()
         };
-        let name = if is_taken { path.replace('.', "-") } else { short.to_owned() };
+        let name = if is_taken { path.replace(['.', '_'], "-") } else { short.to_owned() };
         self.axes.push(AxisConfig {
             name,
             fields: vec![tag.map_or_else(|| field.to_owned(), |tag| format!("{field}.{tag}"))],

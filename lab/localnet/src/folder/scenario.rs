@@ -88,10 +88,7 @@ impl RealScenario {
 
     /// The region of each node, if the scenario has regions.
     pub fn locations(&self) -> Vec<String> {
-        let links = &self.plan.links;
-        let Some(known) = links.regions() else { return Vec::new() };
-        let regions = links.regions_of(self.scenario.peers, self.plan.seed).into_iter();
-        regions.map(|region| known.regions[usize::from(region)].name.clone()).collect()
+        self.plan.region_names().into_iter().map(str::to_owned).collect()
     }
 
     pub(crate) const fn scenario(&self) -> &Scenario {

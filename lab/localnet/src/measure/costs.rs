@@ -4,7 +4,7 @@
 use serde::Serialize;
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::measure::Stall;
+use synod_scenario::measure::{NodeCosts, Stall};
 use synod_scenario::metrics::Figures;
 
 use crate::scenario::metrics_page::{GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
@@ -44,6 +44,9 @@ pub struct MeasuredSpan {
     /// The same figures that experiments report.
     #[serde(flatten)]
     pub figures: Figures,
+    /// The costs of each node.
+    #[serde(rename = "node_costs", skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeCosts>,
     /// The searches in each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub searches: Vec<MeasuredSearches>,
@@ -116,6 +119,7 @@ impl MeasuredSpan {
             messages,
             wire_bytes: None,
             figures: Figures::default(),
+            nodes: Vec::new(),
             searches: Vec::new(),
             failed: None,
             stall: None,

@@ -80,7 +80,9 @@ impl Runner for RealPeers {
         record.cell.clone_from(&cell.values);
         record.seed = seed;
         record.simulated = simulated;
-        record.saturation.clone_from(&log.saturation);
+        if cell.scenario().is_some() {
+            record.add_details(&log, &cell.plan(seed, None)?);
+        }
         if experiment.timeline {
             let actions = cell.scenario_for(seed)?.actions;
             record.timeline = Some(Timeline::of(&log).with_faults(&actions));

@@ -1,16 +1,18 @@
 //! Fills a [`RunLog`] from a real run.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use synod_collections::Collect;
-use synod_ledger::Height;
+use synod_ledger::{Address, Height};
 use synod_load::scenario::Sightings;
-use synod_machine::Time;
+use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::{EraMeter, LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
+use synod_scenario::measure::{LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{EraFigures, Figures};
 
+use crate::scenario::RunningScenario;
 use crate::scenario::meter::Meter;
 use crate::scenario::metrics_page::Counters;
 
@@ -35,13 +37,20 @@ pub(super) enum Scope {
 pub(super) struct WindowCounters<'a> {
     pub(super) total: Counters,
     by_era: Vec<(&'a MeteredEra<Counters>, Counters)>,
-    meter: &'a EraMeter<Counters>,
+    meter: &'a Meter,
+    /// The node that each address of rewards belongs to.
+    makers: BTreeMap<Address, PeerId>,
 }
 
 impl<'a> WindowCounters<'a> {
     /// Computes the counters of `window` from `ends`, the meter's totals at the window's start and
     /// end.
-    pub(super) fn new(meter: &'a Meter, window: &Range<Time>, ends: &[Counters; 2]) -> Self {
+    pub(super) fn new(
+        run: &'a RunningScenario<'_>,
+        window: &Range<Time>,
+        ends: &[Counters; 2],
+    ) -> Self {
+        let meter = &run.runner.meter;
         let of_era = |era: &'a MeteredEra<Counters>| {
             let [first, last] = era.counters(window, ends)?;
             Some((era, last.clone().since(first)))
@@ -52,7 +61,8 @@ impl<'a> WindowCounters<'a> {
             total = Counters { memory_peak_bytes: total.memory_peak_bytes, ..Counters::default() };
             by_era.iter().for_each(|(_, counters)| total.add(counters));
         }
-        Self { total, by_era, meter: &meter.eras }
+        let makers = run.network.nodes().iter().map(|(id, node)| (node.miner, id.peer()));
+        Self { total, by_era, meter, makers: makers.collect_map() }
     }
 }
 
@@ -71,13 +81,15 @@ pub(super) fn of_chain(
         counters.usage(time.as_secs_f64() * f64::from(plan.graph.peer_count()))
     };
     let mut log = log_of(&counters.total);
+    log.busiest_second_bytes = counters.meter.bursts.busiest(&window);
     log.window = window;
-    log.eras = counters.meter.logged();
+    log.eras = counters.meter.eras.logged();
     log.transactions =
         has_load.then(|| seen.transactions(scope == Scope::Whole { is_drained: true }));
     log.refused = seen.refused;
-    log.blocks = blocks(seen);
-    log.blocks.retain(|block| !(block.is_on_chain && counters.meter.is_era_block(block.height)));
+    log.blocks = blocks(seen, &counters.makers);
+    log.blocks
+        .retain(|block| !(block.is_on_chain && counters.meter.eras.is_era_block(block.height)));
     log.reorganisation_depth = seen.reorganisation_depth;
     log.throughput = match scope {
         Scope::Part => Throughput::BetweenCommits,
@@ -85,8 +97,10 @@ pub(super) fn of_chain(
     };
     let usage = usage_in(&log, &counters.total);
     log.saturation = Saturation::of_processes(&usage).map(|it| it.with_backlog(&log));
+    let bursts = &counters.meter.bursts;
     let of_era = |(era, counters): &(&MeteredEra<Counters>, Counters)| {
-        let own = with_counters(log.of_era(&era.logged), counters);
+        let mut own = with_counters(log.of_era(&era.logged), counters);
+        own.busiest_second_bytes = bursts.busiest(&own.window);
         let usage = usage_in(&own, counters);
         let figures = Figures::of_real_run(&own, &usage, &era.plan(plan), energy);
         EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures)
@@ -103,12 +117,13 @@ pub(super) fn log_of(counters: &Counters) -> RunLog {
 
 fn with_counters(mut log: RunLog, counters: &Counters) -> RunLog {
     log.sent.clone_from(&counters.sent);
+    log.nodes.clone_from(&counters.nodes);
     log.rounds = counters.rounds;
     log.cpu_seconds = Some(counters.cpu_seconds);
     log
 }
 
-fn blocks(seen: &Sightings) -> Vec<LoggedBlock> {
+fn blocks(seen: &Sightings, makers: &BTreeMap<Address, PeerId>) -> Vec<LoggedBlock> {
     let main = seen.main_chain().map(|(id, _)| id).collect_set();
     let mut blocks = Vec::new();
     for (id, block) in seen.blocks.iter().filter(|(_, block)| block.height > 0) {
@@ -117,6 +132,7 @@ fn blocks(seen: &Sightings) -> Vec<LoggedBlock> {
         logged.height = Height(block.height);
         logged.is_on_chain = main.contains(id);
         logged.transactions = block.payments.len();
+        logged.maker = block.rewarded.and_then(|address| makers.get(&address).copied());
         blocks.push(logged);
     }
     blocks

@@ -33,6 +33,7 @@ pub fn simulate(real_scenario: &RealScenario, mut watch: impl FnMut() -> Watch) 
     let span = MeasuredSpan::new(plan, "simulated", extent, sent);
     MeasuredSpan {
         stall: measured.stall(trial.scenario_plan()),
+        nodes: measured.log.node_costs(trial.scenario_plan()),
         figures: measured.figures,
         searches: trial.search_results(run.world.net()).into_iter().map(Into::into).collect(),
         failed: run.broken.map(|it| it.reason),

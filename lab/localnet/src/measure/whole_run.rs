@@ -40,6 +40,7 @@ pub async fn run(
         // Nodes make blocks while other nodes are still starting, so count from the current height.
         let first_height = status::status(network).await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
+        run.follow_bursts();
         let before = run.runner.meter.total(run.network).await;
         let from = run.now();
         let shortfall = loop {
@@ -61,7 +62,7 @@ pub async fn run(
         let window = from..run.now();
         let ends = [before, run.runner.meter.total(run.network).await];
         let searches = RealSearches::of(&run).map(|it| it.by_overlay).unwrap_or_default();
-        let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
+        let counters = WindowCounters::new(&run, &window, &ends);
         let status = status::status(run.network).await;
         let violation = violation(&run, &status);
         let scope =
@@ -82,6 +83,7 @@ pub async fn run(
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.total.wire_bytes),
             figures: measured.figures,
+            nodes: measured.log.node_costs(plan),
             searches,
             stall: measured.log.stall(measured.log.window.end, patience),
             failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),

@@ -38,6 +38,7 @@ pub(super) async fn measure(
     }
     on_network(real_scenario, options, drop, async |network| {
         let mut run = RunningScenario::begin(network, &plan)?;
+        run.follow_bursts();
         let from = warm_up.max(run.now());
         let window = from..from + duration;
         run.advance(window.start).await?;
@@ -59,7 +60,7 @@ pub(super) async fn measure(
             }
         }
         let seen = run.seen();
-        let counters = WindowCounters::new(&run.runner.meter, &window, &ends);
+        let counters = WindowCounters::new(&run, &window, &ends);
         let mut measured = figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy);
         if let Some(searches) = searches {
             let figures = &mut measured.figures;

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use futures::future::join_all;
 use synod_consensus::Chain;
 use synod_machine::Time;
-use synod_scenario::measure::EraMeter;
+use synod_scenario::measure::{EraMeter, NodeUsage};
 
 use crate::description::NodeId;
 use crate::network::Network;
 use crate::process::PeerState;
 use crate::query::processes;
+use crate::scenario::bursts::Bursts;
 use crate::scenario::metrics_page::{self, Counters};
 use crate::scenario::search_meter::SearchMeter;
 
@@ -27,6 +28,8 @@ pub(crate) struct Meter {
     memory_peaks: BTreeMap<NodeId, u64>,
     pub(crate) eras: EraMeter<Counters>,
     pause: Option<Pause>,
+    /// What the nodes have sent in each second, once the run follows that.
+    pub(crate) bursts: Bursts,
 }
 
 /// The state of the network just before the current switch.
@@ -38,13 +41,14 @@ struct Pause {
 }
 
 impl Meter {
-    pub(crate) const fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             searches: None,
             by_process: BTreeMap::new(),
             memory_peaks: BTreeMap::new(),
             eras: EraMeter::new(),
             pause: None,
+            bursts: Bursts::default(),
         }
     }
 
@@ -69,6 +73,9 @@ impl Meter {
             metrics_page::add(&page, &mut counters);
             counters.cpu_seconds = usage.cpu_seconds;
             counters.core_wait = usage.core_wait;
+            counters.nodes = vec![NodeUsage::default(); network.indices().len().max(index.0 + 1)];
+            counters.nodes[index.0] = metrics_page::node_usage(&page);
+            counters.nodes[index.0].cpu_seconds = Some(usage.cpu_seconds);
             // If the system does not record a peak, use the highest reading.
             let peak = usage.memory_peak_bytes.unwrap_or(usage.memory_bytes);
             let highest = self.memory_peaks.entry(index).or_default();

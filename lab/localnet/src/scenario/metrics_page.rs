@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use synod_collections::Collect;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
-use synod_scenario::measure::{ProcessUsage, RunLog};
+use synod_scenario::measure::{NodeUsage, ProcessUsage, RunLog};
 
 use crate::process::core_wait::CoreWait;
 
@@ -51,6 +51,28 @@ pub(crate) fn sent(page: &str) -> MessageCount {
         messages: sum.messages + count.messages,
         bytes: sum.bytes + count.bytes,
     })
+}
+
+/// What a node has used, according to its `/metrics` page, without its processor time.
+pub(super) fn node_usage(page: &str) -> NodeUsage {
+    let mut usage = NodeUsage::default();
+    usage.sent = sent(page);
+    for Counter { name, value, .. } in page.lines().filter_map(parse_counter) {
+        match name {
+            "synod_messages_received_total"
+            | "libp2p_gossip_topic_msg_recv_counts_unfiltered_total" => {
+                usage.received.messages += value;
+            }
+            "synod_messages_received_bytes_total"
+            | "libp2p_gossip_topic_msg_recv_bytes_unfiltered_total" => {
+                usage.received.bytes += value
+            }
+            "synod_store_syncs_total" => usage.syncs = Some(value),
+            "synod_store_written_bytes_total" => usage.bytes_written = Some(value),
+            _ => {}
+        }
+    }
+    usage
 }
 
 /// The number of messages that a node has received, by kind.
@@ -103,6 +125,8 @@ pub(crate) struct Counters {
     pub(crate) core_wait: Option<CoreWait>,
     /// In the total of all nodes, the mean of their memory peaks, where the system reports them.
     pub(crate) memory_peak_bytes: Option<f64>,
+    /// The counters of each node by its number, as far as it is among those that were added.
+    pub(crate) nodes: Vec<NodeUsage>,
 }
 
 impl Counters {
@@ -115,6 +139,8 @@ impl Counters {
         self.signatures.made += other.signatures.made;
         self.signatures.checked += other.signatures.checked;
         self.cpu_seconds += other.cpu_seconds;
+        self.nodes.resize(self.nodes.len().max(other.nodes.len()), NodeUsage::default());
+        self.nodes.iter_mut().zip(&other.nodes).for_each(|(node, other)| node.add(other));
         if let Some(wait) = other.core_wait {
             self.core_wait = Some(wait.plus(self.core_wait.unwrap_or_default()));
         }
@@ -124,8 +150,7 @@ impl Counters {
     pub(crate) fn since(mut self, earlier: &Self) -> Self {
         for (kind, count) in &mut self.sent {
             let before = earlier.sent.get(kind).copied().unwrap_or_default();
-            count.messages = count.messages.saturating_sub(before.messages);
-            count.bytes = count.bytes.saturating_sub(before.bytes);
+            *count = count.since(before);
         }
         self.sent.retain(|_, count| count.messages > 0);
         let rounds_before = earlier.rounds.unwrap_or_default();
@@ -135,6 +160,7 @@ impl Counters {
         self.signatures.checked =
             self.signatures.checked.saturating_sub(earlier.signatures.checked);
         self.cpu_seconds -= earlier.cpu_seconds;
+        self.nodes = NodeUsage::of_each_since(&self.nodes, &earlier.nodes);
         let waited = earlier.core_wait.unwrap_or_default();
         self.core_wait = self.core_wait.map(|wait| wait.since(waited).unwrap_or_default());
         self

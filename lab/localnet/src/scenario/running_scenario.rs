@@ -96,6 +96,14 @@ impl<'a> RunningScenario<'a> {
         Ok(Self { network, plan, runner, tasks, load })
     }
 
+    /// From now on, follows what each node of a chain sends in each second.
+    pub(crate) fn follow_bursts(&mut self) {
+        for index in self.network.indices().into_iter().filter(|_| self.plan.has_chain()) {
+            let bursts = self.runner.meter.bursts.clone();
+            self.tasks.spawn(bursts.follow(self.network.client(index), self.runner.clock));
+        }
+    }
+
     pub(crate) fn now(&self) -> Time {
         self.runner.clock.now()
     }

@@ -33,9 +33,8 @@ struct Row {
     factor: f64,
 }
 
-const ROWS: [Row; 8] = [
+const ROWS: [Row; 10] = [
     Row { label: "throughput, tx/s", metric: ChainMetric::PaymentsPerSecond, factor: 1.0 },
-    Row { label: "median latency, ms", metric: ChainMetric::LatencyP50, factor: 1e3 },
     Row {
         label: "median latency of clients, ms",
         metric: ChainMetric::ClientLatencyP50,
@@ -46,6 +45,17 @@ const ROWS: [Row; 8] = [
         metric: ChainMetric::ClientLatencyP99,
         factor: 1e3,
     },
+    Row {
+        label: "median until half of the nodes, ms",
+        metric: ChainMetric::LatencyP50,
+        factor: 1e3,
+    },
+    Row {
+        label: "busiest node, kB/s",
+        metric: ChainMetric::BusiestNodeBytesPerSecond,
+        factor: 1e-3,
+    },
+    Row { label: "busiest second, kB", metric: ChainMetric::BusiestSecondBytes, factor: 1e-3 },
     Row { label: "recovery, s", metric: ChainMetric::RecoveryTime, factor: 1.0 },
     Row { label: "unconfirmed, %", metric: ChainMetric::UnconfirmedShare, factor: 100.0 },
     Row { label: "stale blocks, %", metric: ChainMetric::StaleRate, factor: 100.0 },

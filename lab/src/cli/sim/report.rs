@@ -9,7 +9,7 @@ use synod_collections::{Collect, SharedSort};
 use synod_experiment::protocols;
 use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
-use synod_scenario::measure::{Measurement, Saturation, Stall};
+use synod_scenario::measure::{Measurement, NodeCosts, Saturation, Stall};
 use synod_scenario::metrics::{ChainMetric, Figures};
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
@@ -61,6 +61,9 @@ pub(super) struct RunReport {
     /// What the searches found and cost, for each overlay.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) searches: Vec<SearchResults>,
+    /// The costs of each node over the whole run.
+    #[serde(skip_serializing_if = "are_unlisted")]
+    pub(super) node_costs: Vec<NodeCosts>,
     /// With `--explain`: what a median and a slow commit have waited for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) explanations: Option<Vec<Explanation>>,
@@ -69,6 +72,13 @@ pub(super) struct RunReport {
     pub(super) figures: Option<Figures>,
     #[serde(skip)]
     pub(super) has_chain: bool,
+}
+
+/// The JSON of a larger network would be mostly its nodes. `outputs.nodes` writes them at any size.
+const LISTED_NODES_MAX: usize = 1_000;
+
+const fn are_unlisted(nodes: &[NodeCosts]) -> bool {
+    nodes.is_empty() || nodes.len() > LISTED_NODES_MAX
 }
 
 /// A failed check or broken invariant.
@@ -124,6 +134,7 @@ impl RunReport {
             saturated: None,
             saturation: None,
             searches: Vec::new(),
+            node_costs: Vec::new(),
             explanations: None,
             figures: None,
             has_chain: file.scenario.chain.enabled,
@@ -140,6 +151,7 @@ impl RunReport {
             .under_load()
             .map(|time| [time.start, time.end].map(|at| Duration::from_nanos(at.0).as_secs_f64()));
         self.figures = self.has_chain.then_some(figures);
+        self.node_costs = log.node_costs(world.experiment().scenario_plan());
         self.saturated = log.saturation.as_ref().map(|saturation| saturated(saturation, &[]));
         self.saturation = log.saturation;
     }
@@ -238,6 +250,7 @@ pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> Stri
     lines.push(String::new());
     lines.extend(run.has_chain.then(|| chain_lines(run, outcome)).into_iter().flatten());
     lines.extend(run.figures.as_ref().and_then(latency_line));
+    lines.extend(busiest_line(run));
     lines.extend([
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
         format!("lost       {} messages", outcome.messages_lost),
@@ -374,6 +387,17 @@ fn latency_line(figures: &Figures) -> Option<String> {
         "latency    median {}, p99 {}, as clients see it",
         time(ChainMetric::ClientLatencyP50)?,
         time(ChainMetric::ClientLatencyP99)?
+    ))
+}
+
+fn busiest_line(run: &RunReport) -> Option<String> {
+    let figure = |metric: ChainMetric| run.figures.as_ref()?.get(metric).ok();
+    let busiest = run.node_costs.iter().rev().max_by_key(|node| node.bytes_sent)?;
+    Some(format!(
+        "busiest    node {} sent {:.2} times the mean bytes; the most in one second were {}",
+        busiest.node,
+        figure(ChainMetric::BusiestNodeRatio)?,
+        format_count(figure(ChainMetric::BusiestSecondBytes)?)
     ))
 }
 

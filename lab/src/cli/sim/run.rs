@@ -13,9 +13,10 @@ use synod_localnet::description::settings::Gossip;
 use synod_scenario::checked_run::{
     CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
 };
-use synod_scenario::measure::Measurement;
 use synod_scenario::measure::waits::{explain_so_far, why_unexplained};
+use synod_scenario::measure::{Measurement, NodeCosts};
 use synod_scenario::{Progress, Scenario, ScenarioPlan, Watch};
+use synod_text::csv;
 use synod_view::{LiveRun, Recorder, Source};
 
 use super::batch::batch;
@@ -112,13 +113,19 @@ impl RunArgs {
         self.view
     }
 
-    /// The files that `--out` gets for a seed, if the scenario selects them: outcome and blocks.
-    fn out_files(&self, scenario: &Scenario, seed: u64) -> [Option<PathBuf>; 2] {
+    /// The files that `--out` gets for a seed, if the scenario selects them: outcome, blocks and
+    /// nodes.
+    fn out_files(&self, scenario: &Scenario, seed: u64) -> [Option<PathBuf>; 3] {
         let path = |ending: &str, is_selected: bool| {
             let folder = self.out.as_ref().filter(|_| is_selected)?;
             Some(folder.join(format!("{}-{seed}.{ending}", scenario.name)))
         };
-        [path("json", scenario.outputs.outcome), path("blocks.csv", scenario.outputs.blocks)]
+        let outputs = &scenario.outputs;
+        [
+            path("json", outputs.outcome),
+            path("blocks.csv", outputs.blocks),
+            path("nodes.csv", outputs.nodes),
+        ]
     }
 
     fn check_outputs(
@@ -305,7 +312,7 @@ fn run_one(
     let mut prepare = |world: &mut synod_sim::World<synod_scenario::Trial>| {
         let (trial, net) = world.parts_mut();
         recorder.iter().for_each(|recorder| recorder.attach(net));
-        if args.spread.is_some() || args.explain {
+        if args.spread.is_some() || file.scenario.load.is_some() {
             trial.keep_arrivals();
         }
     };
@@ -351,12 +358,16 @@ fn write_files(
     let write_text = |path: &Path, text: &str| {
         fs::write(path, text).map_err(|error| CommandError::io(path, error))
     };
-    let [outcome, blocks] = args.out_files(&file.scenario, report.seed);
+    let [outcome, blocks, nodes] = args.out_files(&file.scenario, report.seed);
     if let Some(path) = outcome {
         write_text(&path, &report.json())?;
     }
     if let Some(path) = blocks {
         write_text(&path, &blocks_csv(world.experiment().observed()))?;
+    }
+    if let Some(path) = nodes {
+        let header = NodeCosts::COLUMNS.map(str::to_owned).into();
+        write_text(&path, &csv(header, report.node_costs.iter().map(|it| it.fields().into())))?;
     }
     if let Some(path) = &args.spread {
         let no_block = || {

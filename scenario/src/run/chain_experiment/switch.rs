@@ -139,8 +139,8 @@ impl Trial {
 
     /// Renews all that belongs to one engine.
     fn enter(&mut self, net: &mut NetOf<Self>, era: PlannedEra, dropped: usize) {
-        self.switch_log.pause(net, &self.plan.chain);
-        self.switch_log.resume(net, &era.chain);
+        self.switch_log.pause(net, &self.plan.chain, &self.written_bytes);
+        self.switch_log.resume(net, &era.chain, &self.written_bytes);
         for peer in self.plan.adversaries.keys() {
             self.dishonest.entry(*peer).or_default();
         }

@@ -9,15 +9,12 @@
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Replica};
-use synod_ledger::TxId;
+use synod_ledger::{Bundling, Payload, TxId};
 use synod_machine::{Effect, Input, Wire};
 use synod_peer::{Command, Event, Message, Peer, Record};
 use synod_sim::Work;
 
 use crate::measure::is_sent_per_transaction;
-
-/// A signature that is checked alone takes as long as this many in a large batch.
-const SINGLE_SIGNATURE: u64 = 3;
 
 /// The work that an input causes.
 pub(super) fn of_input(replica: Option<&Replica>, input: &Input<Peer>) -> Work {
@@ -46,8 +43,7 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
             EngineEvent::SignatureBatch(checked) => work.verified = checked.into(),
             EngineEvent::Signatures { made, checked } => {
                 work.signed = made.into();
-                work.verified = checked.into();
-                work.unbatched = (SINGLE_SIGNATURE - 1) * work.verified;
+                work.verified_singly = checked.into();
             }
             _ => {}
         },
@@ -71,6 +67,16 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
         | Effect::Set { .. } => {}
     }
     work
+}
+
+/// The bytes that a record takes on a disk, with all that a bundle stands for.
+pub(super) fn stored_len(record: &Record, bundling: Bundling) -> usize {
+    use synod_consensus::Record::{Coin, Undo};
+    let len = record.encoded_len();
+    match record {
+        Record::Replica(Coin(_) | Undo(_)) => bundling.transactions(len),
+        _ => bundling.weigh(len, || Payload::of(record)),
+    }
 }
 
 fn bundle_size(replica: Option<&Replica>) -> u64 {

@@ -1,6 +1,6 @@
 //! The time of a scenario on real nodes.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use synod_machine::Time;
 use tokio::time::Instant;
@@ -21,6 +21,13 @@ impl Clock {
     /// The current scenario time.
     pub fn now(self) -> Time {
         self.set_to + self.set_at.elapsed()
+    }
+
+    /// The scenario time of a past moment of this machine's wall clock.
+    pub fn at_unix_ms(self, millis: u64) -> Time {
+        let moment = SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(millis));
+        let age = moment.and_then(|moment| moment.elapsed().ok()).unwrap_or_default();
+        Time(self.now().0.saturating_sub(age.as_nanos().try_into().unwrap_or(u64::MAX)))
     }
 
     /// Waits until the clock reaches `time`.

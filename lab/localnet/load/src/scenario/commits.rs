@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use synod_ledger::TxId;
-use synod_machine::Time;
-use synod_scenario::measure::LoggedTx;
+use synod_machine::{PeerId, Time};
+use synod_scenario::measure::{ClientTimes, LoggedTx};
 
 use super::{Payment, Sightings};
 
@@ -27,12 +27,13 @@ impl Sightings {
         let commits: HashMap<TxId, Commit> = self.commits().map(|it| (it.id, it)).collect();
         let logged = |(id, payment): (&TxId, &Payment)| {
             let commit = commits.get(id);
-            let at_own_peer = commit.and_then(|commit| commit.at_own_peer);
             let mut tx = LoggedTx::default();
             tx.submitted = Some(payment.due_at);
             tx.accepted = Some(payment.accepted_at);
             tx.committed = commit.and_then(|commit| commit.at_half);
-            tx.client_latency = at_own_peer.map(|at| at.since(payment.due_at));
+            tx.node = Some(PeerId(payment.peer as u32));
+            tx.phases = commit.and_then(|commit| commit.at_own_peer).map(ClientTimes::phases);
+            tx.client_latency = tx.phases.map(|phases| phases.total());
             tx.is_dropped = commit.is_none() && are_drained;
             tx
         };
@@ -40,10 +41,18 @@ impl Sightings {
     }
 
     fn commits(&self) -> impl Iterator<Item = Commit> {
-        self.main_chain().flat_map(move |(_, block)| {
+        self.main_chain().flat_map(move |(block_id, block)| {
             block.payments.iter().filter_map(move |&id| {
                 let payment = *self.payments.get(&id)?;
-                let at_own_peer = block.committed_at.get(&payment.peer).copied();
+                let Payment { peer, due_at, accepted_at } = payment;
+                let at_own_peer = block.committed_at.get(&peer).map(|&confirmed| ClientTimes {
+                    submitted: due_at,
+                    accepted: accepted_at,
+                    made: block.made_at,
+                    arrived: block.arrived_at.get(&peer).copied().unwrap_or(confirmed),
+                    decided: self.decided_at.get(&(block_id, peer)).copied(),
+                    confirmed,
+                });
                 Some(Commit { id, payment, at_half: block.half_at, at_own_peer })
             })
         })
@@ -56,6 +65,6 @@ struct Commit {
     payment: Payment,
     /// When half of the nodes had committed the transaction.
     at_half: Option<Time>,
-    /// When the node that accepted the transaction committed it.
-    at_own_peer: Option<Time>,
+    /// Its times at the node that accepted it, once that node has committed it.
+    at_own_peer: Option<ClientTimes>,
 }

@@ -1,11 +1,13 @@
 //! Follows the tips of all full nodes, to record when each node commits each transaction.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use synod_ledger::{BlockId, TxId};
+use synod_consensus::engine;
+use synod_ledger::{Address, BlockId, TxId};
 use synod_machine::Time;
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{ApiEvent, BlockRef};
@@ -30,6 +32,8 @@ pub struct Sightings {
     pub tips: Vec<Option<BlockId>>,
     /// All blocks that have been on a node's chain.
     pub blocks: HashMap<BlockId, SeenBlock>,
+    /// When a node has decided a block, if that was before it had a certificate.
+    pub(super) decided_at: HashMap<(BlockId, usize), Time>,
     /// The transactions that a node has accepted.
     pub payments: HashMap<TxId, Payment>,
     /// The number of transactions that a node has refused.
@@ -41,7 +45,7 @@ pub struct Sightings {
 }
 
 /// A block that has been on a node's chain.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SeenBlock {
     parent: BlockId,
     /// Its height.
@@ -50,6 +54,12 @@ pub struct SeenBlock {
     pub payments: Vec<TxId>,
     /// When the block was first seen at any node.
     pub found_at: Time,
+    /// The address that its coinbase pays.
+    pub rewarded: Option<Address>,
+    /// When it was mined or, if it is final at once, proposed.
+    pub(super) made_at: Time,
+    /// When each node first had the block on its chain.
+    pub(super) arrived_at: BTreeMap<usize, Time>,
     /// When each node committed the block: when it was final there, or had enough confirmations.
     pub committed_at: BTreeMap<usize, Time>,
     /// When half of the full nodes had committed the block.
@@ -106,6 +116,13 @@ impl Sightings {
     /// and its ancestors must already be known.
     fn on_tip(&mut self, peer: usize, tip: BlockId, above: Option<usize>, at: Time) {
         self.tips[peer] = Some(tip);
+        let mut next = tip;
+        while let Some(block) = self.blocks.get_mut(&next)
+            && let Entry::Vacant(arrival) = block.arrived_at.entry(peer)
+        {
+            arrival.insert(at);
+            next = block.parent;
+        }
         let confirmed = above.and_then(|count| self.ancestors(Some(tip)).nth(count));
         self.commit(peer, confirmed.map(|(id, _)| id), at);
     }
@@ -146,6 +163,15 @@ pub fn follow(
     })
 }
 
+/// What commits a block under a node's engine.
+#[derive(Clone, Copy)]
+struct CommitRule {
+    /// See [`ScenarioPlan::blocks_above`].
+    above: Option<usize>,
+    /// Whether a block is final when it joins the chain.
+    is_final: bool,
+}
+
 struct Follower {
     seen: Arc<Mutex<Sightings>>,
     peer: usize,
@@ -155,17 +181,22 @@ struct Follower {
 
 impl Follower {
     async fn follow_events(&self) -> Result<(), ClientError> {
-        let mut events = self.client.events().await?;
+        let mut events = self.client.events_with_decisions().await?;
         // A switch restarts the node, so it has one engine for as long as this stream lasts.
         let engine = self.client.status().await?.chain.engine;
+        let is_final = engine::find(&engine).is_some_and(|about| about.is_final());
         // The user may have switched to an engine that the plan lacks.
         let above = lock(&self.seen).blocks_above.get(engine.as_str()).copied().unwrap_or(Some(0));
-        self.on_tip(None, above).await?;
+        let rule = CommitRule { above, is_final };
+        self.on_tip(None, rule).await?;
         while let Some(event) = events.next().await? {
             match event {
-                ApiEvent::Lagged { .. } => self.on_tip(None, above).await?,
+                ApiEvent::Decided { id } => {
+                    lock(&self.seen).decided_at.entry((id, self.peer)).or_insert(self.clock.now());
+                }
+                ApiEvent::Lagged { .. } => self.on_tip(None, rule).await?,
                 ApiEvent::Tip { id, reorg_depth, .. } => {
-                    self.on_tip(Some(id), above).await?;
+                    self.on_tip(Some(id), rule).await?;
                     let mut seen = lock(&self.seen);
                     seen.reorganisation_depth = seen.reorganisation_depth.max(reorg_depth);
                 }
@@ -177,7 +208,8 @@ impl Follower {
 
     /// Fetches the unknown blocks up to `tip`, and records the tip. With `None`, uses the node's
     /// current tip.
-    async fn on_tip(&self, tip: Option<BlockId>, above: Option<usize>) -> Result<(), ClientError> {
+    async fn on_tip(&self, tip: Option<BlockId>, rule: CommitRule) -> Result<(), ClientError> {
+        let CommitRule { above, is_final } = rule;
         let at = self.clock.now();
         let has_checkpoints = above.is_none();
         let (tip, last_final) = match tip {
@@ -192,12 +224,17 @@ impl Follower {
         while let Some(id) = next.filter(|id| !lock(&self.seen).blocks.contains_key(id)) {
             let block = self.client.block(BlockRef::Id(id)).await?;
             let (parent, height) = (block.summary.parent, block.summary.height.0);
-            let payments = block.transactions.iter().map(|tx| tx.id).collect();
-            let committed_at = BTreeMap::new();
-            new_blocks.push((
-                id,
-                SeenBlock { parent, height, payments, found_at: at, committed_at, half_at: None },
-            ));
+            let stamp = self.clock.at_unix_ms(block.summary.time_unix_ms);
+            let seen = SeenBlock {
+                parent,
+                height,
+                payments: block.transactions.iter().map(|tx| tx.id).collect(),
+                found_at: at,
+                rewarded: block.summary.miner,
+                made_at: if is_final { stamp.min(at) } else { at },
+                ..SeenBlock::default()
+            };
+            new_blocks.push((id, seen));
             next = (height > 0).then_some(parent);
         }
         let mut seen = lock(&self.seen);
@@ -221,15 +258,7 @@ mod tests {
         let mut seen = Sightings { full_count: 4, tips: vec![None; 4], ..Sightings::default() };
         // The chain 1, 2, 3, 4, and the stale block 5 on top of 2.
         for (number, parent, height) in [(1, 0, 0), (2, 1, 1), (3, 2, 2), (4, 3, 3), (5, 2, 2)] {
-            let (payments, committed_at) = (Vec::new(), BTreeMap::new());
-            let block = SeenBlock {
-                parent: id(parent),
-                height,
-                payments,
-                found_at: Time::ZERO,
-                committed_at,
-                half_at: None,
-            };
+            let block = SeenBlock { parent: id(parent), height, ..SeenBlock::default() };
             seen.blocks.insert(id(number), block);
         }
         let tips = [(0, 2), (1, 2), (0, 5), (1, 3), (0, 4), (2, 4)];
