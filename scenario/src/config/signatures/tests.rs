@@ -12,7 +12,7 @@ fn parse(scheme: &str, rest: &str) -> Result<Scenario, ScenarioError> {
         peers = 16
         topology.kind = 'complete'
         links.delay = '1 ms'
-        stop.time = '1 s'
+        stop.time = '5 s'
         chain.engine = {{ kind = 'pbft', validators = 16 }}
         chain.signatures = '{scheme}'
         {rest}"
@@ -48,13 +48,15 @@ fn a_transaction_a_vote_and_a_certificate_have_the_sizes_of_the_standards() {
         let bundling = bundling(scheme, "");
         for inputs in [1, 3] {
             // The chain, the inputs with their UTXOs, and two outputs of amount, address and kind.
-            let sum = 32 + (1 + inputs * (32 + 1 + key + signature)) + (1 + 2 * (1 + 20 + 1));
+            // Each list and each string of bytes begins with its length.
+            let input = (1 + 32) + 1 + (1 + key) + (1 + signature);
+            let sum = (1 + 8) + (1 + inputs * input) + (1 + 2 * (1 + (1 + 20) + 1));
             assert_eq!(weighed(bundling, &payment(inputs)), sum, "{scheme}");
             assert_eq!(bundling.room_for(&payment(inputs)), sum, "{scheme}");
         }
 
         let vote = (7_u64, synod_ledger::BlockId::default(), ValidatorId(3), Signature::NONE);
-        assert_eq!(weighed(bundling, &vote), 1 + 32 + 1 + signature, "{scheme}");
+        assert_eq!(weighed(bundling, &vote), 1 + (1 + 32) + 1 + (1 + signature), "{scheme}");
 
         // The view, and then a list of 11 validators with their signatures.
         let listed = 1 + 1 + 11 * (1 + 1 + signature);
@@ -85,8 +87,9 @@ fn a_written_time_wins_even_if_it_is_that_of_ed25519() {
         ("ml-dsa-44", "verify = '13 us', sign = '15 us'", [15, 13, 13]),
         ("ml-dsa-44", "verify-single = '50 us'", [62, 27, 50]),
     ] {
-        let rest =
-            format!("processor = {{}}\nplaces = [{{ peers = [0], processor = {{{fields}}} }}]");
+        let rest = format!(
+            "processor = {{}}\nplaces = [{{ name = 'one', peers = [0], processor = {{{fields}}} }}]"
+        );
         let scenario = parse(scheme, &rest).expect("a valid scenario");
         assert_eq!(micros(scenario.places[0].processor), expected, "{scheme} with {fields}");
         assert_eq!(scenario.processor, Some(scenario.chain.signatures.processor()));
