@@ -152,7 +152,7 @@ async fn finney_and_race_attacks_undo_payments_without_confirmations() {
     );
     let html = std::fs::read_to_string(&page).expect("a readable page");
     assert!(
-        html.contains("double-spend: race") && html.contains("attacks undid a payment"),
+        html.contains("the strategy race?") && html.contains("attacks undid a payment"),
         "{html}"
     );
     assert!(!html.contains("http"), "the page must not load anything from the network");
@@ -403,7 +403,7 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
         html,
     ]);
     let page = std::fs::read_to_string(page).expect("a readable file");
-    assert!(page.contains("<h1>equivocation</h1><p>The chain did not fork.</p>"), "{page}");
+    assert!(page.contains("\"sentences\">The chain did not fork.</p>"), "{page}");
     assert_eq!(
         (tolerated["forked"].as_bool(), tolerated["stopped"].as_array().map(Vec::len)),
         (Some(false), Some(0)),

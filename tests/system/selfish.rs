@@ -70,7 +70,7 @@ async fn a_selfish_majority_earns_nearly_all_rewards_and_the_network_recovers() 
     assert!(u64_field(&report, "hashes") > 0 && u64_field(&report, "messages") > 0, "{report:#}");
     assert_eq!(report["expected_gamma_0"].as_f64(), Some(1.0), "{report:#}");
     let page = std::fs::read_to_string(page).expect("a readable file");
-    assert!(page.contains("<h1>selfish-mining</h1><p>The pool is paid for "), "{page}");
+    assert!(page.contains("\"sentences\">The pool is paid for "), "{page}");
     check_healthy(&net, own + others).await;
     let left = std::fs::read_dir(net.network.dir().join("attackers")).map_or(0, Iterator::count);
     assert_eq!(left, 0, "the folder of the attacker's node must be removed");

@@ -4,18 +4,20 @@
 //! page, and the text that their messages have in traces.
 
 mod deadlock;
+mod differences;
 mod fork;
 mod text;
 mod transcript;
 mod votes;
 
 use serde::Serialize;
-use synod_machine::Time;
+use synod_machine::{PeerId, Time};
 use synod_scenario::checked_run::{CheckedRun, RunOptions, examine_observed};
 use synod_scenario::{Scenario, ScenarioPlan, Trial, Watch};
 use synod_sim::World;
 
 use self::deadlock::Deadlock;
+use self::differences::Difference;
 use self::fork::Fork;
 pub use self::transcript::Transcript;
 
@@ -24,6 +26,8 @@ pub use self::transcript::Transcript;
 pub struct Diagnosis {
     #[serde(flatten)]
     failure: Failure,
+    /// Among the honest validators that are running.
+    differences: Vec<Difference>,
     /// The last lines that protocols have printed, and the lies that they have told.
     notes: Vec<Note>,
 }
@@ -64,7 +68,13 @@ impl Diagnosis {
         let earlier = log.notes.iter().filter(|note| note.seconds <= seconds(end));
         let mut notes = Vec::from_iter(earlier.rev().take(NOTES_MAX).cloned());
         notes.reverse();
-        Some(Self { failure, notes })
+        let plan = trial.scenario_plan();
+        let is_compared =
+            |it: &PeerId| world.net().is_up(*it) && !plan.adversaries.contains_key(it);
+        let states = plan.validators().nodes().filter(is_compared).filter_map(|peer| {
+            Some((peer.0, &log.nodes.get(&peer.0)?.engine.as_ref()?.description.values[..]))
+        });
+        Some(Self { failure, differences: differences::among(states), notes })
     }
 
     /// Runs the plan of a scenario with a transcript.

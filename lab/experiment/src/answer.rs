@@ -3,12 +3,15 @@
 mod assumptions;
 mod capacity;
 mod causes;
+mod cautions;
 mod chains;
 mod conditions;
 mod contest;
 mod costs;
+mod dependence;
 mod energy;
 mod engines;
+mod figures;
 mod leaders;
 mod letters;
 mod lineup;
@@ -24,7 +27,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use synod_collections::{Collect, SharedSort};
 use synod_scenario::metrics::ChainMetric;
-use synod_scenario::real::approximations;
 use synod_text::capitalised;
 
 use self::assumptions::Topic;
@@ -39,26 +41,26 @@ pub use self::published::{
     ComparedPoint, PointVerdict, PublishedTable, Reproduction, published_tables,
 };
 pub use self::table::{Column, ColumnKind, Entry, Row, Table};
-use crate::Experiment;
 use crate::attack::{AttackKind, confirmations_needed};
-use crate::folder::{MODELS, Results};
+use crate::folder::Results;
 use crate::grid::{GridCell, Workload};
-use crate::precision::RUNS_MAX;
-use crate::record::CORE_WAIT_SHARE_MAX;
-use crate::sample::Sample;
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Platform, Summary};
 use crate::words::{self, title};
+use crate::{Experiment, presets};
 
 /// What an experiment has shown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Answer {
+    /// The question that it answers.
+    #[serde(default)]
+    pub question: String,
     /// The answer in short.
     #[serde(default)]
     pub opening: Opening,
     /// The axis whose values compete.
     pub compared: Option<String>,
-    /// The values of that axis that the opening and the first figure are about.
+    /// The values of that axis that the opening is about.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub featured: Vec<String>,
     /// The metrics that the experiment is about.
@@ -82,6 +84,9 @@ pub struct Answer {
     /// The published points of the chosen cells, beside our results.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub published: Vec<Reproduction>,
+    /// The metrics of the main figure's panels. Empty if the main figure is the first plot.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub panels: Vec<String>,
     /// The plots that carry the result: a metric, and an axis or another metric.
     pub plots: Vec<(String, String)>,
     /// Topics, and what was assumed about each.
@@ -184,32 +189,26 @@ pub(crate) fn answered(
             .tell(&headline, experiment)
     });
 
-    let (mut verdict, crossings) =
-        thresholds::crossings(&summary, &experiment.thresholds, &reference);
-    verdict.extend(attack_advice(cells));
-    verdict.extend(of_contest.iter().flat_map(|opening| opening.sentences.clone()));
-    if verdict.is_empty() {
-        verdict.extend(headline.iter().filter_map(|metric| range(&summary, metric)));
-    }
     let published = published::compare(&summary, experiment);
-    verdict.splice(..0, published::tally(&published));
-    let mut opening =
-        of_contest.unwrap_or_else(|| opening::of_findings(&summary, experiment, cells, &verdict));
-    if let Some((sentences, costs)) = costs::tell(&lineup, experiment, runs) {
-        verdict.extend_from_slice(&sentences);
-        opening.sentences.splice(..0, sentences);
-        opening.costs = Some(costs);
+    let mut opening = of_contest.unwrap_or_else(|| {
+        let ranges = headline.iter().filter_map(|metric| range(&summary, metric));
+        let findings = Vec::from_iter(published::tally(&published).into_iter().chain(ranges));
+        opening::of_findings(&summary, experiment, cells, &findings)
+    });
+    let (order, costs) = costs::tell(&lineup, experiment, runs).unzip();
+    opening.costs = costs;
+    if opening.table.is_some() {
+        let dependence = || dependence::sentence(&lineup, measured.first()?);
+        opening
+            .sentences
+            .extend(published::tally(&published).or(order.flatten()).or_else(dependence));
     }
+    let (of_thresholds, crossings) =
+        thresholds::crossings(&summary, &experiment.thresholds, &reference);
+    let verdict = [opening.sentences.clone(), of_thresholds, attack_advice(cells)].concat();
 
-    let mut cautions = cautions(&summary, experiment, cells, &headline);
-    cautions.extend(repetition_caution(&summary, runs, &headline));
-    cautions.extend(capacity::cautions(&summary, experiment, runs));
-    cautions.extend(saturation::cautions(&summary, runs));
-    if manifest.origin.models != MODELS {
-        let caution = "Another release began these runs, with other models of the network.";
-        cautions.push(caution.to_owned());
-    }
-    let mut notes = cautions.clone();
+    let cautions = cautions::of_result(&summary, results, cells, runs, &headline);
+    let mut notes = [cautions.clone(), cautions::of_method(&summary, cells)].concat();
     // Without faults, it is enough that the assumptions have these settings.
     if cells.iter().filter_map(GridCell::scenario).any(|it| assumptions::faults(it).is_some()) {
         notes.extend(leaders::sentences(&summary, cells));
@@ -220,11 +219,16 @@ pub(crate) fn answered(
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
     let real = if summary.place == Platform::Real { " --real" } else { "" };
     let tables = Table::of_backends(&summary).into_iter().chain(crossings);
+    let preset = preset_of(results);
+    let form = preset.as_ref().unwrap_or(experiment);
+    let plots = figures::plots(&summary, experiment, &headline, compared);
     let answer = Answer {
+        question: if form.question.is_empty() { &form.name } else { &form.question }.clone(),
+        panels: figures::panels(&summary, form, &names, compared, &plots),
+        plots,
         opening: Opening { cautions, ..opening },
         compared: compared.map(|axis| summary.axes[axis].name.clone()),
         featured: summary.answer.featured.clone(),
-        plots: plots(&summary, experiment, &headline, compared),
         headline: headline.iter().map(|metric| metric.name.clone()).collect(),
         reference,
         verdict,
@@ -238,6 +242,12 @@ pub(crate) fn answered(
         command: command.unwrap_or_else(|| format!("synod run experiment.toml{real}")),
     };
     chains::with_chains(Summary { answer, ..summary }, experiment, cells)
+}
+
+/// The built-in comparison whose results an earlier release has stored without a question.
+fn preset_of(Results { experiment, manifest, .. }: &Results) -> Option<Experiment> {
+    let lacks_question = experiment.question.is_empty() && !manifest.origin.command.is_empty();
+    Experiment::parse(presets::find(&experiment.name).filter(|_| lacks_question)?.text).ok()
 }
 
 fn assumed(summary: &Summary, results: &Results, cells: &[GridCell]) -> Vec<(String, String)> {
@@ -343,112 +353,16 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
     let title = capitalised(&title(metric));
     let varied = summary.varied_axes();
     if low.1.mean == high.1.mean {
-        return Some(format!("{title}: {}.", words::estimate(metric, low.1)));
+        return Some(format!("{title} is {}.", words::estimate(metric, low.1)));
     }
     let [low, high] = [low, high].map(|(cell, figure)| {
         format!(
             "{} with {}",
-            words::estimate(metric, figure),
+            words::in_short(metric, figure),
             words::place(&summary.axes, &cell.values, &varied)
         )
     });
-    Some(format!("{title}: from {low} to {high}."))
-}
-
-/// Where the seed has changed nothing.
-fn repetition_caution(summary: &Summary, runs: &Runs<'_>, headline: &[&Metric]) -> Option<String> {
-    let is_repeated = |at: usize, metric: &Metric| {
-        let records = runs.get(&summary.cells[at].values[..]).into_iter().flatten();
-        Sample::of(records.copied(), &metric.name).is_repeated
-    };
-    headline.iter().find_map(|metric| {
-        let place = place_of(summary, &|at| is_repeated(at, metric))?;
-        let what = if words::is_capacity(metric) { "search for the capacity" } else { "run" };
-        Some(format!(
-            "All seeds gave the same {what}{place}, so they count as one. Give the links random \
-             delays to see how much it varies."
-        ))
-    })
-}
-
-/// What limits the result: runs that failed, loads that were not carried, floods that ended early,
-/// intervals that stayed wide.
-fn cautions(
-    summary: &Summary,
-    experiment: &Experiment,
-    cells: &[GridCell],
-    headline: &[&Metric],
-) -> Vec<String> {
-    let place_of = |is_affected: &dyn Fn(usize) -> bool| place_of(summary, is_affected);
-    let exceeds = |at: usize, metric: ChainMetric, limit: f64| {
-        summary.cells[at].figure(metric).is_some_and(|it| it.mean > limit)
-    };
-    let losses = [ChainMetric::UnconfirmedShare, ChainMetric::RefusedShare];
-    let overloaded = place_of(&|at| losses.iter().any(|loss| exceeds(at, *loss, LOSS_MAX)));
-    let cut_short = place_of(
-        &|at| matches!(&cells[at].workload, Workload::Search(it) if it.is_flood_cut_short()),
-    );
-    let is_plugin =
-        |at: usize| matches!(&cells[at].workload, Workload::Search(it) if it.is_plugin());
-    let has_plugins_as_rivals = place_of(&is_plugin).is_some_and(|place| !place.is_empty());
-    let capped =
-        place_of(&|at| experiment.precision.is_some() && summary.cells[at].runs >= RUNS_MAX);
-    let is_single = summary.cells.iter().all(|cell| cell.runs < 2) && !headline.is_empty();
-    let is_short =
-        |at: usize| summary.cells[at].runs + summary.cells[at].failed < experiment.first_stage();
-    let has_energy = summary.has(ChainMetric::CpuSecondsPerPayment)
-        && headline.iter().any(|metric| is_energy(metric));
-    let starved = place_of(&|at| exceeds(at, ChainMetric::CoreWaitShare, CORE_WAIT_SHARE_MAX));
-    let scenarios = cells.iter().filter_map(GridCell::scenario);
-    let approximations: BTreeSet<&str> = scenarios
-        .filter(|_| summary.place == Platform::Real)
-        .flat_map(approximations)
-        .collect_set();
-    let notes = [
-        starved.map(|place| {
-            format!(
-                "The machine lacked processor time{place}: nodes waited for a core, so their times \
-                 are too long. Use fewer nodes or an idle machine."
-            )
-        }),
-        place_of(&|at| summary.cells[at].failed > 0)
-            .map(|place| format!("Runs failed{place}. The figures leave them out.")),
-        place_of(&is_short)
-            .map(|place| format!("Runs are missing{place}; `synod run --resume` adds them.")),
-        has_energy.then(|| {
-            format!("Energy is assumed, not measured: {}.", energy::prices(&experiment.energy))
-        }),
-        overloaded.map(|place| {
-            format!(
-                "More than 5 % of the transactions were refused or never confirmed{place}. \
-                 Latencies leave them out."
-            )
-        }),
-        cut_short.map(|place| {
-            format!(
-                "Floods end before they reach every node{place}, which lowers cost and success."
-            )
-        }),
-        has_plugins_as_rivals.then(|| {
-            "Plugins do not follow `replicas`. Those that come with synod keep one unsigned copy \
-             of a record, which makes them cheaper, and makes them lose more under churn."
-                .to_owned()
-        }),
-        capped.map(|place| {
-            format!("{RUNS_MAX} runs were too few for the precision that was asked{place}.")
-        }),
-        is_single.then(|| {
-            "Single runs have no intervals, so no difference can be told from chance.".to_owned()
-        }),
-    ];
-    let approximations =
-        approximations.iter().map(|it| format!("Real nodes only approximate {it}."));
-    notes
-        .into_iter()
-        .flatten()
-        .chain(opening::skip_cautions(summary))
-        .chain(approximations)
-        .collect()
+    Some(format!("{title} ranges from {low} to {high}."))
 }
 
 /// The affected cells in words, after a space. Empty if all are affected, and `None` if none is.
@@ -466,40 +380,3 @@ fn place_of(summary: &Summary, is_affected: &dyn Fn(usize) -> bool) -> Option<St
 
 /// A cell that loses a larger share of its transactions has not carried its load.
 const LOSS_MAX: f64 = 0.05;
-
-/// The experiment's plots whose axes have several values, or else each headline metric along such
-/// axes.
-fn plots(
-    summary: &Summary,
-    experiment: &Experiment,
-    headline: &[&Metric],
-    compared: Option<usize>,
-) -> Vec<(String, String)> {
-    let varied: Vec<&str> =
-        summary.varied_axes().into_iter().map(|index| summary.axes[index].name.as_str()).collect();
-    let chosen = experiment
-        .plots
-        .iter()
-        .filter_map(|plot| plot.split_once(" by ").or(plot.split_once(" against ")));
-    let is_known = |along: &str| {
-        varied.contains(&along) || summary.metric(along).is_some() && !varied.is_empty()
-    };
-    let owned = |(metric, axis): (&str, &str)| (metric.to_owned(), axis.to_owned());
-    let plots: Vec<_> = chosen
-        .filter(|(metric, axis)| summary.metric(metric).is_some() && is_known(axis))
-        .collect();
-    if !plots.is_empty() {
-        return plots.into_iter().map(owned).collect();
-    }
-    let compared = compared.map(|axis| summary.axes[axis].name.as_str());
-    let along: Vec<&str> = varied
-        .iter()
-        .copied()
-        .filter(|axis| Some(*axis) != compared || varied.len() == 1)
-        .collect();
-    let of_axis = |axis| headline.iter().map(move |metric| (metric.name.as_str(), axis));
-    along.into_iter().flat_map(of_axis).take(DEFAULT_PLOTS_MAX).map(owned).collect()
-}
-
-/// An experiment that names no plots gets at most this many.
-const DEFAULT_PLOTS_MAX: usize = 3;

@@ -38,6 +38,9 @@ use crate::summary::Metric;
 pub struct Experiment {
     /// A short name, which is part of directory names: at most 48 letters, digits, `-` and `_`.
     pub name: String,
+    /// The question that the report answers, as its heading. By default, the name.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub question: String,
     /// A description in a sentence or two.
     #[serde(default)]
     pub about: String,
@@ -75,6 +78,14 @@ pub struct Experiment {
     /// are due, but not below the warm-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payments_max: Option<u32>,
+    /// Lengthens the warm-up, the window and the time after it where blocks become final in epochs,
+    /// so that the window holds whole ones. A window that an axis sets by its values stays.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub whole_epochs: bool,
+    /// Lengthens them in the same way where blocks are never final, so that the window holds this
+    /// many block times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocks_min: Option<u32>,
     /// The probability that a confidence interval misses the true value: 0.05 for intervals of
     /// 95 %.
     #[serde(default = "default_doubt")]
@@ -97,15 +108,20 @@ pub struct Experiment {
     /// is better.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub headline: Vec<String>,
-    /// Labels on the compared axis. The opening sentences and the first figure are about these,
-    /// instead of the best one.
+    /// The metrics of the main figure, which has a panel for each and a row for each compared
+    /// value. By default, those of the headline; but with up to six compared values, the first of
+    /// `plots` is the main figure.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub panels: Vec<String>,
+    /// Labels on the compared axis. The opening sentences are about these, instead of the lowest
+    /// and the highest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub featured: Vec<String>,
-    /// Whether the report opens with the fixed and the marginal traffic of a node. It needs an axis
+    /// Whether the report has the fixed and the marginal traffic of a node. It needs an axis
     /// of `load.rate`, and a line needs three loads.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub fit_costs: bool,
-    /// The plots at the top of the report, such as `"stale_rate by peers"`, or
+    /// The further figures of the report, such as `"stale_rate by peers"`, or
     /// `"latency_p50 against payments_per_second"`. By default, those of the headline metrics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plots: Vec<String>,
@@ -301,6 +317,7 @@ impl Experiment {
             plotted.flat_map(|plot| plot.splitn(2, " against ")).map(|name| ("plots", name));
         let headline = self.headline.iter().map(|name| ("headline", name.as_str()));
         let mut named = headline
+            .chain(self.panels.iter().map(|name| ("panels", name.as_str())))
             .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))
             .chain(self.published.iter().map(|it| ("published", it.metric.as_str())))
             .chain(plotted);

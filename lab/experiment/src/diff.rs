@@ -91,8 +91,9 @@ pub struct MetricChange {
 const CHANGE_MIN: f64 = 0.001;
 
 /// The fields of an experiment that do not change what a run measures.
-const PRESENTATION: [&str; 11] = [
+const PRESENTATION: [&str; 13] = [
     "name",
+    "question",
     "about",
     "repetitions",
     "precision",
@@ -101,6 +102,7 @@ const PRESENTATION: [&str; 11] = [
     "doubt",
     "compare",
     "headline",
+    "panels",
     "plots",
     "thresholds",
 ];

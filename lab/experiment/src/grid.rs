@@ -15,7 +15,7 @@ use crate::config::{AxisConfig, RUNS_MAX, Section, matches_rule, parse_label};
 use crate::overrides::{get, merge, put};
 use crate::references::{REFERENCE, SEED, resolve, with_seed};
 use crate::search::SearchConfig;
-use crate::{Experiment, ExperimentError, ramp};
+use crate::{Experiment, ExperimentError, ramp, window};
 
 /// A cell of the grid: one combination of values, and what it runs.
 #[derive(Clone, Debug, PartialEq)]
@@ -298,13 +298,23 @@ fn complete(
     let rate = table.get("load").and_then(|load| read::<f64>(load.get("rate")?.clone()).ok());
     let changes = table.get("load").and_then(|load| load.get("changes")?.as_array());
     let has_changes = changes.is_some_and(|changes| !changes.is_empty());
-    let is_chosen =
-        experiment.axes.iter().any(|axis| axis.cases.is_empty() && axis.fields == ["duration"]);
+    let is_chosen = window::is_chosen(experiment, "duration");
     let steady_rate = rate.filter(|_| !has_changes);
     if let Some((count, rate)) = experiment.payments_max.zip(steady_rate).filter(|_| !is_chosen) {
         let enough = Span::from_millis(((f64::from(count) / rate).ceil() * 1_000.0) as u64);
         *duration = (*duration).min(enough.max(*warm_up).max(Span::from_millis(1_000)));
     }
+    if experiment.whole_epochs || experiment.blocks_min.is_some() {
+        let first =
+            with_seed(&with_times(experiment, table.clone(), *window), experiment.first_seed);
+        *window = window::fitted(experiment, &scenario(experiment, &first)?, *window);
+    }
+    Ok(with_times(experiment, table, *window))
+}
+
+/// Gives the fields of a scenario the experiment's name and seed, and the end of its window.
+fn with_times(experiment: &Experiment, mut table: Table, window: Window) -> Table {
+    let Window { warm_up, duration, settle } = window;
     let end = warm_up.nanos().saturating_add(duration.nanos());
     set(&mut table, "name", Value::String(experiment.name.clone()));
     set(
@@ -321,7 +331,7 @@ fn complete(
     if let Some(Value::Table(load)) = table.get_mut("load") {
         load.entry("until").or_insert_with(|| Value::String(Span::from_nanos(end).to_string()));
     }
-    Ok(table)
+    table
 }
 
 /// Parses and checks the scenario of a cell.

@@ -4,14 +4,12 @@ mod chains;
 mod consensus;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::engine::{self, About, EngineType, Makers};
 use synod_dht::added;
 use synod_scenario::Scenario;
 use synod_scenario::config::GossipConfig;
-use synod_sim::model::Span;
 
 pub use self::chains::CHAINS;
 pub use self::consensus::{
@@ -308,19 +306,6 @@ fn add_engines(experiment: &mut Experiment) {
         let table = toml::Table::from_iter([("kind".to_owned(), about.name.into())]);
         put(&mut set, "chain.engine", &table.into())
             .expect("the cases of built-in experiments have a table there");
-        // The window must hold several rounds of finality, and begin after the first.
-        if let Some(time) = time_to_finality(about.name, &experiment.scenario) {
-            // The search for the knee counts only what becomes final within the window.
-            let rounds = if experiment.knee.is_some() { 5 } else { 2 };
-            for (field, span, least) in [
-                ("warm-up", experiment.warm_up, time * 3 / 2),
-                ("duration", experiment.duration, time * rounds),
-                ("settle", experiment.settle, time * 2),
-            ] {
-                let span = span.max(Span::from_millis(least.as_millis() as u64));
-                set.insert(field.to_owned(), span.to_string().into());
-            }
-        }
         axis.cases.push(Case { name: about.name.to_owned(), set });
         // All nodes are validators, of which there can be no more than with pBFT.
         let skipped = experiment.skip.iter_mut().filter_map(|rule| rule.get_mut("engine"));
@@ -386,13 +371,6 @@ const FOUND_ATTACKS: [&str; 3] = [
     include_str!("../presets/found/mysticeti.toml"),
     include_str!("../presets/found/pbft.toml"),
 ];
-
-/// How long an engine's blocks take to become final in a built-in scenario, if they do so later
-/// than they are made.
-fn time_to_finality(engine: &str, scenario: &toml::Table) -> Option<Duration> {
-    let block_time = scenario.get("chain")?.get("block-time")?;
-    probe(engine, &block_time.to_string())?.chain().ok()?.rule().time_to_finality()
-}
 
 /// A small scenario, from which to learn an engine's rules. `block_time` is a value in TOML.
 pub(crate) fn probe(engine: &str, block_time: &str) -> Option<Scenario> {

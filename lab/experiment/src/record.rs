@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 use nix::unistd::gethostname;
+use synod_collections::SharedSort;
 use synod_machine::Time;
 pub use synod_records::{RunCost, RunOutcome, RunRecord, SentMessages};
 use synod_scenario::config::{Arrivals, Bundle};
@@ -145,7 +146,10 @@ pub fn with_searches(
 
 /// The simulated metrics of a scenario.
 fn scenario_metrics(experiment: &Experiment) -> Vec<Metric> {
-    let chains = chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of);
+    let mut chains = Vec::from_iter(chain_metrics(experiment).filter(|it| it.is_simulated()));
+    // Released programs have this column only on real nodes, so it must not shift the others.
+    chains.shared_sort_by_key(|metric| *metric == ChainMetric::CpuCoresPerPeer);
+    let chains = chains.into_iter().map(Metric::of);
     with_searches(experiment, chains.collect(), vec![Metric::of(ChainMetric::BytesPerPeerSecond)])
 }
 

@@ -38,6 +38,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
             curve: by_rate(records.iter().flat_map(|record| &record.curve), experiment.doubt),
             carried: by_rate(records.iter().flat_map(|record| &record.carried), experiment.doubt),
             explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
+            latencies: distribution(records),
             timeline: Timeline::mean_of(records.iter().filter_map(|it| it.timeline.as_ref())),
         }
     };
@@ -97,6 +98,21 @@ fn estimates(
     };
     metrics.into_iter().map(estimate_of).collect_map()
 }
+
+/// See [`CellSummary::latencies`]. Transactions that were never confirmed keep the share below 1.
+fn distribution(records: &[&RunRecord]) -> Vec<(f64, f64)> {
+    let clients = || records.iter().flat_map(|record| &record.clients);
+    let mut latencies = Vec::from_iter(clients().filter_map(|client| client.latency()));
+    latencies.sort_unstable_by(f64::total_cmp);
+    let (confirmed, all) = (latencies.len(), clients().count() as f64);
+    let mut ranks = Vec::from_iter((1..=POINTS).map(|step| (confirmed * step).div_ceil(POINTS)));
+    ranks.retain(|rank| *rank > 0);
+    ranks.dedup();
+    ranks.into_iter().map(|rank| (latencies[rank - 1], rank as f64 / all)).collect()
+}
+
+/// The points of a distribution.
+const POINTS: usize = 100;
 
 /// The estimates from the simulations of real runs.
 fn simulated(records: &[&RunRecord], doubt: f64) -> BTreeMap<String, Estimate> {

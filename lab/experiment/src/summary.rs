@@ -210,6 +210,10 @@ pub struct CellSummary {
     /// What a median and a slow commit of the first run have waited for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanations: Vec<Explanation>,
+    /// Latencies of clients in seconds, each with the share of all the runs' transactions that did
+    /// not take longer. `payments.csv` has them all.
+    #[serde(skip)]
+    pub latencies: Vec<(f64, f64)>,
     /// The mean of the runs' timelines. Its numbers are in `timeline.csv`.
     #[serde(skip)]
     pub timeline: Option<crate::timeline::Timeline>,

@@ -54,7 +54,7 @@ pub(crate) fn is_capacity(metric: &Metric) -> bool {
 }
 
 /// An estimate in few words: its mean, or both ends of a capacity's interval.
-pub(crate) fn in_short(metric: &Metric, estimate: &Estimate) -> String {
+pub fn in_short(metric: &Metric, estimate: &Estimate) -> String {
     if is_capacity(metric) && estimate.low < estimate.high {
         return format!("{} to {}", number(estimate.low), quantity(metric, estimate.high));
     }

@@ -20,16 +20,18 @@ use std::path::PathBuf;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::error::{ContextKind, ContextValue};
 use clap::{Args, Subcommand};
+use comfy_table::Table;
 use serde::Serialize;
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
 use synod_localnet::folder::files;
 use synod_scenario::attack::script::{Family, Strategy};
 
+use self::page::Page;
 use super::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{Shell, render};
+use crate::shell::Shell;
 use crate::units;
 
 /// `synod attack`.
@@ -120,14 +122,9 @@ struct PageArg {
 }
 
 impl PageArg {
-    fn write<T: Serialize>(
-        &self,
-        attack: &str,
-        sentence: &str,
-        report: &T,
-    ) -> Result<(), CommandError> {
+    fn write<T: Serialize>(&self, page: &Page, report: &T) -> Result<(), CommandError> {
         let Some(path) = &self.html else { return Ok(()) };
-        Ok(files::write(path, page::report_page(attack, sentence, report).as_bytes())?)
+        Ok(files::write(path, page.with_report(report).as_bytes())?)
     }
 }
 
@@ -187,7 +184,7 @@ fn status_table(
     statuses: &[PairStatus],
     attackers: &[String],
     halted: &[String],
-) -> String {
+) -> Table {
     let mut table = shell.table(&["NODE", "PAYMENT TO THE MERCHANT", "PAYMENT TO THE ATTACKER"]);
     for status in statuses {
         let peer = match &status.peer {
@@ -197,5 +194,5 @@ fn status_table(
         };
         table.add_row([peer.as_str(), status.payment.name(), status.rival.name()]);
     }
-    render(&table)
+    table
 }

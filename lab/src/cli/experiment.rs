@@ -86,6 +86,10 @@ struct GridArgs {
     #[arg(long, alias = "record", conflicts_with = "real")]
     #[arg(help_heading = "Output")]
     record_pages: bool,
+    /// Also print the further tables, the method and the assumptions
+    #[arg(long, conflicts_with = "print")]
+    #[arg(help_heading = "Output")]
+    details: bool,
     /// Print the experiment file instead of running it
     #[arg(long)]
     #[arg(help_heading = "Output")]
@@ -282,6 +286,9 @@ pub(super) struct ReportArgs {
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long, alias = "record")]
     record_pages: bool,
+    /// Also print the further tables, the method and the assumptions
+    #[arg(long)]
+    details: bool,
 }
 
 /// `synod diff`.
@@ -609,7 +616,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
             resume_command,
             summary: Some(summary),
         };
-        context.shell.print_text(&results_text(context.shell, &results));
+        context.shell.print_text(&results_text(context.shell, &results, args.details));
         all_results.push(results);
     }
     if context.shell.json {

@@ -106,7 +106,7 @@ fn formula(metric: ChainMetric) -> Formula {
         M::HashesPerPayment => Simulated(|run, _| Ok(run.hashes()? / run.committed()?)),
         M::SignaturesMadePerPayment => OfSignatures(|count| count.made),
         M::SignaturesCheckedPerPayment => OfSignatures(|count| count.checked),
-        M::CpuCoresPerPeer => Real(|_, usage| usage.cores_per_peer()),
+        M::CpuCoresPerPeer => Both(|run| run.cores_per_peer()),
         M::CoreWaitShare => Real(|_, usage| usage.core_wait_share()),
         M::MemoryPeak => Real(|_, usage| usage.memory_peak()),
 
@@ -360,6 +360,11 @@ impl<'a> Run<'a> {
 
     fn cpu_seconds(&self) -> Figure {
         self.log.cpu_seconds.ok_or("the run did not count processor time")
+    }
+
+    fn cores_per_peer(&self) -> Figure {
+        let peer_seconds = self.log.seconds() * f64::from(self.plan.graph.peer_count());
+        ratio(self.cpu_seconds()?, peer_seconds).ok_or("the window is empty")
     }
 
     fn joules(&self) -> f64 {

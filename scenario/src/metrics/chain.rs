@@ -594,7 +594,8 @@ impl ChainMetric {
                 title: "processor cores per node",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "processor cores used by a node, on average; miners hash at a toy rate",
+                about: "processor cores used by a node, on average; simulated miners take none, and \
+                        real ones hash at a toy rate",
             },
             Self::MemoryPeak => MetricSpec {
                 name: "memory_peak",

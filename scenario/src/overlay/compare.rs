@@ -60,6 +60,10 @@ pub struct ComparisonConfig {
 /// sections 2.3 and 2.5). Only the interval at which a node publishes its own entries again is
 /// longer: 22 hours, where the paper has 24.
 pub const SPAN: Duration = Duration::from_secs(3_600);
+/// Most of Kademlia's maintenance is a lookup that each node repeats after this many rounds. Its
+/// traffic is therefore measured over whole cycles.
+#[doc(hidden)]
+pub const KADEMLIA_CYCLE_ROUNDS: u32 = 32;
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
 

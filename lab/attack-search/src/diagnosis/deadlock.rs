@@ -12,12 +12,15 @@ use synod_sim::World;
 
 use super::seconds;
 use super::transcript::{Log, shortened};
+use super::votes::{MessageGroup, missed};
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct Deadlock {
     pub(super) since_seconds: f64,
     pub(super) seconds: f64,
     pub(super) validators: Vec<Validator>,
+    /// The last messages before the block was due that a running validator has never heard.
+    pub(super) missed: Vec<MessageGroup>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -42,6 +45,8 @@ pub(super) struct LastMessage {
     pub(super) contents: String,
 }
 
+const MISSED_MAX: usize = 50;
+
 impl Deadlock {
     pub(super) fn of(log: &Log, world: &World<Trial>) -> Option<Self> {
         let trial = world.experiment();
@@ -63,7 +68,11 @@ impl Deadlock {
                 sent: last_messages(log, peer.0),
             }
         };
+        let running =
+            nodes.iter().filter(|it| world.net().is_up(**it)).map(|it| it.0).collect_set();
+        let mut missed = missed(log, &running, stall.since);
         Some(Self {
+            missed: missed.split_off(missed.len().saturating_sub(MISSED_MAX)),
             since_seconds: seconds(stall.since),
             seconds: seconds(world.net().now()),
             validators: nodes.iter().map(describe).collect(),

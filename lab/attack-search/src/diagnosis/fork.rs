@@ -15,7 +15,7 @@ use synod_scenario::history::{self, Decision};
 
 use super::seconds;
 use super::transcript::{Cause, Commit, Log, Step};
-use super::votes::{MessageGroup, about_block};
+use super::votes::{GENESIS_VERTEX, MessageGroup, about_block, about_no_block};
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct Fork {
@@ -23,6 +23,8 @@ pub(super) struct Fork {
     pub(super) common: Option<String>,
     /// The two branches. The first was committed first.
     pub(super) branches: Vec<Branch>,
+    /// The last messages before the fork that name no block, such as timeouts.
+    pub(super) other_messages: Vec<MessageGroup>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -66,11 +68,18 @@ impl Fork {
         for block in fork.branches.iter_mut().flat_map(|it| &mut it.blocks) {
             block.messages = about_block(log, &block.name, &names, end);
         }
+        let mut others = about_no_block(log, &names, end);
+        fork.other_messages = others.split_off(others.len().saturating_sub(OTHER_MESSAGES_MAX));
         Some(fork)
+    }
+
+    const fn new(common: Option<String>, branches: Vec<Branch>) -> Self {
+        Self { common, branches, other_messages: Vec::new() }
     }
 }
 
-const GENESIS_VERTEX: &str = "r0/v0/0000";
+/// The messages about no block that are kept.
+const OTHER_MESSAGES_MAX: usize = 50;
 /// The last commits of two nodes in a DAG that are compared.
 const DAG_COMMITS_MAX: usize = 12;
 
@@ -99,7 +108,7 @@ impl Reader<'_> {
         // Vertices of different eras may have no common ancestor.
         let common = self.ancestry(first.vertex).find(|id| second_chain.contains(id))?;
         let branches = [first, second].map(|commit| self.chain_branch(commit, common));
-        Some(Fork { common: Some(self.vertex_name(common)), branches: branches.into() })
+        Some(Fork::new(Some(self.vertex_name(common)), branches.into()))
     }
 
     fn chain_branch(&self, commit: &Commit, common: ShortId) -> Branch {
@@ -131,10 +140,10 @@ impl Reader<'_> {
             let ids = Vec::from_iter(commits.iter().map(|it| it.vertex));
             Some(self.branch(&ids, commits.first()?))
         };
-        Some(Fork {
-            common: first[..shared].last().map(|it| self.vertex_name(it.vertex)),
-            branches: vec![branch(&first[shared..])?, branch(&second[shared..])?],
-        })
+        Some(Fork::new(
+            first[..shared].last().map(|it| self.vertex_name(it.vertex)),
+            vec![branch(&first[shared..])?, branch(&second[shared..])?],
+        ))
     }
 
     fn last_commits(&self, decision: Decision) -> Vec<&Commit> {
@@ -156,7 +165,7 @@ impl Reader<'_> {
         let branches = vec![branch(fork.first)?, branch(fork.second)?];
         let [one, other] = [0, 1].map(|side: usize| branches[side].blocks[0].parents.first());
         let common = if one == other { one.cloned() } else { None };
-        Some(Fork { common, branches })
+        Some(Fork::new(common, branches))
     }
 
     fn ledger_block(&self, decision: Decision) -> Block {

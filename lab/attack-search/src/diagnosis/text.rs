@@ -5,16 +5,44 @@ use std::fmt;
 use synod_text::{counted, escape, list};
 
 use super::deadlock::{Deadlock, LastMessage, Validator};
+use super::differences::{Difference, HeldValue};
 use super::fork::{Block, Branch, Fork};
-use super::transcript::{Cause, SentMessage};
+use super::transcript::{Cause, SentMessage, shortened_to};
 use super::votes::MessageGroup;
 use super::{Diagnosis, Failure, Note};
 
 /// The text has this many groups of messages for a block. The JSON has all.
 const GROUPS_MAX: usize = 6;
 
+/// The opening names this many fields.
+const FIELDS_MAX: usize = 4;
+/// It cuts their values and the contents of messages, which the details or the JSON have whole.
+const OPENING_CHARS_MAX: usize = 140;
+
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let parts = Vec::from_iter(self.opening().into_iter().chain([self.details()]));
+        f.write_str(&parts.join("\n"))
+    }
+}
+
+impl Diagnosis {
+    /// The fields in which the validators differ, and the messages that decided, if any are known.
+    pub fn opening(&self) -> Option<String> {
+        let mut lines = differences(&self.differences);
+        let (heading, groups) = match &self.failure {
+            Failure::Deadlock(it) => ("Last messages that some validator never heard:", &it.missed),
+            Failure::Fork(it) => ("Last messages that name no block:", &it.other_messages),
+        };
+        lines.extend((!groups.is_empty()).then(|| heading.to_owned()));
+        for it in &groups[groups.len().saturating_sub(GROUPS_MAX)..] {
+            lines.extend([format!("  {}", group(it)), format!("    {}", cut(&it.contents))]);
+        }
+        (!lines.is_empty()).then(|| text(&lines))
+    }
+
+    /// The branches of the fork, or each validator of the deadlock.
+    pub fn details(&self) -> String {
         let mut lines = match &self.failure {
             Failure::Deadlock(it) => deadlock(it),
             Failure::Fork(it) => fork(it),
@@ -25,8 +53,35 @@ impl fmt::Display for Diagnosis {
         for Note { seconds, node, text } in &self.notes {
             lines.push(format!("  {seconds:.3} s, p{node}: {text}"));
         }
-        f.write_str(&Vec::from_iter(lines.iter().map(|line| escape::line(line))).join("\n"))
+        text(&lines)
     }
+}
+
+fn text(lines: &[String]) -> String {
+    Vec::from_iter(lines.iter().map(|line| escape::line(line))).join("\n")
+}
+
+fn cut(text: &str) -> String {
+    shortened_to(text, OPENING_CHARS_MAX)
+}
+
+fn differences(differences: &[Difference]) -> Vec<String> {
+    let Some((first, others)) = differences.split_first() else { return Vec::new() };
+    let names = Vec::from_iter(others.iter().map(|it| format!("`{}`", it.field)));
+    let also = (!names.is_empty()).then(|| format!(", and also in {}", list(&names, "and")));
+    let also = also.unwrap_or_default();
+    let mut lines = vec![format!("The honest validators differ in `{}`{also}:", first.field)];
+    for Difference { field, values } in differences.iter().take(FIELDS_MAX) {
+        let held =
+            |it: &HeldValue| format!("  {field} of {}: {}", nodes(&it.nodes), cut(&it.value));
+        lines.extend(values.iter().map(held));
+    }
+    lines
+}
+
+fn group(group: &MessageGroup) -> String {
+    let MessageGroup { seconds, kind, senders, .. } = group;
+    format!("{seconds:.3} s, `{kind}` from {}; {}", nodes(senders), receivers(group))
 }
 
 fn fork(fork: &Fork) -> Vec<String> {
@@ -54,11 +109,8 @@ fn block(block: &Block) -> Vec<String> {
         title += &format!(", certified by {}", nodes(&block.signers));
     }
     let mut lines = vec![title];
-    for group in block.messages.iter().take(GROUPS_MAX) {
-        let MessageGroup { seconds, kind, contents, senders, .. } = group;
-        let senders = nodes(senders);
-        lines.push(format!("      {seconds:.3} s, `{kind}` from {senders}; {}", receivers(group)));
-        lines.push(format!("        {contents}"));
+    for it in block.messages.iter().take(GROUPS_MAX) {
+        lines.extend([format!("      {}", group(it)), format!("        {}", it.contents)]);
     }
     if block.messages.len() > GROUPS_MAX {
         let more = counted(block.messages.len() - GROUPS_MAX, "later message");
@@ -95,7 +147,7 @@ fn commit(branch: &Branch) -> String {
 }
 
 fn deadlock(deadlock: &Deadlock) -> Vec<String> {
-    let Deadlock { since_seconds, seconds, validators } = deadlock;
+    let Deadlock { since_seconds, seconds, validators, .. } = deadlock;
     let heading =
         format!("The validators at {seconds:.3} s, with a block due since {since_seconds:.3} s:");
     [heading].into_iter().chain(validators.iter().flat_map(validator)).collect()

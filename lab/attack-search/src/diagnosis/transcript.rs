@@ -1,13 +1,13 @@
 //! [`Transcript`]: what the nodes of a run have sent, received and committed.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_consensus::engine::{EngineEvent, Height, Mark, VertexFacts};
 use synod_consensus::{Event as ReplicaEvent, Message as ReplicaMessage};
-use synod_machine::{Effect, Input, Time, Wire};
+use synod_machine::{Effect, Input, PeerId, Time, Wire};
 use synod_peer::detail::{EngineFacts, EngineWatch};
 use synod_peer::observation::{BlockFacts, ShortId, short_id, stored_block};
 use synod_peer::{Event, Message, Peer};
@@ -72,6 +72,8 @@ pub(super) struct SentMessage {
 pub(super) struct Delivery {
     pub(super) first_sent: Time,
     pub(super) last_sent: Time,
+    /// The nodes that it was sent to.
+    pub(super) addressed: BTreeSet<u32>,
     /// When each receiver first had the message.
     pub(super) received: BTreeMap<u32, Time>,
     /// The number of messages that were sent before its last repeat.
@@ -142,10 +144,10 @@ impl Log {
     }
 
     fn on_effect(&mut self, at: Time, node: u32, effect: &Effect<Peer>) {
-        if let Effect::Broadcast { message, .. } | Effect::Send { message, .. } = effect {
-            if is_of_engine(message) {
-                self.on_sent(at, SentMessage::of(node, message));
-            }
+        if let Effect::Broadcast { message, to, .. } = effect {
+            self.on_sent(at, node, message, to);
+        } else if let Effect::Send { message, to, .. } = effect {
+            self.on_sent(at, node, message, &[*to]);
         } else if let Some(block) = stored_block(effect) {
             self.blocks.entry(short_id(block.id().0)).or_insert_with(|| block.into());
         } else if let Effect::Emit(Event::Replica(event)) = effect
@@ -158,14 +160,18 @@ impl Log {
         }
     }
 
-    fn on_sent(&mut self, at: Time, sent: SentMessage) {
+    fn on_sent(&mut self, at: Time, node: u32, message: &Message, to: &[PeerId]) {
+        if !is_of_engine(message) {
+            return;
+        }
         let number = self.sent_count;
         self.sent_count += 1;
         if self.messages.len() == MESSAGES_MAX {
             self.messages.retain(|_, it| it.number + MESSAGES_MAX / 2 >= number);
         }
         let new = Delivery { first_sent: at, ..Delivery::default() };
-        let delivery = self.messages.entry(sent).or_insert(new);
+        let delivery = self.messages.entry(SentMessage::of(node, message)).or_insert(new);
+        delivery.addressed.extend(to.iter().map(|peer| peer.0));
         delivery.last_sent = at;
         delivery.number = number;
     }
@@ -226,7 +232,11 @@ const fn is_of_engine(message: &Message) -> bool {
 }
 
 pub(super) fn shortened(text: &str) -> String {
-    match text.char_indices().nth(CONTENTS_CHARS_MAX) {
+    shortened_to(text, CONTENTS_CHARS_MAX)
+}
+
+pub(super) fn shortened_to(text: &str, chars_max: usize) -> String {
+    match text.char_indices().nth(chars_max) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }

@@ -1,4 +1,5 @@
-//! The proposals and votes for a block: the messages that name it before any other block.
+//! Groups messages by what they say: those about a block, which name it before any other, and those
+//! that some validator has missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +8,7 @@ use synod_collections::SharedSort;
 use synod_machine::Time;
 
 use super::seconds;
-use super::transcript::Log;
+use super::transcript::{Delivery, Log, SentMessage};
 
 /// Messages that differ only in their senders.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -28,16 +29,41 @@ pub(super) fn about_block(
     names: &BTreeSet<String>,
     end: Time,
 ) -> Vec<MessageGroup> {
-    let mut messages = Vec::from_iter(log.protocol_messages().filter(|(sent, delivery)| {
-        delivery.first_sent <= end && first_block(&sent.traced, names) == Some(name)
-    }));
+    groups(log, end, &|sent, _| first_block(&sent.traced, names) == Some(name))
+}
+
+/// The messages until `end` that name no block but the genesis, such as timeouts.
+pub(super) fn about_no_block(log: &Log, names: &BTreeSet<String>, end: Time) -> Vec<MessageGroup> {
+    groups(log, end, &|sent, _| {
+        first_block(&sent.traced, names).is_none_or(|it| it == GENESIS_VERTEX)
+    })
+}
+
+/// The messages until `end` that one of these nodes was sent, and has never heard.
+pub(super) fn missed(log: &Log, nodes: &BTreeSet<u32>, end: Time) -> Vec<MessageGroup> {
+    groups(log, end, &|_, delivery| {
+        delivery.addressed.intersection(nodes).any(|node| !delivery.received.contains_key(node))
+    })
+}
+
+/// The name that traces give the genesis of an ordering protocol.
+pub(super) const GENESIS_VERTEX: &str = "r0/v0/0000";
+
+/// The wanted messages until `end`, the oldest first.
+fn groups(
+    log: &Log,
+    end: Time,
+    is_wanted: &dyn Fn(&SentMessage, &Delivery) -> bool,
+) -> Vec<MessageGroup> {
+    let until_end = log.protocol_messages().filter(|(_, delivery)| delivery.first_sent <= end);
+    let mut messages = Vec::from_iter(until_end.filter(|(sent, it)| is_wanted(sent, it)));
     messages.shared_sort_by_key(|(_, delivery)| delivery.first_sent);
     let mut groups: Vec<MessageGroup> = Vec::new();
+    let mut indices = BTreeMap::new();
     for (sent, delivery) in messages {
         let contents = without_first_signer(&sent.contents);
-        let known = groups.iter().position(|it| it.kind == sent.kind && it.contents == contents);
-        let index = known.unwrap_or(groups.len());
-        if known.is_none() {
+        let index = *indices.entry((sent.kind, contents.clone())).or_insert(groups.len());
+        if index == groups.len() {
             groups.push(MessageGroup {
                 seconds: seconds(delivery.first_sent),
                 kind: sent.kind,

@@ -2,17 +2,23 @@
 //! from it, and tests read from it whether labels collide.
 
 use plotters::coord::Shift;
-use plotters::drawing::{DrawingArea, DrawingAreaErrorKind};
+use plotters::drawing::{DrawingArea, DrawingAreaErrorKind, IntoDrawingArea};
 use plotters::element::{Circle, DashedPathElement, PathElement, Polygon, Rectangle, Text};
 use plotters::style::{BLACK, Color, FontTransform, RGBColor, TextStyle, WHITE};
 use plotters_backend::text_anchor::{HPos, Pos, VPos};
 use plotters_backend::{BackendCoord, DrawingBackend};
+use plotters_svg::SVGBackend;
 
+use super::pdf::PdfBackend;
 use super::style::{Marker, Stroke, TAG, UNMEASURED};
 use super::text::{self, FONT, LINE};
 
 /// The width of a plot in the units that are drawn in.
 pub(super) const WIDTH: i32 = 1_020;
+/// The width of a plot on paper: a column of the ACM's or the IEEE's format.
+const COLUMN_WIDTH_MM: f64 = 85.0;
+/// The width of both their columns.
+const PAGE_WIDTH_MM: f64 = 178.0;
 /// The empty border of a plot.
 pub(super) const BORDER: i32 = 8;
 /// The distance between a label and what it stands beside.
@@ -66,22 +72,66 @@ pub(super) enum Align {
     Upwards,
 }
 
-/// Lines are painted first, then gaps, tags, markers and labels.
-#[derive(Clone, Debug, Default)]
+/// Lines are painted first, then gaps, bars, tags, markers and labels.
+#[derive(Clone, Debug)]
 pub(super) struct Drawing {
+    pub(super) width: i32,
     /// The lower edge of what has been laid out so far.
     pub(super) bottom: i32,
     pub(super) lines: Vec<(Vec<BackendCoord>, Stroke)>,
     pub(super) gaps: Vec<Area>,
+    pub(super) bars: Vec<(Area, RGBColor)>,
     /// The backgrounds of labels that have a marker, which must not be taken for a value.
     pub(super) tags: Vec<Area>,
     pub(super) markers: Vec<(BackendCoord, Marker)>,
     pub(super) labels: Vec<Label>,
 }
 
+impl Default for Drawing {
+    fn default() -> Self {
+        Self::of_width(WIDTH)
+    }
+}
+
 impl Drawing {
+    pub(super) const fn of_width(width: i32) -> Self {
+        Self {
+            width,
+            bottom: 0,
+            lines: Vec::new(),
+            gaps: Vec::new(),
+            bars: Vec::new(),
+            tags: Vec::new(),
+            markers: Vec::new(),
+            labels: Vec::new(),
+        }
+    }
+
     pub(super) const fn size(&self) -> (u32, u32) {
-        (WIDTH as u32, (self.bottom + BORDER) as u32)
+        (self.width as u32, (self.bottom + BORDER) as u32)
+    }
+
+    /// Its width on paper. One that is wider than a column spans both columns.
+    const fn width_mm(&self) -> f64 {
+        if self.width > WIDTH { PAGE_WIDTH_MM } else { COLUMN_WIDTH_MM }
+    }
+
+    pub(super) fn svg(&self) -> String {
+        let mut text = String::new();
+        let (width, height) = self.size();
+        self.paint(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
+            .expect("a string can be written");
+        let width_mm = self.width_mm();
+        let height_mm = width_mm * f64::from(height) / f64::from(width);
+        let on_paper = format!("width=\"{width_mm}mm\" height=\"{height_mm:.1}mm\"");
+        text.replacen(&format!("width=\"{width}\" height=\"{height}\""), &on_paper, 1)
+    }
+
+    pub(super) fn pdf(&self) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        self.paint(&PdfBackend::new(&mut bytes, self.size(), self.width_mm()).into_drawing_area())
+            .expect("memory can be written");
+        bytes
     }
 
     pub(super) fn line(&mut self, path: impl Into<Vec<BackendCoord>>, stroke: Stroke) {
@@ -128,7 +178,7 @@ impl Drawing {
         self.bottom += text::height(&lines);
     }
 
-    pub(super) fn paint<B: DrawingBackend>(&self, root: &DrawingArea<B, Shift>) -> Painted<B> {
+    fn paint<B: DrawingBackend>(&self, root: &DrawingArea<B, Shift>) -> Painted<B> {
         root.fill(&WHITE)?;
         for (path, stroke) in &self.lines {
             let style = stroke.colour.stroke_width(stroke.width);
@@ -142,6 +192,10 @@ impl Drawing {
         for gap in &self.gaps {
             let corners = [(gap.left, gap.top), (gap.right, gap.bottom)];
             root.draw(&Rectangle::new(corners, UNMEASURED.filled()))?;
+        }
+        for (bar, colour) in &self.bars {
+            let corners = [(bar.left, bar.top), (bar.right, bar.bottom)];
+            root.draw(&Rectangle::new(corners, colour.filled()))?;
         }
         for tag in &self.tags {
             let corners = [(tag.left - 3, tag.top + 1), (tag.right + 3, tag.bottom - 1)];

@@ -11,6 +11,7 @@ mod font;
 pub mod labels;
 mod numbers;
 mod pdf;
+mod rows;
 mod scale;
 mod style;
 mod text;
@@ -22,19 +23,15 @@ mod tests;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use plotters::drawing::IntoDrawingArea;
 use plotters::style::BLACK;
-use plotters_svg::SVGBackend;
 use synod_text::escape;
 
 use self::drawing::{Align, BORDER, Drawing, GAP, WIDTH};
-use self::pdf::PdfBackend;
+pub use self::rows::{Dot, Marks, Panel, Row, Rows};
 use self::scale::Scale;
 use self::style::{Marker, Style, VERTICAL};
 use self::text::LINE;
 
-/// The width of a plot on paper: a column of the ACM's or the IEEE's format.
-const WIDTH_MM: f64 = 85.0;
 /// The maximum number of curves in a panel.
 pub const CURVES_MAX: usize = 6;
 /// A warning names at most this many letters.
@@ -112,27 +109,12 @@ pub struct Plot {
 impl Plot {
     /// Renders the plot as SVG.
     pub fn svg(&self) -> String {
-        let drawing = self.drawing();
-        let mut text = String::new();
-        let (width, height) = drawing.size();
-        drawing
-            .paint(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
-            .expect("a string can be written");
-        let on_paper = format!(
-            "width=\"{WIDTH_MM}mm\" height=\"{:.1}mm\"",
-            WIDTH_MM * f64::from(height) / f64::from(width)
-        );
-        text.replacen(&format!("width=\"{width}\" height=\"{height}\""), &on_paper, 1)
+        self.drawing().svg()
     }
 
     /// Renders the plot as PDF.
     pub fn pdf(&self) -> Vec<u8> {
-        let drawing = self.drawing();
-        let mut bytes = Vec::new();
-        drawing
-            .paint(&PdfBackend::new(&mut bytes, drawing.size(), WIDTH_MM).into_drawing_area())
-            .expect("memory can be written");
-        bytes
+        self.drawing().pdf()
     }
 
     /// Renders the plot as PDF if the file's name ends in `.pdf`, and otherwise as SVG.
@@ -142,7 +124,7 @@ impl Plot {
 
     /// A warning if [`Self::for_file`] cannot draw all letters.
     pub fn warning_for_file(&self, path: &std::path::Path) -> Option<String> {
-        letters_warning(std::slice::from_ref(self)).filter(|_| is_pdf(path))
+        letters_warning(&[Figure::Plot(self.clone())]).filter(|_| is_pdf(path))
     }
 
     /// The plot with its control characters made visible. plotters escapes the markup of SVG.
@@ -248,16 +230,58 @@ impl Plot {
     }
 }
 
+/// Either kind of figure.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Figure {
+    /// Curves, or dots by name.
+    Plot(Plot),
+    /// Cases in rows, across several panels.
+    Rows(Rows),
+}
+
+impl Figure {
+    /// What it shows.
+    pub fn title(&self) -> &str {
+        match self {
+            Self::Plot(Plot { title, .. }) | Self::Rows(Rows { title, .. }) => title,
+        }
+    }
+
+    /// Renders it as SVG.
+    pub fn svg(&self) -> String {
+        self.drawing().svg()
+    }
+
+    /// Renders it as PDF.
+    pub fn pdf(&self) -> Vec<u8> {
+        self.drawing().pdf()
+    }
+
+    /// The numbers that it shows.
+    pub fn csv(&self) -> String {
+        match self {
+            Self::Plot(plot) => plot.csv(),
+            Self::Rows(rows) => rows.csv(),
+        }
+    }
+
+    fn drawing(&self) -> Drawing {
+        match self {
+            Self::Plot(plot) => plot.drawing(),
+            Self::Rows(rows) => rows.drawing(&rows.panels),
+        }
+    }
+}
+
 const fn published_name(is_missed: bool) -> &'static str {
     if is_missed { "published, not matched" } else { "published" }
 }
 
-/// A warning if the PDF files of these plots cannot show all their letters.
-pub fn letters_warning(plots: &[Plot]) -> Option<String> {
-    let mut missing = BTreeSet::new();
-    for mut plot in plots.iter().map(Plot::escaped) {
-        missing.extend(plot.texts().flat_map(|text| text.chars()).filter(|it| !font::has(*it)));
-    }
+/// A warning if the PDF files of these figures cannot show all their letters.
+pub fn letters_warning(figures: &[Figure]) -> Option<String> {
+    let labels = figures.iter().flat_map(|figure| figure.drawing().labels);
+    let texts: String = labels.map(|label| label.text).collect();
+    let missing = BTreeSet::from_iter(texts.chars().filter(|it| !font::has(*it)));
     let mut named: Vec<String> =
         missing.iter().take(LETTERS_NAMED_MAX).map(char::to_string).collect();
     if missing.len() > LETTERS_NAMED_MAX {

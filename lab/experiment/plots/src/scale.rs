@@ -60,6 +60,11 @@ impl Scale {
         scale
     }
 
+    /// A linear axis with exactly these ends.
+    pub(super) const fn between(low: f64, high: f64) -> Self {
+        Self { low, high, is_log: false, has_zero: false, preferred: Vec::new() }
+    }
+
     /// The distance of a value from the lower end, on an axis of this length.
     pub(super) fn offset(&self, value: f64, length: i32) -> i32 {
         let scaled =

@@ -50,6 +50,11 @@ pub(super) const GRID: Stroke = Stroke { colour: RGBColor(228, 228, 228), ..AXIS
 /// A vertical line that belongs to no curve.
 pub(super) const VERTICAL: Stroke = Stroke { dashes: Some((6, 6)), ..AXIS };
 pub(super) const UNMEASURED: RGBColor = RGBColor(210, 210, 210);
+/// The second line of a heading.
+pub(super) const QUIET: RGBColor = RGBColor(89, 99, 110);
+/// The parts of a stacked bar. They differ in lightness, so that they can be told apart in grey.
+pub(super) const PARTS: [RGBColor; 4] =
+    [RGBColor(0, 0, 0), RGBColor(240, 190, 80), RGBColor(0, 90, 160), RGBColor(140, 200, 235)];
 pub(super) const TAG: RGBColor = RGBColor(240, 240, 240);
 /// Leads from the end of a curve to its label.
 pub(super) const LEADER: Stroke =

@@ -64,6 +64,8 @@
   for (const table of document.querySelectorAll("main > section table")) makeSortable(table);
   pinAxes();
   window.addEventListener("resize", pinAxes);
+  // A folded table has no width.
+  document.addEventListener("toggle", pinAxes, true);
   const filters = makeFilters();
   const plot = makePlot();
   filters.form.addEventListener("change", () => {

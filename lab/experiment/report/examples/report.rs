@@ -62,6 +62,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
                 }
                 let failed = u32::from(peer_count == 1000 && gossip == "flood");
                 cells.push(CellSummary {
+                    latencies: Vec::new(),
                     values: vec![peer_count.to_string(), name(gossip), loss.into()],
                     runs: 5 - failed,
                     failed,

@@ -5,14 +5,17 @@
 
 #[cfg(feature = "parquet")]
 mod columns;
+mod figures;
+pub mod frame;
 mod latex;
 mod notebook;
 mod outputs;
 mod page;
-pub mod summary_plots;
+mod summary_plots;
 pub mod table;
 mod timeline;
 
+pub use figures::{ReportFigure, figures, figures_warning};
 pub use latex::tables_warning;
 pub use outputs::{REPORT_FILE, is_part_of_results, run_label, write_results};
 pub use page::page;

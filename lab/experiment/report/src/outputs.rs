@@ -11,6 +11,7 @@ use synod_experiment::inputs::INPUTS;
 use synod_experiment::recordings::recordable_runs;
 use synod_experiment::{ExperimentError, Summary, summarise};
 
+use crate::figures::figures;
 use crate::notebook::render_notebook;
 use crate::page::page_in_folder;
 use crate::{summary_plots, table};
@@ -64,12 +65,24 @@ pub fn write_results(
         folder.write(&format!("{PLOTS}/{name}.pdf"), &plot.pdf())?;
         folder.write(&format!("{PLOTS}/{name}.csv"), plot.csv().as_bytes())?;
     }
-    for (index, plot) in summary_plots::figures(&summary).iter().enumerate() {
+    let figures = figures(&summary);
+    remove_figures_from(folder, figures.len());
+    for (index, plot) in figures.iter().map(|it| &it.figure).enumerate() {
         folder.write(&figure_file(index, "svg"), plot.svg().as_bytes())?;
         folder.write(&figure_file(index, "pdf"), &plot.pdf())?;
         folder.write(&figure_file(index, "csv"), plot.csv().as_bytes())?;
     }
     Ok(summary)
+}
+
+/// Removes the figures that an earlier report had beyond the present ones.
+fn remove_figures_from(folder: &ExperimentFolder, first: usize) {
+    for index in first.. {
+        let remove = |ending| std::fs::remove_file(folder.path().join(figure_file(index, ending)));
+        if ["svg", "pdf", "csv"].map(remove).iter().all(Result::is_err) {
+            return;
+        }
+    }
 }
 
 /// Whether `folder` has results, and the path `inner` within it belongs to them. Users may keep
@@ -101,7 +114,7 @@ pub fn run_label(folder: &ExperimentFolder) -> String {
     path.file_name().map_or_else(|| "run".to_owned(), |name| name.to_string_lossy().into_owned())
 }
 
-/// The file of one of the plots at the top of the report, relative to the folder.
+/// The file of one of the report's figures, relative to the folder.
 pub(crate) fn figure_file(index: usize, extension: &str) -> String {
     format!("{PLOTS}/figure-{}.{extension}", index + 1)
 }

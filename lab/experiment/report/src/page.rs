@@ -6,7 +6,6 @@ mod answer;
 mod grid;
 mod growths;
 mod means;
-mod opening;
 mod published;
 mod table;
 mod text;
@@ -15,20 +14,16 @@ mod text;
 pub(crate) mod tests;
 
 use grid::ReportGrid;
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 use synod_experiment::summary::{Platform, Summary};
 use synod_experiment::words::title;
 use synod_plots::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
-use synod_text::escape;
 use table::{cell_row, headings, number, sortable};
 use text::{format_value, script_json};
 
-const SCRIPT: &str = include_str!("../assets/report.js");
-const STYLE: &str = include_str!("../assets/report.css");
+use crate::frame::{self, folded, prose};
 
-/// The content security policy. It would block all requests even if a name could add markup to the
-/// page.
-const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
+const SCRIPT: &str = include_str!("../assets/report.js");
 
 /// Renders the report of one or several executions of an experiment, each with a label.
 pub fn page(summaries: &[(String, Summary)]) -> String {
@@ -42,44 +37,34 @@ pub(crate) fn page_in_folder(
     recordings: Option<&[(&str, Option<&str>)]>,
 ) -> String {
     let page = Page { executions: summaries, grid: ReportGrid::of(summaries) };
-    let names = unique(page.summaries().map(|summary| summary.name.as_str()));
-    let title = if names.is_empty() { "No runs".into() } else { names.join(" · ") };
-    escape::page(html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta http-equiv="Content-Security-Policy" content=(POLICY);
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                meta name="color-scheme" content="light dark";
-                title { (title) }
-                style { (PreEscaped(PLOT_STYLE)) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                main {
-                    h1 { (title) }
-                    @for about in unique(page.summaries().map(|summary| &summary.about)) {
-                        p class="hint" { (about) }
-                    }
-                    @for (label, summary) in summaries {
-                        @let label = page.has_several_executions().then_some(label.as_str());
-                        (answer::section(summary, label, recordings.is_some()))
-                    }
-                    (page.overview())
-                    (plot_placeholder())
-                    (page.means())
-                    (links_to_recordings(recordings.unwrap_or_default()))
-                    (page.metrics())
-                    (page.growths())
-                    (page.failures())
-                }
-                script type="application/json" id="data" { (script_json(&summaries)) }
-                script { "/*\n" (PreEscaped(PLOT_LICENCE)) "\n*/\n" (PreEscaped(PLOT_SCRIPT)) }
-                script { (PreEscaped(SCRIPT)) }
-            }
+    let questions = unique(page.summaries().map(|summary| {
+        let question = &summary.answer.question;
+        if question.is_empty() { &*summary.name } else { question }
+    }));
+    let title = if questions.is_empty() { "No runs".into() } else { questions.join(" · ") };
+    let all_figures = html! {
+        (page.overview())
+        (plot_placeholder())
+        (page.means())
+        (page.metrics())
+        (page.growths())
+    };
+    let content = html! {
+        @for (label, summary) in summaries {
+            @let label = page.has_several_executions().then_some(label.as_str());
+            (answer::section(summary, label, recordings.is_some()))
         }
-    })
+        (folded("Every metric of every cell", all_figures))
+        (links_to_recordings(recordings.unwrap_or_default()))
+        (page.failures())
+    };
+    let end = html! {
+        style { (PreEscaped(PLOT_STYLE)) }
+        script type="application/json" id="data" { (script_json(&summaries)) }
+        script { "/*\n" (PreEscaped(PLOT_LICENCE)) "\n*/\n" (PreEscaped(PLOT_SCRIPT)) }
+        script { (PreEscaped(SCRIPT)) }
+    };
+    frame::page(&title, content, end)
 }
 
 struct Page<'a> {
@@ -125,7 +110,7 @@ impl Page<'_> {
                 }
             }
         };
-        section("runs", "All figures", content)
+        section("runs", "Runs", content)
     }
 
     fn metrics(&self) -> Markup {
@@ -141,7 +126,7 @@ impl Page<'_> {
                     td { (metric.name) }
                     td { (metric.unit) }
                     td { (metric.better.name()) }
-                    td { (metric.about) }
+                    td { (prose(&metric.about)) }
                 }
             }
         };
@@ -150,7 +135,7 @@ impl Page<'_> {
 
     fn failures(&self) -> Markup {
         if self.summaries().all(|summary| summary.failures.is_empty()) {
-            return section("failures", "Failures", html! { p { "No run failed." } });
+            return Markup::default();
         }
         let axes = self.grid.axes.iter().map(|axis| axis.name);
         let head = html! { tr { (headings(axes)) (headings(["Run", "Seed", "Reason"])) } };
@@ -225,7 +210,7 @@ fn links_to_recordings(recordings: &[(&str, Option<&str>)]) -> Markup {
             }
         }
     };
-    section("recordings", "Recordings", content)
+    folded("Recordings", content)
 }
 
 /// A section whose heading also labels the table with this `id`.

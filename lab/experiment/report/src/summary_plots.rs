@@ -1,7 +1,6 @@
-//! The plots of an experiment: the few that carry its result, and one for each metric and numeric
-//! axis.
+//! Makes the plots of an experiment's metrics along its axes.
 
-mod published;
+pub(crate) mod published;
 mod styles;
 
 use synod_collections::SharedSort;
@@ -11,41 +10,9 @@ use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_text::capitalised;
 
-/// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
-/// reference. Only latency by load is also plotted for their other values, at the end, and so are
-/// the curves that have published points.
-pub fn figures(summary: &Summary) -> Vec<Plot> {
-    let figure = |(metric, along): &(String, String)| {
-        let metric = summary.metric(metric)?;
-        match axis_index(summary, along) {
-            Some(axis) => Some(at_reference(summary, metric, axis)),
-            None => against(summary, metric, summary.metric(along)?),
-        }
-    };
-    let mut curves = knee_plots(summary).into_iter();
-    let published = published::figures(summary);
-    let mut chosen = Vec::from_iter(summary.answer.plots.iter().filter_map(figure));
-    chosen.retain(|plot| !published.contains(plot));
-    chosen.extend(crate::timeline::figures(summary));
-    let first = of_featured(summary).into_iter().chain(curves.next());
-    first.chain(published).chain(chosen).chain(curves).collect()
-}
-
-/// The first plot with only the featured rivals, if all rivals would not fit into one panel.
-fn of_featured(summary: &Summary) -> Option<Plot> {
-    let rivals = compared_axis(summary)?;
-    if summary.answer.featured.is_empty() || summary.axes[rivals].values.len() <= CURVES_MAX {
-        return None;
-    }
-    let (metric, along) = summary.answer.plots.first()?;
-    let mut featured = summary.clone();
-    featured.cells.retain(|cell| summary.answer.featured.contains(&cell.values[rivals]));
-    Some(at_reference(&featured, summary.metric(metric)?, axis_index(summary, along)?))
-}
-
 /// The file stem and the plot of each metric along each numeric axis, with a line for each
-/// combination of labels on the other axes. If these lines would hide each other, the plot is like
-/// one of the [`figures`] instead. `show` names the metrics to plot; if it is empty, all
+/// combination of labels on the other axes. If these lines would hide each other, the other axes are
+/// held at the reference instead. `show` names the metrics to plot; if it is empty, all
 /// are plotted.
 pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     let mut plots = Vec::new();
@@ -70,16 +37,16 @@ pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     plots
 }
 
-fn axis_index(summary: &Summary, name: &str) -> Option<usize> {
+pub(crate) fn axis_index(summary: &Summary, name: &str) -> Option<usize> {
     summary.axes.iter().position(|axis| axis.name == name)
 }
 
-fn compared_axis(summary: &Summary) -> Option<usize> {
+pub(crate) fn compared_axis(summary: &Summary) -> Option<usize> {
     axis_index(summary, summary.answer.compared.as_ref()?)
 }
 
 /// A metric along an axis, with a line for each rival, and the other axes at the reference.
-fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
+pub(crate) fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
     let mut fixed = summary.varied_axes();
     fixed.retain(|axis| *axis != along);
     let lines = compared_axis(summary).filter(|axis| *axis != along).or(fixed.first().copied());
@@ -92,7 +59,7 @@ fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
 
 /// One metric against another. Each rival has a line, which follows the last other axis that
 /// varies.
-fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<Plot> {
+pub(crate) fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<Plot> {
     let mut fixed = summary.varied_axes();
     let lines = Vec::from_iter(compared_axis(summary));
     fixed.retain(|axis| !lines.contains(axis));
@@ -133,12 +100,12 @@ fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric) -> Option<
 }
 
 /// The end of a title that names the axes which are held at these values.
-fn with_place(summary: &Summary, values: &[String], fixed: &[usize]) -> String {
+pub(crate) fn with_place(summary: &Summary, values: &[String], fixed: &[usize]) -> String {
     let place = words::place(&summary.axes, values, fixed);
     if place.is_empty() { place } else { format!(", with {place}") }
 }
 
-fn cells_at_reference<'a>(summary: &'a Summary, axes: &[usize]) -> Vec<&'a CellSummary> {
+pub(crate) fn cells_at_reference<'a>(summary: &'a Summary, axes: &[usize]) -> Vec<&'a CellSummary> {
     let reference = &summary.answer.reference;
     summary
         .cells
@@ -157,13 +124,7 @@ fn by_axis(
 ) -> Plot {
     let axis = &summary.axes[along];
     let numbers = axis.numbers();
-    let (factor, unit) = if words::is_share(metric) {
-        (100.0, "%")
-    } else if words::is_throughput(metric) {
-        (1.0, PAYMENTS_PER_SECOND)
-    } else {
-        (1.0, metric.unit.as_str())
-    };
+    let (factor, unit) = scale_of(metric);
     // Published points are compared with the curve, so the line is the curve's.
     let is_published = summary.answer.published.iter().any(|it| it.metric == metric.name);
     let theory = metric.id.and_then(theory_of).filter(|_| !is_published);
@@ -243,7 +204,7 @@ fn by_axis(
 }
 
 /// A [`knee_plot`] for each group of rivals, that of the reference first.
-fn knee_plots(summary: &Summary) -> Vec<Plot> {
+pub(crate) fn knee_plots(summary: &Summary) -> Vec<Plot> {
     if !summary.has(ChainMetric::Knee) {
         return Vec::new();
     }
@@ -315,12 +276,23 @@ pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -
     axes.iter().map(name).collect::<Vec<_>>().join(", ")
 }
 
-fn point(x: f64, figure: &Estimate, factor: f64) -> Point {
+pub(crate) fn point(x: f64, figure: &Estimate, factor: f64) -> Point {
     Point {
         x,
         y: figure.mean * factor,
         low: figure.low.max(0.0) * factor,
         high: figure.high * factor,
+    }
+}
+
+/// The factor from a metric's values to those of a figure, and their unit there.
+pub(crate) fn scale_of(metric: &Metric) -> (f64, &str) {
+    if words::is_share(metric) {
+        (100.0, "%")
+    } else if words::is_throughput(metric) {
+        (1.0, "tx/s")
+    } else {
+        (1.0, metric.unit.as_str())
     }
 }
 
@@ -388,8 +360,3 @@ const LOG_X_RATIO_MIN: f64 = 4.0;
 const LOG_RATIO_MIN: f64 = 20.0;
 /// The same for shares, which are easier to read from a linear axis.
 const LOG_SHARE_RATIO_MIN: f64 = 100.0;
-
-/// A warning if the PDF files of an experiment's figures cannot show all their letters.
-pub fn figures_warning(summary: &Summary) -> Option<String> {
-    synod_plots::letters_warning(&figures(summary))
-}

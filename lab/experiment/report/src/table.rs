@@ -12,8 +12,8 @@ use synod_experiment::summary::{CellSummary, Estimate, Metric, Platform, Summary
 use synod_experiment::words::label_title;
 use synod_text::{csv, decimals_for_three_digits, escape, list};
 
+use crate::figures::figures;
 use crate::outputs::figure_file;
-use crate::summary_plots;
 
 /// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its
 /// metrics. A metric that the run does not have is empty.
@@ -135,15 +135,18 @@ pub fn costs(results: &Results) -> String {
 /// A summary in Markdown: the answer, the metrics of each cell, what they measure, their growth,
 /// and the failed runs. `show` names the metrics to include; if it is empty, all are included.
 pub fn markdown(summary: &Summary, show: &[String]) -> String {
-    let mut text = format!("# {}\n\n", escape::markdown(&summary.name));
+    let question = Some(&summary.answer.question).filter(|it| !it.is_empty());
+    let mut text = format!("# {}\n\n", escape::markdown(question.unwrap_or(&summary.name)));
     let mut add = |line: &str| writeln!(text, "{line}").expect(WRITE_TO_STRING);
-    if !summary.about.is_empty() {
-        add(&format!("{}\n", escape::markdown(&summary.about)));
-    }
     opening(summary).iter().for_each(|block| add(&format!("{block}\n")));
     published(summary).iter().for_each(|block| add(&format!("{block}\n")));
     add("## Details\n");
-    for table in &summary.answer.tables {
+    for paragraph in [&summary.about, &summary.answer.opening.conditions] {
+        if !paragraph.is_empty() {
+            add(&format!("{}\n", escape::markdown(paragraph)));
+        }
+    }
+    for table in summary.answer.opening.cost_tables().iter().chain(&summary.answer.tables) {
         add(&format!("{}:\n", escape::markdown(&table.caption)));
         answer_table(table).iter().for_each(|block| add(&format!("{block}\n")));
     }
@@ -235,21 +238,17 @@ fn figure(cell: &CellSummary, metric: &Metric) -> String {
     }
 }
 
-/// The blocks of Markdown that a summary opens with: one sentence, and its table.
+/// The blocks of Markdown that a summary opens with: the answer, its figure and its table.
 fn opening(summary: &Summary) -> Vec<String> {
     let opening = &summary.answer.opening;
-    let mut blocks: Vec<String> = opening.sentences.iter().map(|it| escape::markdown(it)).collect();
-    for table in opening.cost_tables().iter().chain(&opening.table) {
-        if opening.costs.is_some() {
-            blocks.push(format!("{}:", escape::markdown(&table.caption)));
-        }
-        blocks.extend(answer_table(table));
+    let texts = [opening.sentences.join(" "), opening.setting.join(" · ")];
+    let mut blocks = Vec::from_iter(texts.iter().map(|text| escape::markdown(text)));
+    if let Some(main) = figures(summary).first() {
+        let title = escape::markdown(main.figure.title());
+        blocks.push(format!("![{title}]({})", figure_file(0, "svg")));
     }
-    blocks.push(escape::markdown(&opening.conditions));
-    blocks.extend(opening.cautions.iter().map(|caution| escape::markdown(caution)));
-    if let Some(plot) = summary_plots::figures(summary).first() {
-        blocks.push(format!("![{}]({})", escape::markdown(&plot.title), figure_file(0, "svg")));
-    }
+    blocks.extend(opening.remark.iter().chain(&opening.cautions).map(|it| escape::markdown(it)));
+    blocks.extend(opening.table.iter().flat_map(answer_table));
     blocks
 }
 

@@ -32,12 +32,14 @@ pub(super) fn with_chains(
         return summary;
     }
     let finding = finding(&summary, &chains);
-    let sentences = finding.iter().cloned().chain(tally(&summary.answer.published)).collect();
+    let sentences = Vec::from_iter(finding.into_iter().chain(tally(&summary.answer.published)));
     let table = overview(&summary, experiment, &chains);
     let traffic = traffic(&summary, &chains);
     let runs = conditions::runs(&summary, &Vec::from_iter(chains.iter().map(|it| it.cell)));
     let answer = &mut summary.answer;
-    answer.verdict.extend(finding);
+    answer.verdict.clone_from(&sentences);
+    answer.opening.setting = vec!["each chain with its own size, links and load".to_owned()];
+    answer.opening.remark = Some(RANKS_NONE.to_owned());
     answer.opening.sentences = sentences;
     answer.opening.table = Some(table);
     answer.opening.conditions = format!("{CONDITIONS} {}", runs.unwrap_or_default());
@@ -45,6 +47,8 @@ pub(super) fn with_chains(
     summary
 }
 
+const RANKS_NONE: &str =
+    "These are our nodes, and not the real networks. The figures rank no protocols.";
 const CONDITIONS: &str = "Each chain has its own size, links and load, so the table ranks no \
                           protocols. Our figures hold for the nodes that ran, and none is scaled \
                           to the real size.";
@@ -68,7 +72,7 @@ fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
     };
     let parts = Vec::from_iter(chains.iter().filter_map(part));
     (!parts.is_empty() && summary.axes.len() == 1)
-        .then(|| format!("In these runs, the mean time to finality is {}.", list(&parts, "and")))
+        .then(|| format!("The mean time to finality is {}.", list(&parts, "and")))
 }
 
 fn overview(summary: &Summary, experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Table {

@@ -93,6 +93,28 @@ pub(super) fn in_full(
     sentences.collect::<Vec<_>>().join(" ")
 }
 
+/// What all these cells have in common, and their runs, in short phrases.
+pub(super) fn shared(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[&GridCell],
+) -> Vec<String> {
+    let Some(first) = cells.first() else { return Vec::new() };
+    let is_held = |axis: &usize| cells.iter().all(|it| it.values[*axis] == first.values[*axis]);
+    let held = Vec::from_iter((0..summary.axes.len()).filter(is_held));
+    let mut parts = common(summary, experiment, cells, &held);
+    for fact in facts(first) {
+        if !parts.contains(&fact) && cells.iter().all(|cell| facts(cell).contains(&fact)) {
+            parts.push(fact);
+        }
+    }
+    parts.extend(run_counts(summary, cells).map(|count| match &*count {
+        "1" => "one run each".to_owned(),
+        _ => format!("means of {count} runs"),
+    }));
+    parts
+}
+
 /// The nodes, the labels on these axes, and the load if all cells have the same.
 fn common(
     summary: &Summary,
@@ -182,13 +204,17 @@ fn link_facts(scenario: &Scenario) -> Vec<String> {
 
 /// The number of runs behind each figure, and what ± means.
 pub(super) fn runs(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
+    Some(match &*run_counts(summary, cells)? {
+        "1" => "Each figure is from one run.".to_owned(),
+        count => format!("Means of {count} runs, with {} intervals.", percent(1.0 - summary.doubt)),
+    })
+}
+
+/// The runs of each of these cells that has any: `4`, or `2 to 4`.
+fn run_counts(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     let labels = cells.iter().map(|cell| &cell.values).collect_set();
     let summaries = summary.cells.iter().filter(|cell| labels.contains(&cell.values));
     let counts: Vec<u32> = summaries.map(|cell| cell.runs).filter(|runs| *runs > 0).collect();
-    let count = match (*counts.iter().min()?, *counts.iter().max()?) {
-        (_, 1) => return Some("Each figure is from one run.".to_owned()),
-        (least, most) if least == most => least.to_string(),
-        (least, most) => format!("{least} to {most}"),
-    };
-    Some(format!("Means of {count} runs, with {} intervals.", percent(1.0 - summary.doubt)))
+    let (least, most) = (counts.iter().min()?, counts.iter().max()?);
+    Some(if least == most { least.to_string() } else { format!("{least} to {most}") })
 }

@@ -166,12 +166,6 @@ impl<'a> Contest<'a> {
         })
     }
 
-    /// Whether two rivals have the same value in each of several runs.
-    pub(super) fn tie(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> bool {
-        let contrast = self.contrast(metric, setting, one, other);
-        contrast.runs() > 1 && contrast.is_tie()
-    }
-
     /// The runs of each cell that would decide between two rivals if their difference is real.
     /// `None` if there is no estimate: for single runs, and for equal means.
     pub(super) fn runs_needed(

@@ -20,7 +20,7 @@ use crate::Experiment;
 use crate::record::RunRecord;
 use crate::summarise::Runs;
 use crate::summary::{Metric, Platform};
-use crate::words::{self, amount};
+use crate::words;
 
 /// How the traffic of a node follows the load, in the reference setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -32,6 +32,10 @@ pub struct Costs {
     pub crossovers: Vec<Crossover>,
     /// The table of the lines if there are any, and that of the loads.
     pub tables: Vec<Table>,
+    /// The bytes that a node sends each second at each load, by label. The crossovers lie on the
+    /// straight lines between these points.
+    #[serde(skip)]
+    pub curves: BTreeMap<String, Vec<(f64, f64)>>,
 }
 
 /// A load above which one value of the compared axis sends less than another.
@@ -48,13 +52,13 @@ pub struct Crossover {
     pub between: [f64; 2],
 }
 
-/// The costs and their sentences. `None` unless the experiment asks for them, and has results at
+/// The costs, and a sentence if the order changes. `None` unless the experiment asks for them, and has results at
 /// several loads.
 pub(super) fn tell(
     lineup: &Lineup<'_>,
     experiment: &Experiment,
     runs: &Runs<'_>,
-) -> Option<(Vec<String>, Costs)> {
+) -> Option<(Option<String>, Costs)> {
     let axis = experiment.cost_axis().filter(|axis| Some(*axis) != lineup.compared)?;
     let traffic = Traffic { lineup, runs, axis, rates: ascending(lineup.summary, axis)? };
     let mut named = Vec::from_iter(lineup.featured());
@@ -68,26 +72,18 @@ pub(super) fn tell(
     let line = |it: &Member<'_>| Some((it.label.to_owned(), traffic.line(it, MEASURED)?));
     let lines = BTreeMap::from_iter(lineup.members.iter().filter_map(line));
     let crossovers = traffic.crossovers(&named);
-
-    let clauses = Vec::from_iter(named.iter().map(|member| traffic.clause(member)));
-    let mut sentences =
-        vec![format!("With {}, a node sends {}.", traffic.setting(), list(&clauses, "and"))];
-    if named.len() > 1 {
-        let mut order = order(&crossovers);
-        if named.iter().any(|member| dissemination(member) != dissemination(named[0])) {
-            order += " That depends on how transactions travel, in which they differ.";
-        }
-        sentences.push(order);
-    }
+    let curve = |it: &Member<'_>| (it.label.to_owned(), fit::curve(&traffic.loads(it, MEASURED)));
+    let curves = lineup.members.iter().map(curve).collect();
     let mut tables = Vec::from_iter((!lines.is_empty()).then(|| traffic.table_of_lines()));
     tables.push(traffic.table_of_loads(lines.len() < lineup.members.len()));
     tables[0].notes.extend(limits(lineup));
     tables[0].notes.extend(transaction_size(lineup));
     tables[0].notes.extend(causes::announcements(lineup, runs));
-    Some((sentences, Costs { lines, crossovers, tables }))
+    tables[0].notes.extend((named.len() > 1).then(|| how_ordered(&crossovers)));
+    Some((order(&crossovers), Costs { lines, crossovers, tables, curves }))
 }
 
-/// Without featured values, the sentences name at most this many.
+/// Without featured values, the sentence names at most this many.
 const NAMED_MAX: usize = 3;
 
 /// Which figures of a run are meant.
@@ -160,26 +156,6 @@ impl Traffic<'_> {
         list(&parts, "and")
     }
 
-    /// What a node of a member sends. The member has several loads.
-    fn clause(&self, member: &Member<'_>) -> String {
-        let name = self.lineup.compared.map(|_| format!(" with {}", member.label));
-        let name = name.unwrap_or_default();
-        let loads = self.loads(member, MEASURED);
-        let Some(line) = self.line(member, MEASURED) else {
-            let [lowest, highest] = [&loads[0], &loads[loads.len() - 1]].map(|load| {
-                format!("{} at {} tx/s", amount(load.mean().bytes, "B/s"), number(load.rate))
-            });
-            return format!("from {lowest} to {highest}{name}");
-        };
-        let fixed = amount(line.fixed.mean, "B/s");
-        let marginal = amount(line.marginal.mean, "B");
-        let mut clause = format!("{fixed} plus {marginal} a transaction{name}");
-        if line.load_min > loads[0].rate {
-            clause += &format!(" (from {} tx/s)", number(line.load_min));
-        }
-        clause
-    }
-
     fn table_of_lines(&self) -> Table {
         let per_second = Metric::of(ChainMetric::BytesPerPeerSecond);
         let per_transaction = Metric::of(ChainMetric::BytesPerPayment);
@@ -247,24 +223,29 @@ impl Traffic<'_> {
     }
 }
 
-fn order(crossovers: &[Crossover]) -> String {
-    if crossovers.is_empty() {
-        let margin = percent(MARGIN);
-        return format!(
-            "Their order does not change at these loads (a gap below {margin} is a tie)."
-        );
-    }
-    let clause = |Crossover { cheaper, dearer, load, .. }: &Crossover| {
-        let load = number(if *load < 10.0 { *load } else { load.round() });
-        format!("{cheaper} sends less than {dearer} above about {load} tx/s")
+/// Which rival sends less from which load on. Crossings at about the same load are told together.
+fn order(crossovers: &[Crossover]) -> Option<String> {
+    let first = crossovers.first()?;
+    let is_like = |it: &&Crossover| {
+        it.cheaper == first.cheaper && (it.load / first.load - 1.0).abs() <= MARGIN
     };
-    let ends = || crossovers.iter().flat_map(|it| it.between);
-    format!(
-        "The order changes between the measured loads of {} and {} tx/s: {}.",
-        number(ends().fold(f64::INFINITY, f64::min)),
-        number(ends().fold(0.0, f64::max)),
-        list(&Vec::from_iter(crossovers.iter().map(clause)), "and")
-    )
+    let dearer = Vec::from_iter(crossovers.iter().filter(is_like).map(|it| &it.dearer));
+    Some(format!(
+        "Below about {} tx/s, a node sends more with {} than with {}, and above that less.",
+        number(if first.load < 10.0 { first.load } else { first.load.round() }),
+        first.cheaper,
+        list(&dearer, "or")
+    ))
+}
+
+fn how_ordered(crossovers: &[Crossover]) -> String {
+    let margin = percent(MARGIN);
+    match crossovers {
+        [] => {
+            format!("Their order does not change at these loads (a gap below {margin} is a tie).")
+        }
+        _ => "A load at which the order changes is interpolated between two measured ones.".into(),
+    }
 }
 
 /// What the costs leave out, and what in them is not the consensus.

@@ -1,4 +1,4 @@
-//! What every report opens with: one sentence, and the table on which it rests.
+//! What every report opens with: one or two sentences, and the table on which they rest.
 
 use serde::{Deserialize, Serialize};
 use synod_collections::Collect;
@@ -16,16 +16,21 @@ use super::thresholds::about_runs;
 use super::{Answer, conditions};
 use crate::Experiment;
 use crate::grid::GridCell;
-use crate::summary::{Better, Estimate, Metric, Summary};
+use crate::summary::{Axis, Better, Estimate, Metric, Summary};
 use crate::words::{self, title};
 
 /// The answer in short.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Opening {
-    /// One sentence about the competing values. Without these, at most three findings. Sentences on
-    /// the costs come first.
+    /// One or two sentences that answer the question.
     pub sentences: Vec<String>,
+    /// The setting of the main figure and the table, in short phrases.
+    #[serde(default)]
+    pub setting: Vec<String>,
+    /// What a reader must know to compare the cases, such as what their latencies wait for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub remark: Option<String>,
     /// The fixed and marginal costs, if the experiment has `fit-costs` and several loads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub costs: Option<Costs>,
@@ -40,7 +45,7 @@ pub struct Opening {
     pub rankings: Vec<Ranking>,
     /// The conditions under which these figures were measured.
     pub conditions: String,
-    /// The notes that limit the result.
+    /// The notes that change the answer of these runs.
     pub cautions: Vec<String>,
 }
 
@@ -57,7 +62,7 @@ pub struct Ranking {
 }
 
 impl Opening {
-    /// The tables that come before [`table`](Self::table).
+    /// The tables of the fixed and the marginal costs.
     pub fn cost_tables(&self) -> &[Table] {
         self.costs.as_ref().map_or(&[], |costs| &costs.tables)
     }
@@ -75,7 +80,7 @@ impl Answer {
     }
 }
 
-/// The opening of an experiment without a winner: its first two findings, and what it covered.
+/// The opening of an experiment without a winner: its first findings, and what it covered.
 pub(super) fn of_findings(
     summary: &Summary,
     experiment: &Experiment,
@@ -97,11 +102,16 @@ pub(super) fn of_findings(
         _ if findings.is_empty() && !experiment.headline.is_empty() => {
             Some("No run could measure any of the headline metrics.".to_owned())
         }
-        _ if covered.is_empty() => None,
-        _ => Some(format!("This was measured with {}.", list(&covered, "and"))),
+        _ => None,
     };
+    let count = if scope.is_some() { 1 } else { 2 };
+    let mut setting = covered;
+    setting.extend(
+        conditions::shared(summary, experiment, &cells).into_iter().skip(peers.iter().len()),
+    );
     Opening {
-        sentences: findings.iter().take(2).cloned().chain(scope).collect(),
+        sentences: findings.iter().take(count).cloned().chain(scope).collect(),
+        setting,
         conditions: conditions::in_full(summary, experiment, &cells, None),
         ..Opening::default()
     }
@@ -167,7 +177,9 @@ impl<'a> ContestOpening<'a> {
         }
         let finding = self.of_featured(first).unwrap_or_else(|| self.finding(first, &rivals));
         Some(Opening {
-            sentences: vec![format!("{setting}, {finding}.")],
+            sentences: vec![format!("{finding}.")],
+            setting: conditions::shared(self.summary, experiment, &cells),
+            remark: headline.iter().any(|it| is_latency(it)).then(|| self.waits()).flatten(),
             costs: None,
             table: Some(table),
             advice,
@@ -220,12 +232,31 @@ impl<'a> ContestOpening<'a> {
     fn of_featured(&self, metric: &Metric) -> Option<String> {
         let clause = |member: &Member<'_>| {
             let figure = self.summary.cells[member.index].figures.get(&metric.name)?;
-            let wait = awaited(member.cell).filter(|_| is_latency(metric));
-            let wait = wait.map(|wait| format!(" (for {wait})")).unwrap_or_default();
-            Some(format!("{} with {}{wait}", words::in_short(metric, figure), member.label))
+            Some(format!("{} with {}", words::in_short(metric, figure), member.label))
         };
         let clauses = Vec::from_iter(self.lineup.featured().filter_map(clause));
-        (!clauses.is_empty()).then(|| format!("{} is {}", title(metric), list(&clauses, "and")))
+        (!clauses.is_empty()).then(|| format!("{} is {}", subject(metric), list(&clauses, "and")))
+    }
+
+    /// What the latencies of those members wait for whose blocks are not final at once.
+    fn waits(&self) -> Option<String> {
+        let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
+        let is_late = |it: &&Member<'_>| {
+            it.cell.scenario().is_some_and(|it| !it.chain.engine.about().is_final())
+        };
+        for member in self.lineup.members.iter().filter(is_late) {
+            let Some(wait) = awaited(member.cell) else { continue };
+            match groups.iter_mut().find(|(known, _)| *known == wait) {
+                Some((_, labels)) => labels.push(member.label),
+                None => groups.push((wait, vec![member.label])),
+            }
+        }
+        let clause = |(wait, labels): &(String, Vec<&str>)| match labels.len() {
+            count if count == self.lineup.members.len() => format!("for {wait}"),
+            _ => format!("with {} for {wait}", words::rivals(self.axis(), labels)),
+        };
+        let clauses = Vec::from_iter(groups.iter().map(clause));
+        (!clauses.is_empty()).then(|| format!("A client waits {}.", clauses.join(", and ")))
     }
 
     /// Who may make blocks, if the engines differ in that. It is what work and stake pay for.
@@ -270,57 +301,61 @@ impl<'a> ContestOpening<'a> {
         member.engine.as_ref().map(|engine| &engine.promise)
     }
 
-    /// Which of the rivals is best, and from which the runs do not tell it.
+    /// Where the metric is best and where it is worst. `rivals` have the same guarantees.
     fn finding(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> String {
-        let all = self.ranked(metric);
-        let title = title(metric);
-        let quantity = |(_, figure): Ranked<'_>| words::in_short(metric, figure);
-        let best = rivals[0].0;
-        if rivals.len() == 1 {
-            let [first, last] = [all[0], all[all.len() - 1]]
-                .map(|it| format!("{} ({})", quantity(it), self.names(&[it.0])));
-            if words::is_capacity(metric) {
-                return format!(
-                    "{title} is {first} at best and {last} at worst, but their guarantees differ"
-                );
-            }
-            return format!("{title} ranges from {first} to {last}, but their guarantees differ");
-        }
-        let figure = quantity(rivals[0]);
-        let among = match self.promise(best).filter(|_| rivals.len() < all.len()) {
-            Some(Promise { faults, finality }) => format!(
-                " of the {} engines that tolerate {faults} with {} finality",
-                rivals.len(),
-                finality.name()
-            ),
-            None => String::new(),
-        };
-        if words::is_capacity(metric)
-            && let Some((alike, cause)) = Capacities::new(self.lineup, self.contest).shared(rivals)
-        {
-            return format!(
-                "{alike} reach the highest {title} (about {figure}){among}, limited alike by \
-                 {cause}"
-            );
-        }
-        let ties = |rival: &&String| self.contest.tie(metric, self.reference, best, rival);
-        let (equal, open): (Vec<&String>, Vec<&String>) =
-            self.alike(metric, rivals).into_iter().partition(ties);
-        if equal.len() + 1 == rivals.len() {
-            return format!("{title} is {figure} for all{among}");
-        }
-        let verb = if equal.is_empty() { "has" } else { "have" };
-        let leaders = self.names(&[&[best][..], &equal[..]].concat());
-        let end = if metric.better == Better::More { "highest" } else { "lowest" };
-        let doubt = match open.len() {
-            0 => String::new(),
-            1..=NAMED_MAX => format!(", but these runs do not tell it from {}", self.names(&open)),
-            count => format!(", but these runs do not tell it from {count} others"),
-        };
+        let mut all = self.ranked(metric);
+        let subject = subject(metric);
         let capacities =
             words::is_capacity(metric).then(|| Capacities::new(self.lineup, self.contest));
+        if let Some((alike, cause)) = capacities.as_ref().and_then(|it| it.shared(&all)) {
+            let figure = words::in_short(metric, all[0].1);
+            return format!(
+                "{subject} is highest with {alike} ({figure}), limited alike by {cause}"
+            );
+        }
+        let best = self.leading(metric, &all);
+        if best.len() == all.len() {
+            let ends = [all[0], all[all.len() - 1]].map(|(_, it)| words::in_short(metric, it));
+            let figure = if ends[0] == ends[1] { ends[0].clone() } else { ends.join(" to ") };
+            return format!("{subject} is {figure}, and these runs tell no case from another");
+        }
+        let best_text = self.with_figure(metric, &best, all[0].1);
+        all.retain(|(label, _)| !best.contains(label));
+        all.reverse();
+        let worst_text = self.with_figure(metric, &self.leading(metric, &all), all[0].1);
+        let [first, last] = if metric.better == Better::More {
+            ["highest", "lowest"]
+        } else {
+            ["lowest", "highest"]
+        };
+        let has_other_promises = rivals.len() < all.len() + best.len();
+        let guarantees = if has_other_promises { ", but their guarantees differ" } else { "" };
         let limit = capacities.and_then(|it| it.common_limit(rivals)).unwrap_or_default();
-        format!("{leaders} {verb} the {end} {title} ({figure}){among}{doubt}{limit}")
+        format!(
+            "{subject} is {first} with {best_text} and {last} with {worst_text}{guarantees}{limit}"
+        )
+    }
+
+    /// The first of these rivals, and those that the runs do not tell from it. Where runs are too
+    /// few for any test, those whose means are nearly the same.
+    fn leading(&self, metric: &Metric, ranked: &[Ranked<'a>]) -> Vec<&'a String> {
+        let (first, figure) = ranked[0];
+        let is_like = |(label, other): &&Ranked<'a>| {
+            let is_near = (other.mean - figure.mean).abs() <= NEAR * figure.mean.abs();
+            let overlap = other.low <= figure.high && figure.low <= other.high;
+            let differs = self.contest.differ(metric, self.reference, first, label);
+            *label == first || !differs && (is_near || overlap)
+        };
+        ranked.iter().take_while(is_like).map(|(label, _)| *label).collect()
+    }
+
+    /// Some rivals with the figure of the first: `pow and pos (28 s)`.
+    fn with_figure(&self, metric: &Metric, labels: &[&String], figure: &Estimate) -> String {
+        let names = match labels.len() {
+            ..=NAMED_MAX => self.names(labels),
+            count => format!("{} and {} others", self.names(&labels[..1]), count - 1),
+        };
+        format!("{names} ({})", words::in_short(metric, figure))
     }
 
     /// How many runs would tell the best rival from the first one that they leave open.
@@ -357,9 +392,26 @@ impl<'a> ContestOpening<'a> {
     }
 
     fn names(&self, rivals: &[&String]) -> String {
-        words::rivals(&self.summary.axes[self.contest.axis], rivals)
+        words::rivals(self.axis(), rivals)
+    }
+
+    fn axis(&self) -> &Axis {
+        &self.summary.axes[self.contest.axis]
     }
 }
+
+/// A metric at the beginning of a sentence, in the singular.
+fn subject(metric: &Metric) -> String {
+    let title = title(metric);
+    let is_count = title.split(' ').take(2).any(|word| COUNTED.contains(&word));
+    if is_count { format!("The number of {title}") } else { format!("The {title}") }
+}
+
+/// The plurals with which titles of metrics begin.
+const COUNTED: [&str; 8] =
+    ["blocks", "bytes", "cores", "hashes", "hops", "messages", "signatures", "transactions"];
+/// Means that differ by at most this share are named together, unless a test tells them apart.
+const NEAR: f64 = 0.02;
 
 /// A sentence counts more rivals than these, and leaves their names to the table.
 const NAMED_MAX: usize = 3;

@@ -77,6 +77,38 @@ impl Table {
         Self::of_metrics(summary, "cells", "Headline figures", &metrics)
     }
 
+    /// The one table that a report shows in the open. If no values compete, it has the cells; of
+    /// many, those that differ from the reference only on the last axis.
+    pub fn main(summary: &Summary) -> Self {
+        if let Some(table) = &summary.answer.opening.table {
+            return table.clone();
+        }
+        let mut held = summary.varied_axes();
+        held.pop();
+        let mut shown = summary.clone();
+        if shown.cells.len() > MAIN_ROWS_MAX {
+            let reference = &summary.answer.reference;
+            shown
+                .cells
+                .retain(|cell| held.iter().all(|it| cell.values.get(*it) == reference.get(*it)));
+            shown.answer.letters.clear();
+        }
+        Self::of_cells(&shown)
+    }
+
+    /// The table with only its labels and figures, and without notes.
+    #[must_use]
+    pub fn in_short(mut self) -> Self {
+        for row in &mut self.rows {
+            let mut columns = self.columns.iter();
+            row.entries.retain(|_| columns.next().is_some_and(|it| it.kind != ColumnKind::Text));
+            row.family = None;
+        }
+        self.columns.retain(|column| column.kind != ColumnKind::Text);
+        self.notes.clear();
+        self
+    }
+
     /// The means of the metrics in `show`, or of all if it is empty, in tables that fit on a page.
     pub fn of_means(summary: &Summary, show: &[String]) -> Vec<Self> {
         let is_shown = |metric: &&Metric| show.is_empty() || show.contains(&metric.name);
@@ -172,11 +204,14 @@ impl Table {
         self.rows[row].family.as_deref().filter(|family| Some(*family) != before)
     }
 
-    pub(super) fn has_letters(&self) -> bool {
+    /// Whether letters mark the significant differences.
+    pub fn has_letters(&self) -> bool {
         self.rows.iter().flat_map(|row| &row.entries).any(|entry| !entry.letters.is_empty())
     }
 }
 
+/// More rows would push the answer off a terminal.
+const MAIN_ROWS_MAX: usize = 20;
 /// So many means with their intervals fit across a printed page, beside their labels.
 const METRICS_ACROSS_MAX: usize = 4;
 

@@ -32,6 +32,7 @@ pub const CONSENSUS_REAL: Preset = Preset {
 pub fn shorten_for_real_nodes(experiment: &mut Experiment) {
     experiment.name += "-real";
     experiment.repetitions = 2;
+    experiment.blocks_min = None;
     experiment.warm_up = Span::from_millis(10_000);
     experiment.duration = Span::from_millis(40_000);
     experiment.restrict("peers", &["4", "8", "16"].map(str::to_owned)).expect("it has this axis");

@@ -47,3 +47,12 @@ name = "pow"
 name = "pbft"
 set = { confirmations = 1, chain = { engine = { kind = "pbft", validators = "= peers" } } }
 "#;
+
+/// The figures of a report that are plots, in their order.
+fn plots_of(summary: &synod_experiment::summary::Summary) -> Vec<synod_plots::Plot> {
+    let plot = |it: synod_report::ReportFigure| match it.figure {
+        synod_plots::Figure::Plot(plot) => Some(plot),
+        synod_plots::Figure::Rows(_) => None,
+    };
+    synod_report::figures(summary).into_iter().filter_map(plot).collect()
+}

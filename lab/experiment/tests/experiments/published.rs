@@ -8,7 +8,6 @@ use synod_experiment::grid::GridCell;
 use synod_experiment::record::{RunCost, RunRecord, Runner};
 use synod_experiment::summary::{Better, Metric, Platform};
 use synod_experiment::{Experiment, Summary};
-use synod_report::summary_plots;
 
 use super::runs::run;
 
@@ -138,7 +137,7 @@ fn a_saturation_is_read_from_the_curve_as_far_as_the_curve_tells() {
         summary.answer.verdict[0],
         "Published points, fitted, not predicted: 1 met, 2 missed and 1 undecided."
     );
-    assert_eq!(summary_plots::figures(&summary)[0].marks[..2], [(0, 100.0), (0, 130.0)]);
+    assert_eq!(crate::plots_of(&summary)[0].marks[..2], [(0, 100.0), (0, 130.0)]);
     let coarse = restricted(&text, "rate", &["10", "300"]);
     assert_eq!(rows(&coarse)[0], "10 | 100 | 10 to 300 | - | undecided (fitted)");
     // Without its first cell, a curve may begin beyond its saturation.
@@ -159,7 +158,7 @@ fn points_outside_the_chosen_cells_are_left_out() {
 #[test]
 fn the_first_figure_has_every_point_on_the_series_of_its_cell() {
     let summary = summary_of(&with_points(LATENCIES));
-    let figure = summary_plots::figures(&summary).remove(0);
+    let figure = crate::plots_of(&summary).remove(0);
     let markers =
         figure.published.iter().map(|it| (it.series, it.point.x, it.point.y, it.is_missed));
     let expected = [
@@ -182,7 +181,7 @@ fn the_first_figure_has_every_point_on_the_series_of_its_cell() {
 fn a_single_cell_has_a_figure_with_its_point() {
     let text = with_points("points = [{ value = 2.1 }]");
     let text = text.replace("[10, 20]", "[10]").replace("[10, 100, 110, 120]", "[10]");
-    assert_eq!(summary_plots::figures(&summary_of(&text))[0].published.len(), 1);
+    assert_eq!(crate::plots_of(&summary_of(&text))[0].published.len(), 1);
 }
 
 #[test]

@@ -474,7 +474,7 @@ fn each_group_of_rivals_gets_its_curves_of_latency_by_load() {
         + "[[axes]]\nname = 'peers'\nfields = ['peers']\nvalues = [4, 5]\n";
     let (_, _, summary) = run(runs.path(), &text, &SimulationRunner);
     assert!(summary.answer.notes.iter().any(|note| note.contains("`knee.committed`")));
-    let mut plots = synod_report::summary_plots::figures(&summary);
+    let mut plots = crate::plots_of(&summary);
     plots.retain(|plot| plot.title.starts_with("Latency by load"));
     plots.sort_by(|one, other| one.title.cmp(&other.title));
     assert_eq!(plots.len(), 2);

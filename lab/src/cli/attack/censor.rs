@@ -5,6 +5,7 @@ mod simulated;
 use std::time::Duration;
 
 use clap::Args;
+use comfy_table::Table;
 use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_dht::overlay::{PROVIDER_LIFETIME, Quorum};
@@ -16,6 +17,7 @@ use synod_scenario::attack::script::TimelineEntry;
 use synod_text::counted;
 use synod_text::duration::format_duration;
 
+use super::page::{Page, Shown};
 use super::story::Story;
 use super::{PageArg, exit, marked};
 use crate::cli::context::Context;
@@ -99,11 +101,15 @@ pub(super) async fn run(context: &Context, args: CensorArgs) -> Result<Exit, Com
     let report = attack::censor(context.network()?, &options, wait_for_signal(), &mut show).await?;
     let conclusion = conclusion(&report, id_work);
     let output = Output { report: &report, id_work_ms: id_work.as_millis() };
+    let table = table(shell, &report.overlays);
     shell.result(&output, || match report.overlays.is_empty() {
         true => format!("\n{conclusion}"),
-        false => format!("\n{}\n\n{conclusion}", table(shell, &report.overlays)),
+        false => format!("\n{}\n\n{conclusion}", render(&table)),
     });
-    page.write(report.attack, &conclusion, &output)?;
+    let found =
+        |it: &CensoredOverlay| found(it.overlay.name(), it.found as f64, it.searches as f64);
+    let values = report.overlays.iter().map(found).collect();
+    page.write(&page_of(options.item.as_str(), conclusion, values, table), &output)?;
     Ok(exit(report.is_complete))
 }
 
@@ -115,7 +121,7 @@ struct Output<'a, T> {
     id_work_ms: u128,
 }
 
-fn table(shell: Shell, overlays: &[CensoredOverlay]) -> String {
+fn table(shell: Shell, overlays: &[CensoredOverlay]) -> Table {
     let mut table = shell.table(&["OVERLAY", "#SEARCHES", "#FOUND", "#CONTROL FOUND", "#ALARMS"]);
     for row in overlays {
         table.add_row([
@@ -126,7 +132,22 @@ fn table(shell: Shell, overlays: &[CensoredOverlay]) -> String {
             if row.inspected == 0 { "-".to_owned() } else { row.alarms.to_string() },
         ]);
     }
-    render(&table)
+    table
+}
+
+fn page_of(item: &str, conclusion: String, values: Vec<Shown>, table: Table) -> Page {
+    Page {
+        question: "Can Sybils hide an item?".to_owned(),
+        conclusion,
+        setting: vec![format!("the item is {item}")],
+        measured: ("Searches that found the item", "%"),
+        values,
+        table: Some(table),
+    }
+}
+
+fn found(overlay: &str, found: f64, searches: f64) -> Shown {
+    Shown::new(overlay, 100.0 * found / searches.max(1.0))
 }
 
 fn conclusion(report: &CensorReport, id_work: Duration) -> String {

@@ -1,5 +1,6 @@
 //! `synod attack double-spend`: pays a merchant and reverses the payment.
 
+mod page;
 mod report;
 mod simulated;
 
@@ -17,7 +18,7 @@ use synod_view::Source;
 
 use self::report::Narrator;
 use super::simulation::SimulationArgs;
-use super::{JOULES_PER_HASH, RolesArgs, page, require_script, share, strategies};
+use super::{JOULES_PER_HASH, RolesArgs, require_script, share, strategies};
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
@@ -274,7 +275,7 @@ impl DoubleSpendArgs {
 
     fn finish(&self, shell: Shell, report: &DoubleSpendReport) -> Result<Exit, CommandError> {
         if let Some(path) = &self.html {
-            files::write(path, page::double_spend_page(report).as_bytes())?;
+            files::write(path, page::html(shell, report).as_bytes())?;
         }
         if let Some(path) = &self.simulation.csv {
             files::write(path, report::csv(report).as_bytes())?;

@@ -6,6 +6,7 @@ use clap::Args;
 use synod_localnet::attack;
 use synod_scenario::attack::script::TimelineEntry;
 
+use super::page::{Page, Shown};
 use super::story::Story;
 use super::{PageArg, RolesArgs, exit, marked, status_table};
 use crate::cli::context::{Context, program};
@@ -13,7 +14,7 @@ use crate::cli::signals::wait_for_signal;
 use crate::cli::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::warn_once;
+use crate::shell::{render, warn_once};
 use crate::units;
 
 /// `synod attack equivocation`.
@@ -61,14 +62,26 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
         "No fork was seen; `synod status` shows one that the last transactions may have made."
     };
     let sentence = marked(sentence, report.is_complete);
+    let table =
+        status_table(context.shell, &report.pair_statuses, &report.colluders, &report.stopped);
     context.shell.result(&report, || {
         let conclusion =
             report.violation.as_ref().map_or_else(|| sentence.clone(), violation::text);
-        format!(
-            "\n{}\n\n{conclusion}",
-            status_table(context.shell, &report.pair_statuses, &report.colluders, &report.stopped)
-        )
+        format!("\n{}\n\n{conclusion}", render(&table))
     });
-    args.page.write(report.attack, &sentence, &report)?;
+    let counts = [
+        ("colluding", report.colluders.len()),
+        ("tolerated", report.faulty_max),
+        ("all", report.validators),
+    ];
+    let page = Page {
+        question: "Can validators that vote twice fork the chain?".to_owned(),
+        conclusion: sentence,
+        setting: vec![format!("the colluders are {}", report.colluders.join(", "))],
+        measured: ("Validators", ""),
+        values: counts.map(|(name, count)| Shown::new(name, count as f64)).into(),
+        table: Some(table),
+    };
+    args.page.write(&page, &report)?;
     Ok(if report.forked { Exit::Check } else { exit(report.is_complete) })
 }

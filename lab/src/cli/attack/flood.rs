@@ -3,15 +3,18 @@
 use std::time::Duration;
 
 use clap::Args;
+use comfy_table::Table;
 use synod_localnet::attack::{self, FloodAnswers, FloodKind, FloodParams, FloodReport};
+use synod_localnet::load::LoadReport;
 
+use super::page::{Page, Shown};
 use super::{PageArg, RolesArgs, exit, marked};
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{format_number, render};
+use crate::shell::{Shell, format_number, render};
 use crate::units;
 
 /// `synod attack flood`.
@@ -73,30 +76,45 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<Exit, Comm
         );
     }
     let sentence = marked(&sentence, report.is_complete);
-    context.shell.result(&report, || {
-        let header = [
-            "",
-            "#SCHEDULED",
-            "#ACCEPTED",
-            "#CONFIRMED",
-            "#ACCEPT P50 MS",
-            "#P99",
-            "#CONFIRM P50 MS",
-            "#P99",
-        ];
-        let mut table = context.shell.table(&header);
-        let during = report.during.as_ref().map(|load| ("during", load));
-        for (name, load) in [("before", &report.before)].into_iter().chain(during) {
-            let counts =
-                [load.scheduled, load.accepted, load.confirmed].map(|count| count.to_string());
-            let times = [load.acceptance, load.confirmation].map(|latency| match latency.count {
-                0 => ["-".to_owned(), "-".to_owned()],
-                _ => [latency.p50_ms, latency.p99_ms].map(format_number),
-            });
-            table.add_row([vec![name.to_owned()], counts.into(), times.concat()].concat());
-        }
-        format!("{}\n\n{sentence}", render(&table))
-    });
-    page.write(report.attack, &sentence, &report)?;
+    let table = table(context.shell, &report);
+    context.shell.result(&report, || format!("{}\n\n{sentence}", render(&table)));
+    let confirmed = phases(&report).filter(|(_, load)| load.confirmation.count > 0);
+    let shown = Page {
+        question: "Does a flood delay an honest client?".to_owned(),
+        conclusion: sentence,
+        setting: vec![format!("the client was asked to send {} tx/s", format_number(honest_rate))],
+        measured: ("The client's median time to a confirmation", "ms"),
+        values: confirmed.map(|(name, it)| Shown::new(name, it.confirmation.p50_ms)).collect(),
+        table: Some(table),
+    };
+    page.write(&shown, &report)?;
     Ok(exit(report.is_complete))
+}
+
+/// What the honest client has measured before the flood and during it.
+fn phases(report: &FloodReport) -> impl Iterator<Item = (&'static str, &LoadReport)> {
+    [("before", &report.before)].into_iter().chain(report.during.as_ref().map(|it| ("during", it)))
+}
+
+fn table(shell: Shell, report: &FloodReport) -> Table {
+    let header = [
+        "",
+        "#SCHEDULED",
+        "#ACCEPTED",
+        "#CONFIRMED",
+        "#ACCEPT P50 MS",
+        "#P99",
+        "#CONFIRM P50 MS",
+        "#P99",
+    ];
+    let mut table = shell.table(&header);
+    for (name, load) in phases(report) {
+        let counts = [load.scheduled, load.accepted, load.confirmed].map(|count| count.to_string());
+        let times = [load.acceptance, load.confirmation].map(|latency| match latency.count {
+            0 => ["-".to_owned(), "-".to_owned()],
+            _ => [latency.p50_ms, latency.p99_ms].map(format_number),
+        });
+        table.add_row([vec![name.to_owned()], counts.into(), times.concat()].concat());
+    }
+    table
 }

@@ -1,116 +1,92 @@
-//! Writes the report of an attack as a self-contained HTML page.
+//! The report of an attack as a self-contained HTML page, in the order and style of all reports.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use comfy_table::Table;
+use maud::{Markup, html};
 use serde::Serialize;
 use serde_json::{Map, Value};
-use synod_consensus::engine::Makers;
-use synod_ledger::Amount;
-use synod_text::{counted, escape};
+use synod_plots::{Dot, Figure, Marks, Panel, Point, Row, Rows};
+use synod_report::frame::{self, folded, prose};
 
-use crate::shell::{format_number, short};
-use synod_localnet::attack::{
-    AttackBalance, DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun,
-};
-use synod_scenario::attack::script::{Outcome, coins};
-
-const STYLE: &str = "
-body { font: 15px/1.45 system-ui, sans-serif; color: #222 }
-body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem }
-table { border-collapse: collapse; margin: .5rem 0 1.5rem }
-td, th { border-bottom: 1px solid #ccc; padding: .2rem .8rem; text-align: left }
-td.number, th.number { text-align: right }
-.undone { color: #b00020 }
-.kept { color: #1b5e20 }
-code { font-size: 90% }
-";
-
-/// Returns the page of a double-spend attack.
-pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
-    let title = format!("{}: {}", report.attack, report.strategy);
-    let details = html! {
-        (params_table(report))
-        @for run in &report.runs { (attack_section(report, run)) }
-    };
-    let sentence = match report.runs.as_slice() {
-        [run] => format!("In one attempt, {}.", run.outcome.text()),
-        _ => summary(report),
-    };
-    page(&title, &sentence, details)
+/// What an attack has found.
+pub(super) struct Page {
+    pub(super) question: String,
+    /// Its first line is the answer, and the others explain it.
+    pub(super) conclusion: String,
+    /// What was attacked, in short phrases.
+    pub(super) setting: Vec<String>,
+    /// The title of the figure, with the unit of its values.
+    pub(super) measured: (&'static str, &'static str),
+    pub(super) values: Vec<Shown>,
+    /// The table that the terminal has too.
+    pub(super) table: Option<Table>,
 }
 
-/// Returns the page of any other attack: a sentence with the result, and the report's JSON as
-/// tables.
-pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T) -> String {
-    let value = synod_formats::to_json_value(report).expect("the value can be serialised");
-    page(attack, sentence, value_html(&value))
+/// A row of the figure.
+pub(super) struct Shown {
+    name: String,
+    point: Point,
 }
 
-/// Summarises several attempts in a sentence.
-pub(super) fn summary(report: &DoubleSpendReport) -> String {
-    let expected = report
-        .expected
-        .map_or_else(String::new, |expected| format!("; theory: {}", format_number(expected)));
-    format!(
-        "{} of {} attacks undid a payment after the delivery: success probability {} to {} (95 % \
-         confidence){expected}",
-        report.undone,
-        report.tried,
-        format_number(report.probability_low),
-        format_number(report.probability_high),
-    )
-}
-
-/// Says what the attacker has stolen, forfeited and gained.
-pub(super) fn balance(report: &DoubleSpendReport) -> String {
-    let AttackBalance { stolen, forfeited_blocks, forfeited, slashed } = report.balance;
-    let forfeit = match forfeited_blocks {
-        0 => "no reward forfeited".to_owned(),
-        blocks => format!("{} forfeited with {}", coins(forfeited), counted(blocks, "stale block")),
-    };
-    let slashing = match slashed {
-        Amount::ZERO => "no stake slashed".to_owned(),
-        slashed => format!("{} of stake slashed", coins(slashed)),
-    };
-    let gain = report.balance.gain();
-    let result = if gain < 0 { "lost" } else { "gained" };
-    let mut text = format!(
-        "Balance: {} stolen, {forfeit}, and {slashing}. The attacker has {result} {}.",
-        coins(stolen),
-        coins(Amount(gain.unsigned_abs()))
-    );
-    if report.has_validators {
-        text += " An attack on validators forfeits no reward, so a success pays at any amount.";
+impl Shown {
+    pub(super) fn new(name: impl Into<String>, value: f64) -> Self {
+        Self { name: name.into(), point: Point { x: 0.0, y: value, low: value, high: value } }
     }
-    text
+
+    pub(super) const fn between(mut self, low: f64, high: f64) -> Self {
+        (self.point.low, self.point.high) = (low, high);
+        self
+    }
 }
 
-/// Says which share the attacker has had. Validators that had their votes need no mention.
-pub(super) fn measured_share(report: &DoubleSpendReport) -> Option<String> {
-    let share = report.measured.filter(|it| report.makes_blocks_as.is_some() || it.differs())?;
-    let share = share.text();
-    Some(match (report.tried, report.expected.map(format_number)) {
-        (2.., _) => format!("On average, the attacker had {share}."),
-        (_, Some(chance)) => {
-            format!("The attacker had {share}; theory gives that a chance of {chance}.")
-        }
-        (_, None) => format!("The attacker had {share}."),
-    })
+impl Page {
+    /// The page, with the report's JSON folded away as tables.
+    pub(super) fn with_report<T: Serialize>(&self, report: &T) -> String {
+        let value = synod_formats::to_json_value(report).expect("the value can be serialised");
+        self.with_details(folded("All that was recorded", wide(value_html(&value))))
+    }
+
+    pub(super) fn with_details(&self, details: Markup) -> String {
+        let mut lines = self.conclusion.lines();
+        let answer = Vec::from_iter(lines.next().map(str::to_owned));
+        let content = html! {
+            div class="opening" {
+                (frame::answer(&answer, &self.setting))
+                @if !self.values.is_empty() { (frame::figure(&self.figure(), Markup::default())) }
+            }
+            @if let Some(table) = &self.table { (table_html(table)) }
+            @for line in lines { p { (prose(line)) } }
+            div class="parts" { (details) }
+        };
+        frame::page(&self.question, content, Markup::default())
+    }
+
+    fn figure(&self) -> Figure {
+        let (title, unit) = self.measured;
+        let values = || self.values.iter();
+        let dots = values().map(|it| Some(Dot { point: it.point, beside: None })).collect();
+        let panel = Panel {
+            title: title.to_owned(),
+            unit: unit.to_owned(),
+            marks: Marks::Dots { dots, key: None, is_log: false },
+            texts: values().map(|it| synod_text::number(it.point.y)).collect(),
+        };
+        let rows = values().map(|it| Row { name: it.name.clone(), ..Row::default() }).collect();
+        Figure::Rows(Rows { title: title.to_owned(), rows, panels: vec![panel] })
+    }
 }
 
-fn page(title: &str, sentence: &str, details: Markup) -> String {
-    escape::page(html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                title { (title) }
-                style { (PreEscaped(STYLE)) }
-            }
-            body {
-                h1 { (title) }
-                p { (sentence) }
-                (details)
-            }
+/// A table that scrolls by itself where the screen is too narrow.
+pub(super) fn wide(table: Markup) -> Markup {
+    html! { div class="wide answer" { (table) } }
+}
+
+fn table_html(table: &Table) -> Markup {
+    let texts = |row: &comfy_table::Row| Vec::from_iter(row.cell_iter().map(|it| it.content()));
+    let headings = table.header().map(texts).unwrap_or_default();
+    wide(html! {
+        table {
+            thead { tr { @for heading in headings { th { (heading.trim().to_lowercase()) } } } }
+            tbody { @for row in table.row_iter() { tr { @for text in texts(row) { td { (text) } } } } }
         }
     })
 }
@@ -162,73 +138,6 @@ fn field_heading(name: &str) -> Markup {
     html! { th { (name.replace('_', " ")) } }
 }
 
-fn params_table(report: &DoubleSpendReport) -> Markup {
-    let network =
-        format!("{} ({} nodes, chain {})", report.dir, report.peers, short(&report.chain_id));
-    let corrupted_peers = match report.corrupted_peers.as_slice() {
-        [] => "none of the network's".to_owned(),
-        peers => peers.join(", "),
-    };
-    html! {
-        table {
-            tr { th { "network" } td { (network) } }
-            tr { th { "what it takes" } td { (report.needs) } }
-            tr { th { "this attack" } td { (report.setting) } }
-            @if let Some(share) = measured_share(report) { tr { th { "measured" } td { (share) } } }
-            tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
-            tr { th { "the merchant's loss" } td { (report.lost) " coins" } }
-            tr { th { "the attacker's result" } td { (balance(report)) } }
-        }
-    }
-}
-
-fn attack_section(report: &DoubleSpendReport, run: &DoubleSpendRun) -> Markup {
-    let class = if run.outcome == Outcome::Undone { "undone" } else { "kept" };
-    let costs = &run.costs;
-    html! {
-        h2 { "Attack " (run.number) ": " span class=(class) { (run.outcome.name()) } }
-        p {
-            "Payment " code { (run.payment) }
-            ", conflicting transaction " code { (run.rival) } ". "
-            @if !report.forks_final_blocks {
-                "Reorganisation of " (counted(run.reorganisation, "block")) ". "
-            }
-            @if let Some(makers) = report.makes_blocks_as {
-                @if let Some(share) = run.measured { "The attacker had " (share.text()) ". " }
-                "The attacker's costs: " (counted(costs.blocks, "block")) "; "
-                (costs.messages) " messages with " (costs.bytes) " bytes; "
-                @if makers == Makers::Miners {
-                    (costs.hashes) " hashes, " (format_number(costs.joules)) " J."
-                } @else {
-                    (costs.stake) " coins of stake slashed."
-                }
-            }
-        }
-        table {
-            tr { th class="number" { "ms" } th { "event" } }
-            @for event in &run.timeline {
-                tr { td class="number" { (event.at_ms) } td { (event.what) } }
-            }
-        }
-        table {
-            tr { th { "node" } th { "payment" } th { "conflicting transaction" } }
-            @for status in &run.pair_statuses {
-                tr {
-                    td { (status.peer) }
-                    td { (status.payment.name()) }
-                    td { (status.rival.name()) }
-                }
-            }
-        }
-        @for DoubleSpendEvidence { peer, kept, seen } in &run.evidence {
-            p {
-                (peer) " has evidence of the double spend: " code { (seen) }
-                " spends the same UTXO as " code { (kept) } "."
-            }
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -236,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_shows_all_fields_and_escapes_their_text() {
+    fn a_page_has_its_answer_then_its_figure_and_all_fields_with_their_text_escaped() {
         let report = json!({
             "peer": "<b>peer1</b>",
             "lost_at": null,
@@ -245,9 +154,27 @@ mod tests {
             "before": { "accepted": 7 },
             "timeline": [{ "at_ms": 3, "what": "it & they" }, { "at_ms": 4, "more": "x" }],
         });
-        let page = report_page("nothing-at-stake", "Its stake was slashed.", &report);
+        let page = Page {
+            question: "Does it pay?".to_owned(),
+            conclusion: "Its stake was slashed.\nTry `--for 1m`.".to_owned(),
+            setting: vec!["4 nodes".to_owned()],
+            measured: ("Shares", "%"),
+            values: vec![Shown::new("<i>", 25.0).between(20.0, 30.0)],
+            table: None,
+        };
+        let page = page.with_report(&report);
+        let mut rest = page.as_str();
         for text in [
-            "<h1>nothing-at-stake</h1><p>Its stake was slashed.</p>",
+            "<h1>Does it pay?</h1>",
+            "<p class=\"sentences\">Its stake was slashed.</p>",
+            "<svg",
+            "&lt;i&gt;",
+            "<code>--for 1m</code>",
+            "<details",
+        ] {
+            rest = rest.split_once(text).unwrap_or_else(|| panic!("{text} is next: {page}")).1;
+        }
+        for text in [
             "<td>&lt;b&gt;peer1&lt;/b&gt;</td>",
             "<th>lost at</th><td>–</td>",
             "<td>peer1, peer2</td>",

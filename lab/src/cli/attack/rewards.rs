@@ -1,10 +1,13 @@
 //! Runs an attack on the rewards of the local network, and prints its report.
 
+use comfy_table::Table;
 use synod_localnet::attack::{
     AttackProgress, AttackedNetwork, PoolFigures, RewardsOptions, RewardsReport, attack_rewards,
 };
 use synod_scenario::attack::script::Strategy;
+use synod_text::counted;
 
+use super::page::{Page, Shown};
 use super::simulation::show_interval;
 use super::story::Story;
 use super::{PageArg, exit, marked};
@@ -38,8 +41,26 @@ pub(super) async fn run(
     let report = report?;
     warn_once(report.measured.and_then(|share| share.warning()));
     shell.result(&report, || text(shell, &report));
-    page.write(report.attack, &conclusion(&report), &report)?;
+    page.write(&page_of(shell, &report), &report)?;
     Ok(exit(report.is_complete))
+}
+
+fn page_of(shell: Shell, report: &RewardsReport) -> Page {
+    let power = report.measured.map_or(report.share, |share| share.measured);
+    let mut revenue = Shown::new("of the rewards", 100.0 * report.revenue);
+    if let Some(interval) = report.interval {
+        revenue = revenue.between(100.0 * interval.low, 100.0 * interval.high);
+    }
+    let source = if report.pool.is_some() { "of the hash rate" } else { "of the stake" };
+    let lines = [conclusion(report)].into_iter().chain(report.pool.as_ref().map(costs));
+    Page {
+        question: format!("What does {} earn?", report.attack),
+        conclusion: Vec::from_iter(lines).join("\n"),
+        setting: vec![counted(report.peers, "node"), counted(report.blocks, "block")],
+        measured: ("The attacker's share", "%"),
+        values: vec![Shown::new(source, 100.0 * power), revenue],
+        table: report.pool.as_ref().map(|pool| blocks_table(shell, pool)),
+    }
 }
 
 /// What follows the steps.
@@ -47,7 +68,7 @@ fn text(shell: Shell, report: &RewardsReport) -> String {
     let conclusion = conclusion(report);
     match &report.pool {
         Some(pool) => {
-            format!("\n{}\n\n{conclusion}\n{}", blocks_table(shell, pool), costs(pool))
+            format!("\n{}\n\n{conclusion}\n{}", render(&blocks_table(shell, pool)), costs(pool))
         }
         None => format!("\n{conclusion}"),
     }
@@ -70,7 +91,7 @@ fn conclusion(report: &RewardsReport) -> String {
     marked(&sentences, report.is_complete)
 }
 
-fn blocks_table(shell: Shell, pool: &PoolFigures) -> String {
+fn blocks_table(shell: Shell, pool: &PoolFigures) -> Table {
     let mut table = shell.table(&["", "#BLOCKS MINED", "#MAIN CHAIN", "#STALE"]);
     for (miner, found, main) in
         [("pool", pool.own_found, pool.own_main), ("others", pool.others_found, pool.others_main)]
@@ -78,7 +99,7 @@ fn blocks_table(shell: Shell, pool: &PoolFigures) -> String {
         let stale = found.saturating_sub(main);
         table.add_row([miner.to_owned(), found.to_string(), main.to_string(), stale.to_string()]);
     }
-    render(&table)
+    table
 }
 
 fn costs(pool: &PoolFigures) -> String {

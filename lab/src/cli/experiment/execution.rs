@@ -42,6 +42,8 @@ pub(super) struct Execution {
     cluster: Option<SlurmCluster>,
     /// Whether runs are recorded for the report.
     records: bool,
+    /// Whether the terminal also gets what the report folds away.
+    prints_details: bool,
     /// The file with the machines of real nodes.
     hosts: Option<PathBuf>,
 }
@@ -108,6 +110,7 @@ impl Execution {
             jobs: args.jobs.map_or_else(cores, usize::from),
             cluster,
             records: args.record_pages,
+            prints_details: args.details,
             hosts: args.hosts.clone(),
         })
     }
@@ -146,7 +149,9 @@ pub(super) fn run_all(
         resume_command: execution.resume_command(folder),
         summary,
     };
-    shell.result(&results, || format!("\n{}", results_text(shell, &results)));
+    shell.result(&results, || {
+        format!("\n{}", results_text(shell, &results, execution.prints_details))
+    });
     Ok(match (is_complete, failed) {
         (false, _) => Exit::Interrupted,
         (true, 0) => Exit::Ok,

@@ -4,17 +4,13 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_experiment::Summary;
 use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
 use synod_experiment::protocols;
-use synod_experiment::words;
-use synod_report::REPORT_FILE;
-use synod_report::summary_plots::figures_warning;
 use synod_report::table::format_number;
-use synod_report::tables_warning;
-use synod_text::escape;
+use synod_report::{REPORT_FILE, figures_warning, tables_warning};
+use synod_text::{capitalised, escape};
 
 use super::super::layout;
 use super::table::table_text;
@@ -32,11 +28,11 @@ pub(super) struct ExperimentResults {
     pub(super) summary: Option<Summary>,
 }
 
-/// Formats the results: tables, failed runs, and where the files are.
-pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String {
+/// Formats the results: the answer, failed runs, and where the files are.
+pub(super) fn results_text(shell: Shell, results: &ExperimentResults, has_details: bool) -> String {
     let mut lines = Vec::new();
     if let Some(summary) = &results.summary {
-        lines.push(answer(shell, summary));
+        lines.push(answer(shell, summary, has_details));
         for failure in &summary.failures {
             let cell = failure.cell.join(" ");
             let line = format!("FAILED {cell}, seed {}: {}", failure.seed, failure.reason);
@@ -51,7 +47,7 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
         lines.push(format!("interrupted; continue with: {}", results.resume_command));
     }
     let files = match results.summary {
-        Some(_) => format!("plots and assumptions: {}", results.folder.join(REPORT_FILE).display()),
+        Some(_) => format!("figures and method: {}", results.folder.join(REPORT_FILE).display()),
         None => format!("results are in {}", results.folder.display()),
     };
     lines.push(escape::line(&files).into_owned());
@@ -65,61 +61,47 @@ pub(super) fn warn_of_letters(summary: &Summary) {
     }
 }
 
-/// Formats the answer: one sentence and its table, and then the details.
-fn answer(shell: Shell, summary: &Summary) -> String {
+/// Formats the question, its answer and one table, and the rest if that is asked for.
+fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let opening = &summary.answer.opening;
     let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
-    let cells = Table::of_cells(summary);
-    let first = opening.table.as_ref().unwrap_or(&cells);
-    let has_more = (first.rows.len() + 1..=ROWS_MAX).contains(&cells.rows.len());
-    let mut details = Vec::new();
-    for table in has_more.then_some(&cells).into_iter().chain(&summary.answer.tables) {
-        details.extend([wrap(&format!("{}:", table.caption)), table_text(shell, table)]);
+    let heading = [&summary.answer.question, &opening.sentences.join(" ")].map(wrap).join("\n\n");
+    let mut blocks = vec![heading, wrap(&capitalised(&(opening.setting.join("; ") + ".")))];
+    let table = Table::main(summary);
+    let letters = (table.has_letters() && !has_details).then(|| LETTERS.to_owned());
+    blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
+    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions);
+    blocks.push(Vec::from_iter(warnings.map(wrap)).join("\n"));
+    if has_details {
+        blocks.extend(details(shell, summary));
     }
-    details.extend(summary.answer.details().iter().map(wrap));
-    let mut blocks: Vec<String> = opening.sentences.iter().map(wrap).collect();
-    for table in opening.cost_tables().iter().chain([first]) {
-        blocks.extend(opening.costs.is_some().then(|| wrap(&format!("{}:", table.caption))));
-        blocks.push(table_text(shell, table));
-    }
-    if opening.table.is_some() {
-        let place = if has_more { "DETAILS below" } else { "the report" };
-        blocks.extend(other_settings(summary).map(|it| wrap(&format!("For {it}, see {place}."))));
-    }
-    blocks.push(wrap(&opening.conditions));
-    blocks.extend(opening.cautions.iter().map(wrap));
+    blocks.retain(|block| block.len() > 1);
+    blocks.join("\n\n") + "\n"
+}
+
+const LETTERS: &str = "Values that share a letter do not differ significantly.";
+
+/// The blocks of text that the page folds away.
+fn details(shell: Shell, summary: &Summary) -> Vec<String> {
+    let answer = &summary.answer;
+    let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
+    let mut blocks = vec![wrap(&answer.opening.conditions)];
     let published = published_tables(summary);
     blocks.extend((!published.is_empty()).then(|| "PUBLISHED POINTS".to_owned()));
     for table in &published {
         blocks.extend([wrap(&table.caption), published_table(shell, table)]);
     }
-    blocks.extend((!details.is_empty()).then(|| "DETAILS".to_owned()));
-    blocks.extend(details);
-    blocks.join("\n\n") + "\n"
-}
-
-/// The values that were run on the axes which the answer's table holds at one value.
-fn other_settings(summary: &Summary) -> Option<String> {
-    let answer = &summary.answer;
-    let mut settings = Vec::new();
-    for (index, (axis, held)) in summary.axes.iter().zip(&answer.reference).enumerate() {
-        let measured = summary.cells.iter().filter(|cell| cell.runs > 0);
-        let run = measured.map(|cell| &cell.values[index]).collect_set();
-        let others =
-            Vec::from_iter(axis.values.iter().filter(|it| *it != held && run.contains(it)));
-        if !others.is_empty() && answer.compared.as_ref() != Some(&axis.name) {
-            settings.push(if others.len() <= OTHERS_NAMED_MAX {
-                words::setting(axis, &others)
-            } else {
-                format!("{} other values of {}", others.len(), words::axis_title(&axis.name))
-            });
-        }
+    blocks.push("DETAILS".to_owned());
+    let cells = Table::of_cells(summary);
+    let cells = (cells.rows.len() > Table::main(summary).rows.len()).then_some(&cells);
+    for table in answer.opening.cost_tables().iter().chain(cells).chain(&answer.tables) {
+        blocks.extend([wrap(&format!("{}:", table.caption)), table_text(shell, table)]);
     }
-    (!settings.is_empty()).then(|| settings.join(", and for "))
+    blocks.extend(answer.details().iter().map(wrap));
+    blocks.push("ASSUMPTIONS".to_owned());
+    blocks.extend(answer.assumptions.iter().map(|(topic, text)| wrap(&format!("{topic}: {text}"))));
+    blocks
 }
-
-/// A longer list of values is counted instead.
-const OTHERS_NAMED_MAX: usize = 8;
 
 /// Formats published points beside our results.
 fn published_table(shell: Shell, table: &PublishedTable) -> String {
@@ -130,9 +112,6 @@ fn published_table(shell: Shell, table: &PublishedTable) -> String {
     let rows = Vec::from_iter(table.rows.iter().map(|row| row.iter().map(Cell::new).collect()));
     layout::narrow_table(shell, &Vec::from_iter(header.iter().map(String::as_str)), &rows, &[])
 }
-
-/// A longer table of all cells would push the answer off the screen. The report has it.
-const ROWS_MAX: usize = 24;
 
 /// Formats the significant differences between the results in two folders.
 pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {

@@ -47,6 +47,15 @@ const fn pace(mode: Mode) -> (Duration, u32) {
     }
 }
 
+/// A measured time, lengthened to whole cycles of the overlay's maintenance.
+pub(super) fn in_whole_cycles(mode: Mode, round: Duration, time: Duration) -> Duration {
+    if mode != Mode::Kademlia {
+        return time;
+    }
+    let cycle = round * super::KADEMLIA_CYCLE_ROUNDS;
+    cycle * time.div_duration_f64(cycle).ceil() as u32
+}
+
 /// The scenario of a comparison, without its churn.
 pub(crate) fn scenario(config: &ComparisonConfig, settings: ComparisonSettings) -> Scenario {
     let (round, rounds) = pace(config.mode);
@@ -56,7 +65,7 @@ pub(crate) fn scenario(config: &ComparisonConfig, settings: ComparisonSettings) 
     let mut scenario = Scenario::parse(BASE).expect("the base is valid");
     scenario.seed = config.seed;
     scenario.peers = config.peers;
-    scenario.stop.time = span(from + SPAN);
+    scenario.stop.time = span(from + in_whole_cycles(config.mode, round, SPAN));
     scenario.overlays = Some(OverlaysConfig {
         round: span(round),
         timeout: span(settings.timeout),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_sim::model::Span;
 
-use super::scenario::{plan_with_departure, scenario, span};
+use super::scenario::{in_whole_cycles, plan_with_departure, scenario, span};
 use super::{Comparison, ComparisonConfig, ComparisonSettings, Mode, finish, prepare};
 use crate::{Scenario, ScenarioPlan};
 
@@ -30,7 +30,8 @@ impl ShortComparison {
         let until = from + SEARCH_INTERVAL * peers / FULL_PACE_PEERS * config.queries;
         let timeouts = if config.churn.is_some() { TIMEOUTS_WITH_CHURN } else { TIMEOUTS };
         let mut scenario = scenario(config, settings);
-        scenario.stop.time = span(until + settings.timeout.max(ROUND) * timeouts);
+        let measured = until - from + settings.timeout.max(ROUND) * timeouts;
+        scenario.stop.time = span(from + in_whole_cycles(config.mode, round, measured));
         let overlays = scenario.overlays.as_mut().expect("a comparison has overlays");
         overlays.round = span(round);
         overlays.doubling = Span::ZERO;

@@ -1,77 +1,100 @@
-//! The top of a report: the opening, and then the plots, the result in full, the assumptions, and
-//! the headline figures.
+//! The report of one execution: its answer, the main figure, one table, further figures, and then
+//! the method, folded.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, html};
 use synod_experiment::answer::Table;
-use synod_experiment::summary::{Metric, Summary};
+use synod_experiment::summary::Summary;
 use synod_experiment::words::title;
-use synod_plots::Plot;
+use synod_plots::Figure;
 use synod_text::capitalised;
 
-use super::opening::opening;
 use super::published::published;
-use super::table::answer_table;
+use super::table::{answer_table, table_notes, with_notes};
+use crate::figures::{ReportFigure, figures};
+use crate::frame::{self, folded, prose};
 use crate::outputs::figure_file;
 use crate::summary_plots;
 
-/// The answer of an execution, under its label if it has one. `has_files` says whether the plots'
-/// files lie beside the page.
+/// The report of an execution, under its label if it has one. `has_files` says whether the files of
+/// its figures and tables lie beside the page.
 pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -> Markup {
-    let answer = &summary.answer;
-    let headline: Vec<&Metric> =
-        answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
-    let plots = summary_plots::figures(summary);
-    let mut figures = plots.iter().enumerate().map(|(index, plot)| figure(index, plot, has_files));
-    let opening_figure = if answer.opening.table.is_none() { figures.next() } else { None };
+    let opening = &summary.answer.opening;
+    let figures = figures(summary);
+    let numbered = Vec::from_iter(figures.iter().enumerate());
+    let (main, further) = numbered.split_at(numbered.len().min(1));
+    let table = Table::main(summary);
+    let show = |(index, it): &(usize, &ReportFigure)| figure(*index, &it.figure, has_files);
     html! {
         section {
             @if let Some(label) = label { h2 { "Result of " (label) } }
-            (opening(summary, opening_figure, has_files))
-            (published(summary))
-            h2 { "Details" }
-            div class="figures" { @for figure in figures { (figure) } }
-            @for table in &answer.tables {
-                h3 { (table.caption) }
-                (answer_table(table, has_files))
+            div class="opening" {
+                (frame::answer(&opening.sentences, &opening.setting))
+                @for figure in main { (show(figure)) }
+                @if let Some(remark) = &opening.remark { p class="remark" { (remark) } }
+                @for caution in &opening.cautions { p class="note" { (prose(caution)) } }
             }
-            div class="verdict" { @for paragraph in answer.details() { p { (paragraph) } } }
-            (explanations(summary))
-            h2 { "What was assumed" }
-            dl {
-                @for (topic, text) in &answer.assumptions { dt { (topic) } dd { (text) } }
-                @for metric in &headline {
-                    dt { (capitalised(&title(metric))) }
-                    dd { (capitalised(&metric.about)) "." }
-                }
-                dt { "To make it again" }
-                dd { code { (answer.command) } }
+            @if !table.columns.is_empty() {
+                (answer_table(&table))
+                (folded("How to read this table", table_notes(&table, has_files)))
             }
-            @if !headline.is_empty() {
-                @let table = Table::of_cells(summary);
-                h2 { (table.caption) }
-                (answer_table(&table, has_files))
+            @for group in further.chunk_by(|one, other| one.1.question == other.1.question) {
+                h2 { (group[0].1.question) }
+                div class="figures" { @for figure in group { (show(figure)) } }
+            }
+            div class="parts" {
+                (folded("Method and cautions", method(summary)))
+                (folded("What was assumed", assumptions(summary)))
+                (published(summary))
+                (folded("Further tables", further_tables(summary, has_files)))
+                (explanations(summary))
             }
         }
     }
 }
 
-fn figure(index: usize, plot: &Plot, has_files: bool) -> Markup {
-    // Within a page, an SVG needs no namespace.
-    let svg = plot.svg().replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
-    let has_intervals = plot.series.iter().flat_map(|it| &it.points).any(|it| it.low < it.high);
+fn figure(index: usize, figure: &Figure, has_files: bool) -> Markup {
+    let caption = html! {
+        "Figure " (index + 1) "."
+        @if has_files {
+            " " a href=(figure_file(index, "svg")) { "SVG" }
+            " " a href=(figure_file(index, "pdf")) { "PDF" }
+            " " a href=(figure_file(index, "csv")) { "CSV" }
+        }
+    };
+    frame::figure(figure, caption)
+}
+
+fn method(summary: &Summary) -> Markup {
     html! {
-        figure {
-            div role="img" aria-label=(plot.title) { (PreEscaped(svg)) }
-            figcaption {
-                "Figure " (index + 1) "."
-                @if has_intervals { " Bars are confidence intervals." }
-                @if !plot.published.is_empty() { " Hollow markers are published points." }
-                @if has_files {
-                    " " a href=(figure_file(index, "svg")) { "SVG" }
-                    " " a href=(figure_file(index, "pdf")) { "PDF" }
-                    " " a href=(figure_file(index, "csv")) { "CSV" }
-                }
+        p { (prose(&summary.about)) }
+        p { (prose(&summary.answer.opening.conditions)) }
+        p { "In the figures, bars with caps are confidence intervals." }
+        @for paragraph in summary.answer.details() { p { (prose(&paragraph)) } }
+    }
+}
+
+fn assumptions(summary: &Summary) -> Markup {
+    let answer = &summary.answer;
+    let further = answer.panels.iter().filter(|name| !answer.headline.contains(name));
+    html! {
+        dl {
+            @for (topic, text) in &answer.assumptions { dt { (topic) } dd { (prose(text)) } }
+            @for metric in answer.headline.iter().chain(further).filter_map(|it| summary.metric(it)) {
+                dt { (capitalised(&title(metric))) }
+                dd { (prose(&capitalised(&metric.about))) "." }
             }
+            dt { "To make it again" }
+            dd { code { (answer.command) } }
+        }
+    }
+}
+
+fn further_tables(summary: &Summary, has_files: bool) -> Markup {
+    let answer = &summary.answer;
+    let cells = (!answer.headline.is_empty()).then(|| Table::of_cells(summary));
+    html! {
+        @for table in answer.opening.cost_tables().iter().chain(&answer.tables).chain(&cells) {
+            (with_notes(table, has_files))
         }
     }
 }
@@ -81,8 +104,7 @@ fn explanations(summary: &Summary) -> Markup {
     if summary.cells.iter().all(|cell| cell.explanations.is_empty()) {
         return Markup::default();
     }
-    html! {
-        h2 { "Why did it take so long?" }
+    let content = html! {
         p {
             "Each message is the last that its receiver needed to go on, such as the vote that "
             "completes a quorum. Its time includes queues."
@@ -104,5 +126,6 @@ fn explanations(summary: &Summary) -> Markup {
                 }
             }
         }
-    }
+    };
+    folded("Why did it take so long?", content)
 }

@@ -5,13 +5,13 @@ use synod_experiment::answer::published_tables;
 use synod_experiment::summary::Summary;
 
 use super::table::headings;
+use crate::frame::{folded, prose};
 
 pub(super) fn published(summary: &Summary) -> Markup {
     let tables = published_tables(summary);
-    html! {
-        @if !tables.is_empty() { h2 { "Published points" } }
+    let content = html! {
         @for table in &tables {
-            p { (table.caption) }
+            p { (prose(&table.caption)) }
             div class="wide" tabindex="0" {
                 table {
                     thead { tr { (headings(&table.axes)) (headings(table.columns)) } }
@@ -27,5 +27,6 @@ pub(super) fn published(summary: &Summary) -> Markup {
                 }
             }
         }
-    }
+    };
+    if tables.is_empty() { Markup::default() } else { folded("Published points", content) }
 }

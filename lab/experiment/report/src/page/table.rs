@@ -5,10 +5,23 @@ use synod_experiment::answer::{ColumnKind, Table};
 use synod_experiment::words::label_title;
 
 use super::grid::{CellKey, ReportGrid};
+use crate::frame::prose;
 use crate::outputs::table_file;
 
-/// A table of the answer with its notes. `has_files` says whether its LaTeX lies beside the page.
-pub(super) fn answer_table(table: &Table, has_files: bool) -> Markup {
+/// A table of the answer with its caption and its notes.
+pub(super) fn with_notes(table: &Table, has_files: bool) -> Markup {
+    html! { h3 { (prose(&table.caption)) } (answer_table(table)) (table_notes(table, has_files)) }
+}
+
+/// `has_files` says whether the table's LaTeX lies beside the page.
+pub(super) fn table_notes(table: &Table, has_files: bool) -> Markup {
+    html! {
+        @for note in &table.notes { p class="hint" { (prose(note)) } }
+        @if has_files { p class="hint" { a href=(table_file(table)) { "This table for LaTeX" } } }
+    }
+}
+
+pub(super) fn answer_table(table: &Table) -> Markup {
     html! {
         div class="wide answer" tabindex="0" {
             table {
@@ -38,10 +51,6 @@ pub(super) fn answer_table(table: &Table, has_files: bool) -> Markup {
                     }
                 }
             }
-        }
-        p class="hint" {
-            @for note in &table.notes { (note) br; }
-            @if has_files { a href=(table_file(table)) { "This table for LaTeX" } }
         }
     }
 }

@@ -49,6 +49,7 @@ fn with_suffix(suffix: &str) -> Summary {
                 figures.insert(name("hops"), estimate(mean / 8.0));
             }
             cells.push(CellSummary {
+                latencies: Vec::new(),
                 values: vec![peers.into(), name(gossip)],
                 runs: 4,
                 failed: gossip_index as u32,
@@ -231,7 +232,7 @@ fn the_page_loads_nothing() {
             assert!(!script.contains(call), "a script must not contain {call}");
         }
     }
-    for style in [super::STYLE, super::PLOT_STYLE] {
+    for style in [crate::frame::STYLE, super::PLOT_STYLE] {
         assert!(!style.contains("url("));
         assert!(!style.contains("@import"));
     }

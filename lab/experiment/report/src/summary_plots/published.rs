@@ -11,7 +11,7 @@ use super::{axis_index, by_axis, with_place};
 
 /// The plots that have all published points, each on its curve. A curve follows the axis of a
 /// saturation, or else the last axis that varies.
-pub(super) fn figures(summary: &Summary) -> Vec<Plot> {
+pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let groups = &summary.answer.published;
     let last = summary.varied_axes().pop().or(summary.axes.len().checked_sub(1));
     let mut plots = Vec::new();

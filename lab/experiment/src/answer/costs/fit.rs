@@ -109,6 +109,11 @@ pub(super) fn undercuts(one: &[Load], other: &[Load]) -> Vec<(f64, [f64; 2])> {
     found
 }
 
+/// The points between which [`undercuts`] interpolates.
+pub(super) fn curve(loads: &[Load]) -> Vec<(f64, f64)> {
+    loads.iter().filter_map(|load| Some((load.rate, bytes_at(loads, load.rate)?))).collect()
+}
+
 /// The traffic at one of the loads, had exactly its rate arrived. The neighbouring loads say what a
 /// transaction more or less costs.
 fn bytes_at(loads: &[Load], rate: f64) -> Option<f64> {

@@ -1,5 +1,6 @@
 //! `synod attack censor --sim`: one simulated network for each overlay and defence.
 
+use comfy_table::Table;
 use serde::Serialize;
 use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
@@ -8,7 +9,7 @@ use synod_scenario::overlay::{Overlay, SearchResults};
 use synod_text::counted;
 
 use super::super::{exit, marked};
-use super::{CensorArgs, Defence, Output, WITHOUT_KEYS, with_proof_of_work};
+use super::{CensorArgs, Defence, Output, WITHOUT_KEYS, found, page_of, with_proof_of_work};
 use crate::cli::COMMIT;
 use crate::cli::signals::workers;
 use crate::error::CommandError;
@@ -96,8 +97,11 @@ pub(super) fn run(shell: Shell, args: &CensorArgs) -> Result<Exit, CommandError>
     report.is_complete = report.overlays.len() == RUNS.len();
     let conclusion = conclusion(&report, args);
     let output = Output { report: &report, id_work_ms: args.id_work.as_millis() };
-    shell.result(&output, || format!("{}\n\n{conclusion}", table(shell, &report.overlays)));
-    args.page.write(report.attack, &conclusion, &output)?;
+    let table = table(shell, &report.overlays);
+    shell.result(&output, || format!("{}\n\n{conclusion}", render(&table)));
+    let found = |it: &Row| found(&it.name(), it.found as f64, it.searches as f64);
+    let values = report.overlays.iter().map(found).collect();
+    args.page.write(&page_of(&report.item, conclusion, values, table), &output)?;
     Ok(exit(report.is_complete))
 }
 
@@ -130,12 +134,20 @@ impl Row {
         }
     }
 
+    fn name(&self) -> String {
+        let overlay = Overlay::label_of(self.overlay);
+        match self.defences {
+            [] => overlay.to_owned(),
+            _ => format!("{overlay} with {}", self.defence_names()),
+        }
+    }
+
     fn defence_names(&self) -> String {
         Vec::from_iter(self.defences.iter().map(|defence| defence.name())).join(", ")
     }
 }
 
-fn table(shell: Shell, rows: &[Row]) -> String {
+fn table(shell: Shell, rows: &[Row]) -> Table {
     let mut table = shell.table(&[
         "OVERLAY",
         "DEFENCE",
@@ -157,7 +169,7 @@ fn table(shell: Shell, rows: &[Row]) -> String {
             unless(row.tries == 0, row.tries.to_string()),
         ]);
     }
-    render(&table)
+    table
 }
 
 fn conclusion(report: &Report, args: &CensorArgs) -> String {

@@ -1,13 +1,15 @@
 //! The text of double spends on a whole network. The first attempt is told step by step while it
 //! runs. Of several, each then gets a row when it ends.
 
-use comfy_table::{Cell, Color};
+use comfy_table::{Cell, Color, Table};
 use synod_consensus::engine::Makers;
-use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
+use synod_ledger::Amount;
+use synod_localnet::attack::{AttackBalance, AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_scenario::attack::script::{Outcome, Share, coins};
+use synod_text::counted;
 
 use crate::cli::attack::story::Story;
-use crate::cli::attack::{marked, page, status_table};
+use crate::cli::attack::{marked, status_table};
 use crate::cli::layout::wrap;
 use crate::shell::{Shell, format_number, render};
 use crate::units::{format_count, signed_coins};
@@ -46,18 +48,20 @@ impl Narrator {
 
     fn end_attempt(&mut self, run: &DoubleSpendRun) {
         let plan = self.plan.as_ref().expect("an attack begins before its attempts");
-        let [head, row] = table_lines(self.shell, plan, run);
+        let table = render(&attempts_table(self.shell, plan, std::slice::from_ref(run)));
+        let (head, row) = table.split_once('\n').expect("the table has a head and a row");
         let has_table = plan.tries > 1 || plan.makes_blocks_as.is_some();
         if self.is_first {
             let statuses =
                 status_table(self.shell, &run.pair_statuses, &plan.corrupted_peers, &run.halted);
+            let statuses = render(&statuses);
             self.story.line(&format!("\n{statuses}"));
             if has_table {
                 self.story.line(&format!("\n{head}"));
             }
         }
         if has_table {
-            self.story.line(&row);
+            self.story.line(row);
         }
         self.story.bar.inc(1);
         self.is_first = false;
@@ -70,11 +74,11 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
         0 => "The merchant has lost nothing.".to_owned(),
         _ => format!("The merchant has lost {}.", coins(report.lost)),
     };
-    if let Some(sentence) = page::measured_share(report) {
+    if let Some(sentence) = measured_share(report) {
         conclusion += &format!(" {sentence}");
     }
     match (report.tried, report.expected) {
-        (2.., _) => conclusion += &format!(" {}.", page::summary(report)),
+        (2.., _) => conclusion += &format!(" {}.", summary(report)),
         (1, Some(chance)) if !report.forks_final_blocks && report.undone == 0 && chance > 0.5 => {
             conclusion += " The attacker had bad luck, or too little time; try again, or with a \
                            larger `--share` or `--timeout`.";
@@ -93,8 +97,60 @@ pub(super) fn ending(shell: Shell, report: &DoubleSpendReport) -> String {
     if report.is_on_copy {
         conclusion += " The attack ran on a copy; your network is as it was.";
     }
-    let paragraphs = [marked(&conclusion, report.is_complete), page::balance(report)];
+    let paragraphs = [marked(&conclusion, report.is_complete), balance(report)];
     format!("\n{}", paragraphs.map(|text| wrap(shell, &text)).join("\n\n"))
+}
+
+/// Summarises several attempts in a sentence.
+pub(super) fn summary(report: &DoubleSpendReport) -> String {
+    let expected = report
+        .expected
+        .map_or_else(String::new, |expected| format!("; theory: {}", format_number(expected)));
+    format!(
+        "{} of {} attacks undid a payment after the delivery: success probability {} to {} (95 % \
+         confidence){expected}",
+        report.undone,
+        report.tried,
+        format_number(report.probability_low),
+        format_number(report.probability_high),
+    )
+}
+
+/// Says what the attacker has stolen, forfeited and gained.
+pub(super) fn balance(report: &DoubleSpendReport) -> String {
+    let AttackBalance { stolen, forfeited_blocks, forfeited, slashed } = report.balance;
+    let forfeit = match forfeited_blocks {
+        0 => "no reward forfeited".to_owned(),
+        blocks => format!("{} forfeited with {}", coins(forfeited), counted(blocks, "stale block")),
+    };
+    let slashing = match slashed {
+        Amount::ZERO => "no stake slashed".to_owned(),
+        slashed => format!("{} of stake slashed", coins(slashed)),
+    };
+    let gain = report.balance.gain();
+    let result = if gain < 0 { "lost" } else { "gained" };
+    let mut text = format!(
+        "Balance: {} stolen, {forfeit}, and {slashing}. The attacker has {result} {}.",
+        coins(stolen),
+        coins(Amount(gain.unsigned_abs()))
+    );
+    if report.has_validators {
+        text += " An attack on validators forfeits no reward, so a success pays at any amount.";
+    }
+    text
+}
+
+/// Says which share the attacker has had. Validators that had their votes need no mention.
+pub(super) fn measured_share(report: &DoubleSpendReport) -> Option<String> {
+    let share = report.measured.filter(|it| report.makes_blocks_as.is_some() || it.differs())?;
+    let share = share.text();
+    Some(match (report.tried, report.expected.map(format_number)) {
+        (2.., _) => format!("On average, the attacker had {share}."),
+        (_, Some(chance)) => {
+            format!("The attacker had {share}; theory gives that a chance of {chance}.")
+        }
+        (_, None) => format!("The attacker had {share}."),
+    })
 }
 
 /// A row for each attempt.
@@ -129,9 +185,25 @@ pub(super) fn share_warning(report: &DoubleSpendReport) -> Option<String> {
     })
 }
 
-/// The head of the attempts' table, and the row of one. Rows are printed one by one, so each column
-/// has room for any value. Columns that mean nothing for this attack are left out.
-fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> [String; 2] {
+/// The table of some attempts, of which there must be one.
+pub(super) fn attempts_table(
+    shell: Shell,
+    plan: &DoubleSpendReport,
+    runs: &[DoubleSpendRun],
+) -> Table {
+    let columns = |run| -> (Vec<&str>, Vec<Cell>) { columns(shell, plan, run).into_iter().unzip() };
+    let mut table = shell.table(&columns(&runs[0]).0);
+    table.add_rows(runs.iter().map(|run| columns(run).1));
+    table
+}
+
+/// The headings of the attempts' table, with the cells of one. Rows are printed one by one, so each
+/// column has room for any value. Columns that mean nothing for this attack are left out.
+fn columns(
+    shell: Shell,
+    plan: &DoubleSpendReport,
+    run: &DoubleSpendRun,
+) -> Vec<(&'static str, Cell)> {
     let costs = &run.costs;
     let seconds = run.timeline.last().map_or(0, |event| event.at_ms) as f64 / 1_000.0;
     let color = if run.outcome == Outcome::Undone { Color::Red } else { Color::Green };
@@ -159,10 +231,5 @@ fn table_lines(shell: Shell, plan: &DoubleSpendReport, run: &DoubleSpendRun) -> 
         columns.push(("#          GAIN", Cell::new(signed_coins(run.balance.gain()))));
     }
     columns.push(("#SECONDS", Cell::new(format!("{seconds:.1}"))));
-    let (head, row): (Vec<&str>, Vec<Cell>) = columns.into_iter().unzip();
-    let mut table = shell.table(&head);
-    table.add_row(row);
-    let text = render(&table);
-    let (head, row) = text.split_once('\n').expect("the table has a head and a row");
-    [head.to_owned(), row.to_owned()]
+    columns
 }

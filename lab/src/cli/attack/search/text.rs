@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use synod_attack_search::{Attack, Estimate, Findings, Goal, Rival, Violation};
+use synod_attack_search::{Attack, Diagnosis, Estimate, Findings, Goal, Rival, Violation};
 use synod_collections::Collect;
 use synod_consensus::engine::{ValidatorId, params_of};
 use synod_experiment::answer::describe_network;
@@ -115,11 +115,12 @@ fn attack_text(attack: &Attack, file: Option<&str>) -> Vec<String> {
     };
     let place = file.map(|file| format!(", saved in {}", escape::line(file))).unwrap_or_default();
     let story = story(&attack.cast, &attack.moves, &attack.scenario);
-    let mut paragraphs = vec![listed(&format!("{origin}{shrunk}{place}:"), &story)];
+    let mut paragraphs = Vec::from_iter(attack.diagnosis.as_ref().and_then(Diagnosis::opening));
+    paragraphs.push(listed(&format!("{origin}{shrunk}{place}:"), &story));
     if !attack.effects.is_empty() {
         paragraphs.push(listed("What happens:", &attack.effects));
     }
-    paragraphs.extend(attack.diagnosis.iter().map(ToString::to_string));
+    paragraphs.extend(attack.diagnosis.iter().map(Diagnosis::details));
     paragraphs
 }
 
