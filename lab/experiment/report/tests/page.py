@@ -2,7 +2,7 @@
 exception, console error and request, can click like a user, and needs only Python's standard library. It also breaks a report in several
 ways, and fails if it does not find a fault then.
 
-`page.py --labels CHROMIUM REPORT...` checks only the labels in the figures of any reports."""
+`page.py --labels CHROMIUM REPORT...` checks only the first screen, the layout and the labels of any reports."""
 
 import base64
 import fcntl
@@ -92,11 +92,17 @@ class Chromium:
             self.call(f"{domain}.enable")
         media = [{"name": "prefers-color-scheme", "value": scheme}]
         self.call("Emulation.setEmulatedMedia", features=media)
-        self.call("Emulation.setDeviceMetricsOverride", width=1280, height=1000, deviceScaleFactor=1, mobile=False)
+        self.resize(1280, 1000)
         self.call("Emulation.setScriptExecutionDisabled", value=not has_script)
         self.events.clear()
         self.call("Page.navigate", url=pathlib.Path(path).absolute().as_uri())
         self.wait_for("Page.loadEventFired")
+
+    def resize(self, width, height):
+        self.call("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+
+    def unfold(self):
+        self.value("for (const part of document.querySelectorAll('details.part')) part.open = true;")
 
     def value(self, script):
         """The result of a script, after its changes have been drawn."""
@@ -157,7 +163,7 @@ def look_at_labels(browser):
     """Yields the labels in the figures of the open report that overlap or are cut off."""
     figures = browser.value(
         "const edges = (element) => { const box = element.getBoundingClientRect(); return [box.left, box.top, box.right, box.bottom]; };"
-        "return [...document.querySelectorAll('figure svg')].map((svg) =>"
+        "return [...document.querySelectorAll('figure svg')].filter((svg) => svg.checkVisibility()).map((svg) =>"
         " [edges(svg), [...svg.querySelectorAll('text')].map((text) => [text.textContent.trim(), edges(text)])]);"
     )
     if not figures:
@@ -170,6 +176,29 @@ def look_at_labels(browser):
                 shared = [min(box[axis + 2], other[axis + 2]) - max(box[axis], other[axis]) for axis in [0, 1]]
                 if min(shared) > ROUNDING_PX:
                     yield f"figure {number}: {text!r} overlaps {other_text!r}"
+
+
+def look_at_layout(browser):
+    """Yields what is wrong with the open report on wide and narrow screens."""
+    browser.resize(1440, 900)
+    if not browser.value("return document.querySelector('figure svg')?.getBoundingClientRect().bottom <= innerHeight;"):
+        yield "the first screen has no whole figure"
+    browser.resize(1200, 900)
+    tables = "[...document.querySelectorAll('.wide')].filter((it) => it.checkVisibility())"
+    if browser.value(f"return {tables}.some((it) => it.scrollWidth > it.clientWidth + {ROUNDING_PX});"):
+        yield "a table is clipped at 1,200 pixels"
+    browser.resize(400, 800)
+    if browser.value("return document.documentElement.scrollWidth > innerWidth;"):
+        yield "the page scrolls sideways at 400 pixels"
+    if browser.value("return [...document.querySelectorAll('.panels .whole')].some((it) => it.checkVisibility());"):
+        yield "panels do not stack at 400 pixels"
+    yield from look_at_labels(browser)
+    browser.resize(1280, 1000)
+    browser.unfold()
+    markdown = re.search(r".*(`|\*\*|\]\().*", browser.value("return document.querySelector('main').innerText;"))
+    if markdown:
+        yield f"raw Markdown shows: {markdown.group()[:200]}"
+    yield from look_at_labels(browser)
 
 
 def look(browser):
@@ -259,6 +288,7 @@ def look(browser):
 
 def look_without_script(browser):
     """Tests the open report with scripts disabled and yields its faults."""
+    browser.call("Runtime.evaluate", expression="for (const part of document.querySelectorAll('details.part')) part.open = true;")
     seen = "[document.querySelectorAll('#means tbody tr').length, document.querySelector('noscript').innerText, document.querySelector('#plot').offsetHeight]"
     # The protocol can evaluate scripts even if the page cannot.
     rows, note, height = browser.call("Runtime.evaluate", expression=seen, returnByValue=True)["result"]["value"]
@@ -271,7 +301,7 @@ def faults(browser, path, scheme="light"):
     browser.open(path, scheme)
     found = []
     try:
-        found.extend(look_at_labels(browser))
+        found.extend(look_at_layout(browser))
         found.extend(look(browser))
     except RuntimeError as error:
         found.append(str(error))
@@ -285,6 +315,9 @@ def broken(text):
     label = re.search(r"<text .*?</text>", text, re.DOTALL).group()
     yield "two labels in one place", text.replace(label, label * 2, 1)
     yield "a label beyond the edge", text.replace(label, re.sub(r' x="\d+"', ' x="-40"', label), 1)
+    yield "a figure below the first screen", text.replace("<main>", '<main><div style="height: 900px"></div>', 1)
+    yield "a clipped table", text.replace("<table", '<table style="min-width: 1300px"', 1)
+    yield "raw Markdown", text.replace("<main>", "<main>`synod`", 1)
     yield "no uPlot", text.replace(plot, "")
     yield "a console error", text.replace('"use strict";\n(() => {', '"use strict";\nconsole.error("broken");\n(() => {', 1)
     yield "a picture that is not part of the page", text.replace("<main>", '<main><img src="missing.png">', 1)
@@ -319,13 +352,13 @@ def main(program, plain, hostile, pictures):
     return 1 if wrong else 0
 
 
-def check_labels(program, *reports):
+def check_layout(program, *reports):
     browser = Chromium(program)
     wrong = 0
     try:
         for path in reports:
             browser.open(path, "light")
-            found = list(look_at_labels(browser))
+            found = [*look_at_layout(browser), *browser.complaints(path)]
             print(f"{path}: {'; '.join(found) or 'no faults'}")
             wrong += len(found)
     finally:
@@ -334,4 +367,4 @@ def check_labels(program, *reports):
 
 
 if __name__ == "__main__":
-    sys.exit(check_labels(*sys.argv[2:]) if sys.argv[1] == "--labels" else main(*sys.argv[1:]))
+    sys.exit(check_layout(*sys.argv[2:]) if sys.argv[1] == "--labels" else main(*sys.argv[1:]))
