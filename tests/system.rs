@@ -77,6 +77,8 @@ mod hostile_text;
 mod hosts;
 #[path = "system/joining.rs"]
 mod joining;
+#[path = "system/json_fields.rs"]
+mod json_fields;
 #[path = "system/light.rs"]
 mod light;
 #[path = "system/limits.rs"]

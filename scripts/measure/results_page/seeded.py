@@ -25,8 +25,8 @@ class Comparison:
     tables: Callable[[Json], list[str]]
     minutes: int
     options: str = ""
-    # The name in docs/ and the description of the report's first figure, if the page shows it.
-    picture: tuple[str, str] | None = None
+    # The name in docs/ of the report's first figure. By default, that of the comparison.
+    picture: str = ""
 
     def part(self) -> Part:
         return Part(self.name, self.section, self.minutes, needs_idle_machine=False)
@@ -36,18 +36,17 @@ class Comparison:
         summary = self.stored(program, folder)
         if summary is None:
             summary = self.measure(program)
+        answer = summary["answer"]
+        picture = self.picture or f"{self.name}.svg"
+        method = self.method.format(runs=runs(summary))
         blocks = [
-            commands(f"synod {self.command()}"),
-            paragraph(self.method.format(runs=runs(summary))),
+            paragraph(" ".join(answer["opening"]["sentences"])),
+            f"![{answer['question']}]({picture})",
             *self.tables(summary),
+            paragraph(f"{method} Simulated at commit {manifest(folder)['commit']}, by:"),
+            commands(f"synod {self.command()}"),
         ]
-        pictures = {}
-        if self.picture:
-            name, description = self.picture
-            blocks.append(f"![{description}]({name})")
-            pictures[name] = folder / "plots" / "figure-1.svg"
-        blocks.append(f"Simulated at commit {manifest(folder)['commit']}.")
-        return Section(blocks, pictures)
+        return Section(blocks, {picture: folder / "plots" / "figure-1.svg"})
 
     def command(self) -> str:
         return f"compare {self.name} {self.options}".rstrip()
@@ -91,17 +90,9 @@ def mean(cell: Json, metric: str) -> float | None:
 
 
 def costs(summary: Json) -> list[str]:
-    """The tables that the report opens with, its other tables, and the messages by purpose."""
-    answer = summary["answer"]
-    blocks = [paragraph(" ".join(answer["opening"]["sentences"]))]
-    for first in answer["opening"]["costs"]["tables"]:
-        blocks += [paragraph(first["caption"] + ":"), *report_table(first)]
-    blocks.append(paragraph(answer["opening"]["conditions"]))
-    blocks += report_table(answer["opening"]["table"])
-    blocks += messages_by_purpose(summary)
-    for other in answer.get("tables", []):
-        blocks += [paragraph(other["caption"] + ":"), *report_table(other)]
-    return blocks
+    """The report's main table, and its setting."""
+    opening = summary["answer"]["opening"]
+    return [*report_table(opening["table"]), paragraph(opening["conditions"])]
 
 
 def real_chains(summary: Json) -> list[str]:
@@ -137,25 +128,6 @@ def report_table(source: Json) -> list[str]:
         for entries, row in zip(rows, source["rows"], strict=True):
             entries.insert(1, row.get("family", MISSING))
     return [table(header, rows), *notes(source["notes"])]
-
-
-def messages_by_purpose(summary: Json) -> list[str]:
-    columns = {
-        "Consensus": "consensus_messages",
-        "Endorsements": "endorsement_messages",
-        "Transactions": "payment_messages",
-        "Blocks": "block_messages",
-        "Maintenance": "upkeep_messages",
-    }
-    answer = summary["answer"]
-    setting = labels(summary, answer["reference"])
-    rows = []
-    for row in answer["opening"]["table"]["rows"]:
-        engine = row["entries"][0]["text"]
-        values = list((setting | {"engine": engine}).values())
-        cell = next(cell for cell in summary["cells"] if cell["values"] == values)
-        rows.append([engine, *(number(mean(cell, metric)) for metric in columns.values())])
-    return ["The messages for a transaction, by their purpose:", table(["Engine", *columns], rows)]
 
 
 def capacities(summary: Json) -> list[str]:
@@ -269,12 +241,12 @@ THROUGHPUT = Comparison(
         capacity, the highest rate that an engine sustains, to within a fifth. The other columns
         are measured at 70 % of its lower end. Each figure is from {runs}.""",
     tables=capacities,
-    picture=("throughput.svg", "Latency against throughput for each engine"),
 )
 CONSENSUS = Comparison(
     name="consensus",
     minutes=9,
-    method="All engines get the same transactions over the same links.",
+    method="""All engines get the same transactions over the same links. The report also has each
+        engine's fixed and marginal cost, its growth with the nodes, and its energy.""",
     tables=costs,
 )
 CHAINS = Comparison(
@@ -299,7 +271,7 @@ BULLSHARK = Comparison(
     method="""The validators are in five regions. A latency is the mean time until the first of them
         commits, and is from {runs}.""",
     tables=published_points,
-    picture=("published.svg", "Bullshark's simulated latency, and its authors' measurements"),
+    picture="published.svg",
 )
 JOLTEON = Comparison(
     name="jolteon-aws",

@@ -1,6 +1,6 @@
 //! Plots as SVG and PDF: measured points with confidence intervals, and lines. They are as wide as
 //! a column of a paper, and their series differ in markers and dashes as well as in colour.
-//! `docs/how-to/print-figures.md` describes how they look.
+//! `docs/reference/reports.md` describes how they look.
 
 mod axes;
 mod curves;

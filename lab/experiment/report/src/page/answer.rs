@@ -37,9 +37,13 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
                 (answer_table(&table))
                 (folded("How to read this table", table_notes(&table, has_files)))
             }
-            @for group in further.chunk_by(|one, other| one.1.question == other.1.question) {
-                h2 { (group[0].1.question) }
-                div class="figures" { @for figure in group { (show(figure)) } }
+            div class="questions" {
+                @for group in further.chunk_by(|one, other| one.1.question == other.1.question) {
+                    div class=[(group.len() > 1).then_some("several")] {
+                        h2 { (group[0].1.question) }
+                        div class="figures" { @for figure in group { (show(figure)) } }
+                    }
+                }
             }
             div class="parts" {
                 (folded("Method and cautions", method(summary)))
