@@ -155,7 +155,7 @@ async fn finney_and_race_attacks_undo_payments_without_confirmations() {
         html.contains("the strategy race?") && html.contains("attacks undid a payment"),
         "{html}"
     );
-    assert!(!html.contains("http"), "the page must not load anything from the network");
+    assert!(!html.contains("://"), "the page must not load anything from the network");
 }
 
 /// Payments to an eclipsed merchant, and on the side of a partition with less work, are undone when

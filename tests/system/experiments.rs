@@ -104,24 +104,19 @@ fn assert_answers_fit(engines: &[&str]) {
         text(&output).split_whitespace().collect::<Vec<_>>().join(" ")
     };
     let said = compare("consensus", &[&["peers=10", "load=3"], engines].concat());
-    assert!(
-        said.contains("pow < 1/2 of work probabilistic")
-            && said.contains("pbft < 1/3 Byzantine immediate 2")
-            && said.contains("2n(n − 1)")
-            && said.contains("The intervals do not fit here")
-            && said.contains("network lan, world"),
-        "{said}"
-    );
-    let opening = said.find("With 10 simulated nodes and 3 tx/s, ");
+    assert!(said.contains("pow 29.0 ± ") && said.contains("pbft 215 ± "), "{said}");
+    let opening = said.find("10 simulated nodes; network wan; 3 tx/s");
     assert!(opening.is_some() && opening < said.find("ENGINE"), "{said}");
     let page = fs::read_to_string(folder.path().join("runs/consensus/latest/report.html"))
         .expect("a report");
     assert!(
         page.contains("synod compare consensus --only peers=10 --only load=3")
-            && page.contains("Antminer")
+            && ["Antminer", "2n(n − 1)", "network lan, world"].iter().all(|it| page.contains(it))
     );
     compare("gossip", &["peers=8"]);
-    let said = compare("double-spend", &["share=0.1", "confirmations=1,2"]);
+    compare("double-spend", &["share=0.1", "confirmations=1,2"]);
+    let details = synod(folder.path(), &["report", "runs/double-spend/latest", "--details"]);
+    let said = Vec::from_iter(text(&details).split_whitespace()).join(" ");
     assert!(said.contains("below 1 % from 4 confirmations (Nakamoto: 4)"), "{said}");
 }
 
@@ -216,11 +211,18 @@ fn a_simulated_run_draws_how_a_block_spread() {
 }
 
 #[test]
-fn an_engine_with_late_finality_gets_a_window_for_several_rounds_of_it() {
+fn gaspers_window_holds_whole_epochs_at_any_slot_time_unless_the_user_has_set_it() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let printed = synod(folder.path(), &["compare", "throughput", "--print"]);
-    // A block of `slots` is final after 14 block times of 2 s.
-    assert!(text(&printed).contains("warm-up = \"42s\""), "{}", text(&printed));
+    let warns = |more: &str| {
+        let line = format!(
+            "compare consensus --repetitions 1 --only consensus=gasper --only nodes=4 \
+             --only load=1 --only chain.block-time=7s{more}"
+        );
+        let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
+        assert!(output.status.success(), "{output:?}");
+        text(&output).contains("The window is too short")
+    };
+    assert_eq!([warns(""), warns(" --only duration=30s")], [false, true]);
 }
 
 #[test]
@@ -391,7 +393,10 @@ fn an_answer_names_the_settings_that_its_table_leaves_out() {
                 --only load=1 --only crashed=0,1";
     let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("For crashed 1, see DETAILS below."), "{output:?}");
+    assert!(
+        said.contains("crashed 0;") && said.contains("also prints 2 other cells"),
+        "{output:?}"
+    );
 }
 
 #[test]

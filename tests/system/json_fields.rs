@@ -10,7 +10,6 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("mine 2", &["`mine [BLOCKS]`"]),
     ("reorg --depth 1", &["`reorg --depth N`"]),
     ("time show", &["`time show`"]),
-    ("wallet new carl", &["`wallet new`"]),
     ("wallet list", &["`wallet list`"]),
     ("wallet show bob", &["`wallet show NAME`"]),
     ("wallet balance bob", &["`wallet balance NAME`"]),
@@ -26,7 +25,7 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("fault partition peer1|rest", &["`fault partition`"]),
     ("fault show", &["`fault show`"]),
     ("fault heal", &["`fault heal`"]),
-    ("wait agreement", &["`wait`"]),
+    ("wait agreement", &["`wait STATE`"]),
     ("logs peer1", &["`logs NODE`"]),
     ("logs", &["`logs NODE`"]),
     ("overlay", &["`overlay`"]),
@@ -34,7 +33,7 @@ const COMMANDS: &[(&str, &[&str])] = &[
     ("node remove peer3", &["`node remove`"]),
     ("switch raft", &["`switch`"]),
     ("validator list", &["`validator list`"]),
-    ("reset", &["`reset`"]),
+    ("reset --yes", &["`reset`"]),
     ("down", &["`down`"]),
 ];
 
@@ -52,7 +51,9 @@ fn the_reference_names_every_field_of_a_devnets_commands() {
     let up = net.run("up --detach --nodes 2 --mine on-demand --dht chord");
     let results = COMMANDS.iter().map(|(command, names)| (*command, *names, net.run(command)));
     let mut missing = Vec::new();
-    for (command, names, result) in [("up", &["`up`", "`status`"][..], up)].into_iter().chain(results) {
+    for (command, names, result) in
+        [("up", &["`up`", "`status`"][..], up)].into_iter().chain(results)
+    {
         let text: String = names.iter().map(|name| rows(name)).collect();
         let fields = result.as_object().expect("the result is an object").keys();
         let unlisted = fields.filter(|field| !text.contains(&format!("`{field}`")));

@@ -26,7 +26,7 @@ pub use self::transcript::Transcript;
 pub struct Diagnosis {
     #[serde(flatten)]
     failure: Failure,
-    /// Among the honest validators that are running.
+    /// Among the honest validators; in a deadlock, among those that are running.
     differences: Vec<Difference>,
     /// The last lines that protocols have printed, and the lies that they have told.
     notes: Vec<Note>,
@@ -69,11 +69,12 @@ impl Diagnosis {
         let mut notes = Vec::from_iter(earlier.rev().take(NOTES_MAX).cloned());
         notes.reverse();
         let plan = trial.scenario_plan();
+        let is_fork = trial.conflict().is_some();
         let is_compared =
-            |it: &PeerId| world.net().is_up(*it) && !plan.adversaries.contains_key(it);
-        let states = plan.validators().nodes().filter(is_compared).filter_map(|peer| {
-            Some((peer.0, &log.nodes.get(&peer.0)?.engine.as_ref()?.description.values[..]))
-        });
+            |it: &PeerId| (is_fork || world.net().is_up(*it)) && !plan.adversaries.contains_key(it);
+        let compared = plan.validators().nodes().filter(is_compared);
+        let states =
+            compared.filter_map(|it| Some((it.0, log.nodes.get(&it.0)?.variables_at(end)?)));
         Some(Self { failure, differences: differences::among(states), notes })
     }
 

@@ -45,7 +45,7 @@ fn two_byzantine_validators_of_four_fork_a_chain_and_the_saved_scenario_does_so_
         assert!(attack.is_shrunk && attack.moves.len() <= 3, "{attack:#?}");
         assert!(attack.confirmed.is_some_and(|share| share.low > 0.0), "{attack:#?}");
         let told = attack.diagnosis.as_ref().expect("a fork has branches").to_string();
-        assert!(told.starts_with("The two branches, from their common block"), "{told}");
+        assert!(told.contains("The two branches, from their common block"), "{told}");
         assert!(told.contains("`vote` from p") || told.contains("`commit` from p"), "{told}");
 
         let scenario = Scenario::parse(&attack.scenario.to_toml()).expect("it is valid");

@@ -116,6 +116,9 @@ fn unit_for(metric: &Metric, value: f64) -> (f64, String) {
 }
 
 fn with_prefix(value: f64, unit: &str) -> (f64, String) {
+    if unit == "s" && value >= 600.0 {
+        return (1.0 / 60.0, " min".to_owned());
+    }
     let powers = match unit {
         "s" => -2..=0,
         "J" => -2..=4,

@@ -141,7 +141,8 @@ impl ChainConfig {
 }
 
 impl Scenario {
-    /// Gives the processors the times of the signature scheme, where the scenario's `text` has none.
+    /// Gives the processors the times of the signature scheme, where the scenario's `text` has
+    /// none.
     pub(super) fn fill_in_signature_times(&mut self, text: &str) {
         let scheme = self.chain.signatures;
         if scheme == SignatureScheme::Ed25519 {

@@ -40,8 +40,8 @@ pub struct Processor {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verify_single: Option<Span>,
     /// To check an aggregate certificate, however many have signed it. Without effect unless
-    /// certificates are aggregate ones (`chain.certificates`). The default is what the library blst takes for
-    /// BLS12-381 on an Intel Xeon (docs/reference/models.md).
+    /// certificates are aggregate ones (`chain.certificates`). The default is what the library blst
+    /// takes for BLS12-381 on an Intel Xeon (docs/reference/models.md).
     pub verify_aggregate: Span,
     /// To make a signature. The default is that of `chain.signatures`.
     pub sign: Span,

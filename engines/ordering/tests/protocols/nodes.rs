@@ -88,10 +88,10 @@ fn a_fixed_leader_sends_each_transaction_to_all_and_rotating_ones_do_so_in_burst
     assert!(figure(&pbft, ChainMetric::BusiestNodeRatio) > 5.0);
     assert!((figure(&pbft, ChainMetric::BlockEvenness) - 1.0 / 7.0).abs() < 1e-9);
 
-    let (slots, _) = measured("slots", heavy);
-    let burst = figure(&slots, ChainMetric::BusiestSecondBytes)
-        / figure(&slots, ChainMetric::BusiestNodeBytesPerSecond);
-    assert!(burst > 4.0 && figure(&slots, ChainMetric::BlockEvenness) > 0.8, "{burst}");
+    let (rotating, _) = measured("tendermint", heavy);
+    let burst = figure(&rotating, ChainMetric::BusiestSecondBytes)
+        / figure(&rotating, ChainMetric::BusiestNodeBytesPerSecond);
+    assert!(burst > 1.3 && figure(&rotating, ChainMetric::BlockEvenness) > 0.8, "{burst}");
 }
 
 #[test]

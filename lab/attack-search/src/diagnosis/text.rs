@@ -35,7 +35,7 @@ impl Diagnosis {
             Failure::Fork(it) => ("Last messages that name no block:", &it.other_messages),
         };
         lines.extend((!groups.is_empty()).then(|| heading.to_owned()));
-        for it in &groups[groups.len().saturating_sub(GROUPS_MAX)..] {
+        for it in last_of_each_kind(groups) {
             lines.extend([format!("  {}", group(it)), format!("    {}", cut(&it.contents))]);
         }
         (!lines.is_empty()).then(|| text(&lines))
@@ -55,6 +55,18 @@ impl Diagnosis {
         }
         text(&lines)
     }
+}
+
+/// The last groups, with so few of one kind that routine messages do not crowd out the others.
+fn last_of_each_kind(groups: &[MessageGroup]) -> Vec<&MessageGroup> {
+    let mut last: Vec<&MessageGroup> = Vec::new();
+    for group in groups.iter().rev() {
+        let of_kind = last.iter().filter(|it| it.kind == group.kind).count();
+        if last.len() < GROUPS_MAX && of_kind < GROUPS_MAX / 2 {
+            last.insert(0, group);
+        }
+    }
+    last
 }
 
 fn text(lines: &[String]) -> String {

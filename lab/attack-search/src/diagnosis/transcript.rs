@@ -52,10 +52,32 @@ pub(super) struct Node {
     pub(super) engine: Option<EngineFacts>,
     /// The steps in which the height of its final blocks has grown.
     pub(super) decisions: BTreeMap<Height, Step>,
+    /// The latest changes of the variables that its engine describes.
+    variables: VecDeque<(Time, Vec<(String, String)>)>,
     watch: EngineWatch,
     /// What it is handling. A timer is observed only after its step, so it is the default.
     cause: Cause,
 }
+
+impl Node {
+    /// The variables of its engine at a time, unless that is too long ago.
+    pub(super) fn variables_at(&self, time: Time) -> Option<&[(String, String)]> {
+        self.variables.iter().rfind(|(at, _)| *at <= time).map(|(_, values)| &values[..])
+    }
+
+    fn note_variables(&mut self, at: Time, values: &[(String, String)]) {
+        if self.variables.back().is_some_and(|(_, last)| last == values) {
+            return;
+        }
+        if self.variables.len() == CHANGES_MAX {
+            self.variables.pop_front();
+        }
+        self.variables.push_back((at, values.to_vec()));
+    }
+}
+
+/// A run goes on for a moment after a fork, but not for so many changes of a node.
+const CHANGES_MAX: usize = 1_000;
 
 /// A message with its sender.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -192,6 +214,7 @@ impl Log {
             vertex.seen.entry(number).or_insert(at);
         }
         let mut marks = std::mem::take(&mut engine.description.marks);
+        node.note_variables(at, &engine.description.values);
         node.engine = Some(engine);
         marks.retain(|it| it.label == Mark::COMMITTED && self.vertices.contains_key(&it.id));
         marks.shared_sort_by_key(|it| self.vertices[&it.id].facts.round);

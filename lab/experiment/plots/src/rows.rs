@@ -266,7 +266,8 @@ impl Panel {
         drawing.bottom = drawing.bottom.max(top + text::height(&unit));
     }
 
-    /// A very wide interval runs off the axis, so that it does not squeeze all values into a corner.
+    /// A very wide interval runs off the axis, so that it does not squeeze all values into a
+    /// corner.
     fn scale(&self) -> Scale {
         let Marks::Dots { dots, is_log, .. } = &self.marks else {
             return Scale::between(0.0, 100.0);

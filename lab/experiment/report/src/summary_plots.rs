@@ -11,9 +11,9 @@ use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric}
 use synod_text::capitalised;
 
 /// The file stem and the plot of each metric along each numeric axis, with a line for each
-/// combination of labels on the other axes. If these lines would hide each other, the other axes are
-/// held at the reference instead. `show` names the metrics to plot; if it is empty, all
-/// are plotted.
+/// combination of labels on the other axes. If these lines would hide each other, the other axes
+/// are held at the reference instead. `show` names the metrics to plot; if it is empty, all are
+/// plotted.
 pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     let mut plots = Vec::new();
     let cells = cells_at_reference(summary, &[]);

@@ -12,7 +12,7 @@ use super::{Column, Entry, PointVerdict, Row, Table, conditions};
 use crate::Experiment;
 use crate::config::RealChain;
 use crate::grid::GridCell;
-use crate::summary::{Better, CellSummary, Estimate, Metric, Summary};
+use crate::summary::{CellSummary, Metric, Summary};
 use crate::words;
 
 /// Opens an answer with the experiment's real chains, if any of them has a result.
@@ -67,8 +67,7 @@ const FINALITY: ChainMetric = ChainMetric::ClientLatencyMean;
 fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
     let part = |chain: &SimulatedChain<'_>| {
         let mean = chain.results.figure(FINALITY)?.mean;
-        let (metric, divisor) = readable(FINALITY, mean);
-        Some(format!("{} for {}", words::quantity(&metric, mean / divisor), chain.real.case))
+        Some(format!("{} for {}", words::quantity(&Metric::of(FINALITY), mean), chain.real.case))
     };
     let parts = Vec::from_iter(chains.iter().filter_map(part));
     (!parts.is_empty() && summary.axes.len() == 1)
@@ -192,10 +191,8 @@ impl SimulatedChain<'_> {
     /// It has no short form, because the table would not fit a terminal without intervals either.
     fn figure(&self, id: ChainMetric) -> Entry {
         let Some(figure) = self.results.figure(id) else { return Entry::text("") };
-        let (metric, divisor) = readable(id, figure.mean);
-        let [mean, low, high] = [figure.mean, figure.low, figure.high].map(|it| it / divisor);
         Entry {
-            text: words::estimate(&metric, &Estimate { mean, low, high, ..*figure }),
+            text: words::estimate(&Metric::of(id), figure),
             mean: Some(figure.mean),
             ..Entry::default()
         }
@@ -208,9 +205,8 @@ impl SimulatedChain<'_> {
             for point in group.points.iter().filter(|point| point.cell == self.cell.values) {
                 let is_missed = point.verdict == PointVerdict::Missed;
                 if group.metric == FINALITY.spec().name && group.saturation.is_none() {
-                    let (metric, divisor) = readable(FINALITY, point.published);
                     let derived = if group.derived { " (derived)" } else { "" };
-                    let time = words::quantity(&metric, point.published / divisor) + derived;
+                    let time = words::quantity(&Metric::of(FINALITY), point.published) + derived;
                     return Some(if is_missed { format!("{time}, missed") } else { time });
                 } else if is_missed {
                     other_miss = Some("a miss, below".to_owned());
@@ -232,15 +228,6 @@ impl SimulatedChain<'_> {
             (Makers::Stakers, _) | (_, Faults::Minority) => "1/2 of the stake".to_owned(),
             (_, Faults::Byzantine) => "1/3 of the stake".to_owned(),
         }
-    }
-}
-
-/// A metric in a unit that suits a value, and the divisor to that unit. Long times are in minutes.
-fn readable(id: ChainMetric, value: f64) -> (Metric, f64) {
-    if id == FINALITY && value >= 120.0 {
-        (Metric::new("minutes", "min", "", Better::Less), 60.0)
-    } else {
-        (Metric::of(id), 1.0)
     }
 }
 

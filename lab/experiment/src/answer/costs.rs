@@ -52,8 +52,8 @@ pub struct Crossover {
     pub between: [f64; 2],
 }
 
-/// The costs, and a sentence if the order changes. `None` unless the experiment asks for them, and has results at
-/// several loads.
+/// The costs, and a sentence if the order changes. `None` unless the experiment asks for them, and
+/// has results at several loads.
 pub(super) fn tell(
     lineup: &Lineup<'_>,
     experiment: &Experiment,

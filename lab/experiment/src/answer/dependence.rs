@@ -54,8 +54,8 @@ pub(super) fn sentence(lineup: &Lineup<'_>, metric: &Metric) -> Option<String> {
         format!("{} with {}", words::quantity(metric, value), words::setting(axis, &[label]))
     });
     Some(format!(
-        "It also depends on the {}: for {}, it goes from {low} to {high}.",
-        words::axis_title(&axis.name),
+        "It changes most with the {}: for {}, from {low} to {high}.",
+        if axis.name == "peers" { "number of nodes".into() } else { words::axis_title(&axis.name) },
         words::rivals(&summary.axes[compared], &[most.rival])
     ))
 }

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use synod_collections::Collect;
 use synod_consensus::engine::Makers;
 use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
+use synod_scenario::metrics::{AttackMetric, ChainMetric};
 use synod_text::list;
 
 use super::capacity::Capacities;
@@ -179,7 +180,11 @@ impl<'a> ContestOpening<'a> {
         Some(Opening {
             sentences: vec![format!("{finding}.")],
             setting: conditions::shared(self.summary, experiment, &cells),
-            remark: headline.iter().any(|it| is_latency(it)).then(|| self.waits()).flatten(),
+            remark: if headline.iter().any(|it| is_latency(it)) {
+                self.waits()
+            } else {
+                self.without_share()
+            },
             costs: None,
             table: Some(table),
             advice,
@@ -313,49 +318,71 @@ impl<'a> ContestOpening<'a> {
                 "{subject} is highest with {alike} ({figure}), limited alike by {cause}"
             );
         }
-        let best = self.leading(metric, &all);
+        let best = self.leading(metric, &all).to_vec();
         if best.len() == all.len() {
-            let ends = [all[0], all[all.len() - 1]].map(|(_, it)| words::in_short(metric, it));
-            let figure = if ends[0] == ends[1] { ends[0].clone() } else { ends.join(" to ") };
+            let figure = span(metric, &all);
             return format!("{subject} is {figure}, and these runs tell no case from another");
         }
-        let best_text = self.with_figure(metric, &best, all[0].1);
-        all.retain(|(label, _)| !best.contains(label));
+        let best_text = self.with_figure(metric, &best);
+        all.drain(..best.len());
         all.reverse();
-        let worst_text = self.with_figure(metric, &self.leading(metric, &all), all[0].1);
+        let worst_text = self.with_figure(metric, self.leading(metric, &all));
         let [first, last] = if metric.better == Better::More {
             ["highest", "lowest"]
         } else {
             ["lowest", "highest"]
         };
         let has_other_promises = rivals.len() < all.len() + best.len();
-        let guarantees = if has_other_promises { ", but their guarantees differ" } else { "" };
-        let limit = capacities.and_then(|it| it.common_limit(rivals)).unwrap_or_default();
-        format!(
-            "{subject} is {first} with {best_text} and {last} with {worst_text}{guarantees}{limit}"
-        )
-    }
-
-    /// The first of these rivals, and those that the runs do not tell from it. Where runs are too
-    /// few for any test, those whose means are nearly the same.
-    fn leading(&self, metric: &Metric, ranked: &[Ranked<'a>]) -> Vec<&'a String> {
-        let (first, figure) = ranked[0];
-        let is_like = |(label, other): &&Ranked<'a>| {
-            let is_near = (other.mean - figure.mean).abs() <= NEAR * figure.mean.abs();
-            let overlap = other.low <= figure.high && figure.low <= other.high;
-            let differs = self.contest.differ(metric, self.reference, first, label);
-            *label == first || !differs && (is_near || overlap)
+        let caveat = match (self.is_like(metric, best[0], all[0]), has_other_promises) {
+            (true, _) => ", but these runs do not tell them apart",
+            (false, true) => ", but their guarantees differ",
+            (false, false) => "",
         };
-        ranked.iter().take_while(is_like).map(|(label, _)| *label).collect()
+        let limit = capacities.and_then(|it| it.common_limit(rivals)).unwrap_or_default();
+        format!("{subject} is {first} with {best_text} and {last} with {worst_text}{caveat}{limit}")
     }
 
-    /// Some rivals with the figure of the first: `pow and pos (28 s)`.
-    fn with_figure(&self, metric: &Metric, labels: &[&String], figure: &Estimate) -> String {
+    /// The first of these rivals, and those that are like it.
+    fn leading<'b>(&self, metric: &Metric, ranked: &'b [Ranked<'a>]) -> &'b [Ranked<'a>] {
+        let alike = ranked[1..].iter().take_while(|other| self.is_like(metric, ranked[0], **other));
+        &ranked[..=alike.count()]
+    }
+
+    /// Whether no test tells two rivals apart, and their intervals or means nearly meet.
+    fn is_like(
+        &self,
+        metric: &Metric,
+        (first, one): Ranked<'a>,
+        (second, other): Ranked<'a>,
+    ) -> bool {
+        let is_near = (other.mean - one.mean).abs() <= NEAR * one.mean.abs();
+        let overlap = other.low <= one.high && one.low <= other.high;
+        (is_near || overlap) && !self.contest.differ(metric, self.reference, first, second)
+    }
+
+    /// Some rivals with their figures: `pow and pos (28 s to 31 s)`.
+    fn with_figure(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> String {
+        let labels = Vec::from_iter(rivals.iter().map(|(label, _)| *label));
         let names = match labels.len() {
-            ..=NAMED_MAX => self.names(labels),
+            ..=NAMED_MAX => self.names(&labels),
             count => format!("{} and {} others", self.names(&labels[..1]), count - 1),
         };
-        format!("{names} ({})", words::in_short(metric, figure))
+        format!("{names} ({})", span(metric, rivals))
+    }
+
+    /// Under which members a merchant can be cheated without any share.
+    fn without_share(&self) -> Option<String> {
+        let needs_none = |it: &&Member<'_>| {
+            self.summary.cells[it.index]
+                .figure(AttackMetric::AttackerNeeds)
+                .is_some_and(|it| it.mean == 0.0)
+        };
+        let labels =
+            Vec::from_iter(self.lineup.members.iter().filter(needs_none).map(|it| it.label));
+        (!labels.is_empty()).then(|| {
+            let names = words::rivals(self.axis(), &labels);
+            format!("With {names}, a partition suffices, because this merchant does not wait for finality.")
+        })
     }
 
     /// How many runs would tell the best rival from the first one that they leave open.
@@ -400,8 +427,26 @@ impl<'a> ContestOpening<'a> {
     }
 }
 
+/// The figure that some rivals share, or their lowest and their highest.
+fn span(metric: &Metric, rivals: &[Ranked<'_>]) -> String {
+    let mut ends = [rivals[0].1, rivals[rivals.len() - 1].1];
+    if ends[0].mean > ends[1].mean {
+        ends.reverse();
+    }
+    match ends.map(|it| words::in_short(metric, it)) {
+        [low, high] if low == high => low,
+        _ if words::is_capacity(metric) => {
+            words::in_short(metric, &Estimate { low: ends[0].low, ..*ends[1] })
+        }
+        texts => texts.join(" to "),
+    }
+}
+
 /// A metric at the beginning of a sentence, in the singular.
 fn subject(metric: &Metric) -> String {
+    if metric.id == Some(ChainMetric::BytesPerPeerSecond.into()) {
+        return "A node's traffic".to_owned();
+    }
     let title = title(metric);
     let is_count = title.split(' ').take(2).any(|word| COUNTED.contains(&word));
     if is_count { format!("The number of {title}") } else { format!("The {title}") }

@@ -53,11 +53,8 @@ fn votes(load: f64) -> f64 {
 fn the_opening_has_both_parts_of_the_cost_and_the_load_at_which_the_order_changes() {
     let opening = opening(&results(&[1.0, 20.0, 100.0, 300.0, 900.0], [lottery, votes]));
     let expected = [
-        "With 4 simulated nodes, a node sends 100 B/s plus 50 B a transaction with a and 1.7 kB/s \
-         plus 10 B a transaction with b (from 20 tx/s).",
-        "The order changes between the measured loads of 20 and 100 tx/s: b sends less than a \
-         above about 40 tx/s.",
-        "With 4 simulated nodes and 1 tx/s, time is 1 s with a and 2 s with b.",
+        "The time is 1 s with a and 2 s with b.",
+        "Below about 40 tx/s, a node sends more with b than with a, and above that less.",
     ];
     assert_eq!(opening.sentences, expected);
     let notes = &opening.cost_tables()[0].notes;
@@ -71,7 +68,7 @@ fn where_no_line_fits_the_loads_are_shown() {
     let opening = opening(&results(&[1.0, 5.0, 30.0], [lottery, votes]));
     assert_eq!(row(&opening.cost_tables()[0], 1), "b | – | – | no line fits | by gossip");
     assert_eq!(row(&opening.cost_tables()[1], 1), "b | 180 B/s | 900 B/s | 2 kB/s");
-    assert!(opening.sentences[1].starts_with("Their order does not change"), "{opening:?}");
+    assert!(opening.cost_tables()[0].notes.concat().contains("Their order does not change"));
 }
 
 #[test]

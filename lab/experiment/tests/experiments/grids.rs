@@ -289,7 +289,10 @@ fn every_preset_has_a_valid_full_and_reduced_grid() {
         let full_count = count(&experiment);
         assert_eq!(experiment.name, preset.name);
         for (axis, values) in preset.small {
-            let values: Vec<String> = values.iter().map(ToString::to_string).collect();
+            let is_known =
+                |it: &&&str| *axis != "engine" || preset.text.contains(&format!("\"{it}\""));
+            let values: Vec<String> =
+                values.iter().filter(is_known).map(ToString::to_string).collect();
             experiment.restrict(axis, &values).expect(preset.name);
         }
         // Restricting the engines may leave out only added ones, and this program has none.

@@ -37,18 +37,21 @@ fn sentences(peers: &str, rivals: &[&str], times: &[f64]) -> Vec<String> {
 }
 
 #[test]
-fn the_opening_is_one_sentence_about_the_largest_network() {
+fn the_opening_is_about_the_largest_network_and_names_what_matters_most() {
     assert_eq!(
         sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 9.0, 3.0]),
-        ["With 16 simulated nodes, b has the lowest time (3 s)."]
+        [
+            "The time is lowest with b (3 s) and highest with a (9 s).",
+            "It changes most with the number of nodes: for a, from 1 s with 8 nodes to 9 s with 16 \
+             nodes."
+        ]
     );
 }
 
 #[test]
 fn the_opening_says_what_the_runs_do_not_tell_and_its_table_has_letters() {
     let opening = summary_of("[8]", &["a", "b", "c"], &[2.0, 2.01, 20.1]).answer.opening;
-    let sentence = "With 8 simulated nodes, a has the lowest time (2 s), but these runs do not \
-                    tell it from b.";
+    let sentence = "The time is lowest with a and b (2 s to 2.01 s) and highest with c (20.1 s).";
     assert_eq!(opening.sentences, [sentence]);
     assert_eq!(opening.rankings[0].ahead, 2);
     let table = opening.table.expect("values compete");
@@ -80,7 +83,7 @@ fn the_opening_claims_nothing_about_cells_without_runs() {
     };
     assert_eq!(
         last_without(&["a", "b"], &[1.0, 9.0].repeat(2)),
-        "With 8 simulated nodes, a has the lowest time (1 s)."
+        "The time is lowest with a (1 s) and highest with b (9 s)."
     );
     assert_eq!(last_without(&["a"], &[1.0, 9.0]), "There are results for only 1 of the 2 cells.");
 }
@@ -88,7 +91,7 @@ fn the_opening_claims_nothing_about_cells_without_runs() {
 #[test]
 fn a_case_named_none_does_not_read_as_no_winner() {
     let said = sentences("[8]", &["none", "some"], &[1.0, 5.0]).concat();
-    assert!(said.contains("rival \"none\" has the lowest"), "{said}");
+    assert!(said.contains("lowest with rival \"none\""), "{said}");
 }
 
 #[test]
@@ -117,19 +120,19 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     let text = format!("headline = ['latency_p50']\n{SMALL}").replace("[4, 8]", "[4]");
     let (folder, _, summary) = run(runs.path(), &text, &SimulationRunner);
     let opening = &summary.answer.opening;
-    assert!(opening.sentences[0].starts_with("With 4 simulated nodes and 2 tx/s, "));
+    assert_eq!(opening.setting[..2], ["4 simulated nodes", "2 tx/s"]);
     let conditions = "4 simulated nodes; 2 tx/s; a link delay of 50 ms; no faults. For pow: \
                       a block every 5 s, and a transaction counts when it is 2 deep. For pbft: a \
                       transaction counts once it is committed. Means of 2 runs, with 95 % \
                       intervals.";
     assert_eq!(opening.conditions, conditions);
-    assert!(opening.sentences[0].ends_with("(pow), but their guarantees differ."));
+    assert!(opening.sentences[0].ends_with(" s), but their guarantees differ."));
     let latex = fs::read_to_string(folder.path().join("tables/answer.tex")).expect("it is written");
     assert!(latex.contains("\nclassic & pbft & $<$ 1/3 Byzantine & immediate & "), "{latex}");
     for name in ["report.html", "summary.md"] {
         let report = fs::read_to_string(folder.path().join(name)).expect(name);
         let parts =
-            ["With 4 simulated nodes", "For pbft", "Details", "processor time of the simulator"];
+            ["is lowest with pbft", "figure-1", "For pbft", "processor time of the simulator"];
         let positions = parts.map(|part| report.find(part).expect(part));
         assert!(positions.is_sorted(), "{name}: {positions:?}");
     }
@@ -138,8 +141,8 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
 #[test]
 fn without_rivals_the_opening_has_the_findings_and_the_peers() {
     let opening = summary_of("[8, 16]", &["a"], &[1.0, 2.0]).answer.opening;
-    assert!(opening.sentences[0].starts_with("Time: from 1.00 "), "{opening:?}");
-    assert_eq!(opening.sentences[1], "This was measured with 8 to 16 simulated nodes.");
+    assert!(opening.sentences[0].starts_with("Time ranges from 1 s "), "{opening:?}");
+    assert_eq!(opening.setting[0], "8 to 16 simulated nodes");
     assert!(opening.rankings.is_empty());
 }
 
@@ -150,6 +153,6 @@ fn a_value_that_is_skipped_everywhere_is_not_called_measured() {
         axes = [{ name = 'queries', fields = ['queries'], values = [9, 10] }]
         skip = [{ queries = [10] }]";
     let opening = summarised(&made_up(text, |_, _| vec![("time", 1.0)])).answer.opening;
-    assert_eq!(opening.sentences[1], "This was measured with 8 simulated nodes.");
+    assert!(!opening.setting.concat().contains("10"), "{opening:?}");
     assert!(opening.cautions.iter().any(|it| it.ends_with(": queries 10.")), "{opening:?}");
 }

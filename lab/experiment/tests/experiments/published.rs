@@ -89,7 +89,10 @@ fn a_point_is_met_within_its_tolerance_or_its_range_and_else_missed() {
         "20 | 120 | 0 s | 2 s | - | missed",
     ];
     assert_eq!(rows(&summary), expected);
-    assert_eq!(summary.answer.opening.sentences[0], "Published points: 2 met and 2 missed.");
+    assert_eq!(
+        summary.answer.opening.sentences[0],
+        "Checks against published figures: 2 met and 2 missed."
+    );
     let derived = summary_of(&with_points(&format!("derived = true\n{LATENCIES}")));
     assert!(rows(&derived)[0].ends_with("met (derived)"));
     assert!(derived.answer.verdict[0].contains("2 met (2 derived, not measured) and"));

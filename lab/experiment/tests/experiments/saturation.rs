@@ -67,8 +67,7 @@ fn rivals_that_one_resource_limits_alike_get_an_interval_and_no_order() {
          {{ name = 'a', set.load.rate = 110.0 }}, {{ name = 'b', set.load.rate = 270.0 }}]"
     ))
     .answer;
-    let finding = "a and b reach the highest saturation throughput (about 125 to 250 tx/s), \
-                   limited alike by uplinks.";
+    let finding = "is highest with a and b (125 to 250 tx/s), limited alike by uplinks.";
     assert!(answer.opening.sentences[0].ends_with(finding), "{:?}", answer.opening);
     assert!(!answer.opening.sentences[0].contains("a load of"), "{:?}", answer.opening);
     let notes = answer.opening.table.expect("values compete").notes;

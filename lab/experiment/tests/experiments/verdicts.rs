@@ -92,7 +92,7 @@ fn assert_says(verdict: &str, parts: &[&str]) {
 #[test]
 fn a_noisy_rival_behind_a_beaten_one_is_undecided_and_never_a_leader() {
     let said = verdict("time", 0.0, &[&[1.0; 3], &[2.0; 3], &[1.5, 3.0, 9.0]]);
-    let sentence = "a has the lowest time (1 s), but these runs do not tell it from c.";
+    let sentence = "highest with c and b (2 s to 4.5 s), but these runs do not tell them apart.";
     assert_says(&said, &[sentence, "[a b ab]", "To tell a from c would take about 8 runs"]);
 }
 
@@ -115,10 +115,13 @@ fn zero_shares_a_letter_with_a_noisy_value_but_not_with_a_steady_one() {
 fn only_equal_rivals_share_the_lead() {
     assert_says(
         &verdict("time", 0.0, &[&[1.0; 2], &[1.0; 2], &[2.0; 2]]),
-        &["a and b have the lowest time (1 s).", "[a a b]"],
+        &["lowest with a and b (1 s)", "[a a b]"],
     );
     assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["time is 300 ms for all."]);
-    assert_says(&verdict("time", 0.0, &[&[1.0], &[2.0]]), &["do not tell it from b", "[- -]"]);
+    assert_says(
+        &verdict("time", 0.0, &[&[1.0], &[2.0]]),
+        &["too few to test the differences", "[- -]"],
+    );
 }
 
 #[test]
@@ -134,8 +137,8 @@ fn further_settings_do_not_weaken_the_letters_of_the_answer() {
 #[test]
 fn a_share_wins_by_its_counts() {
     let rivals: [&[f64]; 2] = [&[0.9; 3], &[1.0; 3]];
-    assert_says(&verdict("success", 10.0, &rivals), &["do not tell it from a", "[a a]"]);
-    assert_says(&verdict("success", 1_000.0, &rivals), &["b has the highest", "[b a]"]);
+    assert_says(&verdict("success", 10.0, &rivals), &["tell no case from another", "[a a]"]);
+    assert_says(&verdict("success", 1_000.0, &rivals), &["highest with b", "[b a]"]);
 }
 
 #[test]
@@ -151,7 +154,7 @@ fn the_rival_with_the_best_mean_is_not_beaten_by_its_ratios() {
 #[test]
 fn a_rival_without_a_value_has_no_letter() {
     let said = verdict("time", 0.0, &[&[1.0; 2], &[2.0; 2], &[f64::NAN; 2]]);
-    assert_says(&said, &["a has the lowest time (1 s).", "[a b -]"]);
+    assert_says(&said, &["lowest with a (1 s)", "[a b -]"]);
 }
 
 #[test]

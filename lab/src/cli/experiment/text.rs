@@ -10,7 +10,7 @@ use synod_experiment::diff::Comparison;
 use synod_experiment::protocols;
 use synod_report::table::format_number;
 use synod_report::{REPORT_FILE, figures_warning, tables_warning};
-use synod_text::{capitalised, escape};
+use synod_text::{capitalised, counted, escape};
 
 use super::super::layout;
 use super::table::table_text;
@@ -68,9 +68,12 @@ fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let heading = [&summary.answer.question, &opening.sentences.join(" ")].map(wrap).join("\n\n");
     let mut blocks = vec![heading, wrap(&capitalised(&(opening.setting.join("; ") + ".")))];
     let table = Table::main(summary);
+    let others = summary.cells.len().saturating_sub(table.rows.len());
+    let more = (others > 0 && !has_details)
+        .then(|| format!("`--details` also prints {}.", counted(others, "other cell")));
     let letters = (table.has_letters() && !has_details).then(|| LETTERS.to_owned());
     blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
-    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions);
+    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions).chain(&more);
     blocks.push(Vec::from_iter(warnings.map(wrap)).join("\n"));
     if has_details {
         blocks.extend(details(shell, summary));

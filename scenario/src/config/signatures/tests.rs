@@ -104,7 +104,8 @@ fn what_a_scheme_cannot_do_is_refused() {
         ("slh-dsa-128s", "chain.block-bytes-max = 12000\nload.rate = 1.0", "fit into a block"),
         ("rsa", "", "ml-dsa-44"),
     ] {
-        let error = parse(scheme, rest).expect_err(expected).to_string();
+        let drawn = parse(scheme, rest).and_then(|it| it.draw_in(1, ".".as_ref()));
+        let error = drawn.map(drop).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

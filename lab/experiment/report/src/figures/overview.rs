@@ -21,6 +21,10 @@ pub(super) fn cases(summary: &Summary) -> Vec<(&CellSummary, Row)> {
     let mut held = summary.varied_axes();
     held.retain(|axis| Some(*axis) != rows);
     let mut cells = cells_at_reference(summary, &held);
+    // A comparison of real chains has further cases, which only check the simulator.
+    if let Some(table) = summary.answer.opening.table.as_ref().filter(|it| it.name == "chains") {
+        cells.retain(|cell| table.rows.iter().any(|row| row.entries[0].text == cell.values[0]));
+    }
     cells.truncate(ROWS_MAX);
     let labels =
         Vec::from_iter(cells.iter().map(|cell| rows.map_or("", |axis| &cell.values[axis])));
@@ -69,7 +73,7 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
         && values().fold(0.0, f64::max) > LOG_RATIO_MIN * values().fold(f64::INFINITY, f64::min);
     let has_second = dots.iter().flatten().any(|dot| dot.beside.is_some());
     Panel {
-        title: heading(metric),
+        title: heading(metric, cells),
         unit: unit.to_owned(),
         texts: cells.iter().map(text).collect(),
         marks: Marks::Dots { key: beside.filter(|_| has_second).map(Beside::key), dots, is_log },
@@ -80,9 +84,18 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
 const LOG_RATIO_MIN: f64 = 8.0;
 
 /// The question of a panel, where that is plainer than the name of its metric.
-fn heading(metric: &Metric) -> String {
+fn heading(metric: &Metric, cells: &[&CellSummary]) -> String {
     use MetricId::Chain;
+    let mines = |cell: &&CellSummary| {
+        cell.figure(ChainMetric::HashesPerPayment).is_some_and(|it| it.mean > 0.0)
+    };
     match metric.id {
+        Some(Chain(ChainMetric::ClientLatencyMean)) => {
+            "How long does a client wait on average?".into()
+        }
+        Some(Chain(ChainMetric::CpuCoresPerPeer)) if !cells.iter().any(mines) => {
+            "What does a node compute?".into()
+        }
         Some(Chain(ChainMetric::ClientLatencyP50)) => "How long does a client wait?".into(),
         Some(Chain(ChainMetric::BytesPerPeerSecond)) => "What does a node send?".into(),
         Some(Chain(ChainMetric::CpuCoresPerPeer)) => {

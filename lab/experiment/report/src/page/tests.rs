@@ -319,7 +319,7 @@ fn failures_are_listed_with_their_seeds_and_reasons() {
         "<td data-value=\"18446744073709551615\">18446744073709551615</td><td>the run failed</td>"
     ));
     let none = Summary { failures: Vec::new(), ..sample() };
-    assert!(page(&labelled(none)).contains("<p>No run failed.</p>"));
+    assert!(!page(&labelled(none)).contains("id=\"failures\""));
 }
 
 #[test]

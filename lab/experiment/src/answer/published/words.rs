@@ -74,10 +74,12 @@ pub(in crate::answer) fn tally(groups: &[Reproduction]) -> Option<String> {
     };
     Some(match (counts(false), counts(true)) {
         (Some(predicted), Some(fitted)) => {
-            format!("Published points: {predicted}; of those that are {FITTED}, {fitted}.")
+            format!(
+                "Checks against published figures: {predicted}; of those that are {FITTED}, {fitted}."
+            )
         }
-        (Some(predicted), None) => format!("Published points: {predicted}."),
-        (None, Some(fitted)) => format!("Published points, {FITTED}: {fitted}."),
+        (Some(predicted), None) => format!("Checks against published figures: {predicted}."),
+        (None, Some(fitted)) => format!("Checks against published figures, {FITTED}: {fitted}."),
         (None, None) => return None,
     })
 }
