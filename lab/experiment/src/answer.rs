@@ -190,9 +190,13 @@ pub(crate) fn answered(
     });
 
     let published = published::compare(&summary, experiment);
+    let (of_thresholds, crossings) =
+        thresholds::crossings(&summary, &experiment.thresholds, &reference);
     let mut opening = of_contest.unwrap_or_else(|| {
         let ranges = headline.iter().filter_map(|metric| range(&summary, metric));
-        let findings = Vec::from_iter(published::tally(&published).into_iter().chain(ranges));
+        let findings = Vec::from_iter(
+            published::tally(&published).into_iter().chain(of_thresholds.clone()).chain(ranges),
+        );
         opening::of_findings(&summary, experiment, cells, &findings)
     });
     let (order, costs) = costs::tell(&lineup, experiment, runs).unzip();
@@ -203,9 +207,9 @@ pub(crate) fn answered(
             .sentences
             .extend(published::tally(&published).or(order.flatten()).or_else(dependence));
     }
-    let (of_thresholds, crossings) =
-        thresholds::crossings(&summary, &experiment.thresholds, &reference);
-    let verdict = [opening.sentences.clone(), of_thresholds, attack_advice(cells)].concat();
+    let mut verdict = opening.sentences.clone();
+    verdict.extend(of_thresholds.into_iter().filter(|it| !opening.sentences.contains(it)));
+    verdict.extend(attack_advice(cells));
 
     let cautions = cautions::of_result(&summary, results, cells, runs, &headline);
     let mut notes = [cautions.clone(), cautions::of_method(&summary, cells)].concat();

@@ -130,7 +130,7 @@ pub fn chain_metrics(experiment: &Experiment) -> impl Iterator<Item = ChainMetri
 /// The metrics of a scenario on a backend that has these of chains, and these without one.
 pub fn with_searches(
     experiment: &Experiment,
-    of_chain: Vec<Metric>,
+    mut of_chain: Vec<Metric>,
     without_chain: Vec<Metric>,
 ) -> Vec<Metric> {
     let searches = SearchMetric::ALL.iter().copied().filter(|it| it.is_of_scenarios());
@@ -138,7 +138,11 @@ pub fn with_searches(
     if !experiment.has_searches() {
         of_chain
     } else if experiment.has_chain() {
-        of_chain.into_iter().chain(searches).collect()
+        // The costs of single nodes came later, and must not shift the columns of searches.
+        let first = Some(ChainMetric::BusiestNodeBytesPerSecond.into());
+        let later = of_chain.iter().position(|it| it.id == first).unwrap_or(of_chain.len());
+        of_chain.splice(later..later, searches);
+        of_chain
     } else {
         searches.chain(without_chain).collect()
     }

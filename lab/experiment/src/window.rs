@@ -70,6 +70,8 @@ pub(crate) fn fitted(experiment: &Experiment, scenario: &Scenario, given: Window
         let least = Span::from_millis(least.as_millis().try_into().unwrap_or(u64::MAX));
         if is_chosen(experiment, field) { given } else { given.max(least) }
     };
+    // A longer warm-up would take in the scenario's faults.
+    let warm_up = if scenario.actions.is_empty() { warm_up } else { Duration::ZERO };
     Window {
         warm_up: at_least("warm-up", given.warm_up, warm_up),
         duration: at_least("duration", given.duration, duration),

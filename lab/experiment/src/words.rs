@@ -166,6 +166,8 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
         ("confirmations" | "peers" | "replicas", _) => {
             format!("{labels} {}", axis_title(&axis.name))
         }
+        ("popularity", _) => format!("a Zipf exponent of {labels} for popularity"),
+        ("share", _) => format!("an attacker's share of {labels}"),
         ("fault", _) => {
             let quoted = names.iter().map(|name| format!("\"{name}\""));
             format!("the fault {}", list(&quoted.collect::<Vec<_>>(), "or"))

@@ -76,7 +76,7 @@ impl AttackMetric {
             },
             Self::AttackerNeeds => MetricSpec {
                 name: "attacker_needs",
-                title: "share that an attacker needs",
+                title: "share for a sure success",
                 unit: Unit::Number,
                 better: Better::More,
                 about: "the share of the hash rate, stake or validators at which success becomes \

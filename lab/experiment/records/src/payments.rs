@@ -40,7 +40,7 @@ fn seconds(nanos: u64) -> f64 {
     nanos as f64 / 1e9
 }
 
-/// The columns after those of the axes. `docs/reference/tables.md` explains them.
+/// The columns after those of the axes. `docs/reference/metrics.md` explains them.
 const COLUMNS: [&str; 11] = [
     "seed",
     "at",

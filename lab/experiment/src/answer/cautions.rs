@@ -2,6 +2,7 @@
 //! method is folded away with the rest of it.
 
 use synod_collections::Collect;
+use synod_scenario::config::SignatureScheme;
 use synod_scenario::metrics::ChainMetric;
 use synod_scenario::real::approximations;
 
@@ -69,6 +70,7 @@ pub(super) fn of_result(
         let prices = energy::prices(&experiment.energy);
         cautions.push(format!("Energy is assumed, not measured: {prices}."));
     }
+    cautions.extend(of_signatures(cells, headline));
     let is_plugin =
         |at: usize| matches!(&cells[at].workload, Workload::Search(it) if it.is_plugin());
     if place_of(summary, &is_plugin).is_some_and(|place| !place.is_empty()) {
@@ -86,6 +88,21 @@ pub(super) fn of_result(
         cautions.push(caution.to_owned());
     }
     cautions
+}
+
+/// What keeps a signature scheme from having its whole effect.
+fn of_signatures(cells: &[GridCell], headline: &[&Metric]) -> Vec<String> {
+    let all = cells.iter().filter_map(GridCell::scenario);
+    let signed = Vec::from_iter(all.filter(|it| it.chain.signatures != SignatureScheme::Ed25519));
+    let has_size =
+        signed.iter().any(|it| it.load.as_ref().is_some_and(|it| it.transaction_bytes.is_some()));
+    let lacks_time = headline.iter().any(|it| it.name.contains("latency"))
+        && signed.iter().any(|it| it.processor.is_none());
+    let cautions = [
+        (has_size, "`load.transaction-bytes` fixes the size of transactions under every scheme."),
+        (lacks_time, "Without `processor`, signatures take no time; `compare signatures` has one."),
+    ];
+    cautions.into_iter().filter(|(applies, _)| *applies).map(|(_, it)| it.to_owned()).collect()
 }
 
 /// What holds for any runs of this kind.

@@ -231,7 +231,7 @@ fn order(crossovers: &[Crossover]) -> Option<String> {
     };
     let dearer = Vec::from_iter(crossovers.iter().filter(is_like).map(|it| &it.dearer));
     Some(format!(
-        "Below about {} tx/s, a node sends more with {} than with {}, and above that less.",
+        "Up to about {} tx/s, a node sends more with {} than with {}; at higher loads, less.",
         number(if first.load < 10.0 { first.load } else { first.load.round() }),
         first.cheaper,
         list(&dearer, "or")

@@ -54,8 +54,12 @@ pub(super) fn sentence(lineup: &Lineup<'_>, metric: &Metric) -> Option<String> {
         format!("{} with {}", words::quantity(metric, value), words::setting(axis, &[label]))
     });
     Some(format!(
-        "It changes most with the {}: for {}, from {low} to {high}.",
-        if axis.name == "peers" { "number of nodes".into() } else { words::axis_title(&axis.name) },
+        "Of the other settings, the {} changes it most: for {}, from {low} to {high}.",
+        if matches!(&*axis.name, "confirmations" | "peers" | "replicas") {
+            format!("number of {}", words::axis_title(&axis.name))
+        } else {
+            words::axis_title(&axis.name)
+        },
         words::rivals(&summary.axes[compared], &[most.rival])
     ))
 }

@@ -77,6 +77,9 @@ impl Table {
         Self::of_metrics(summary, "cells", "Headline figures", &metrics)
     }
 
+    /// What the letters of a table mean.
+    pub const LETTERS: &str = "Values that share a letter do not differ significantly.";
+
     /// The one table that a report shows in the open. If no values compete, it has the cells; of
     /// many, those that differ from the reference only on the last axis.
     pub fn main(summary: &Summary) -> Self {
@@ -96,15 +99,17 @@ impl Table {
         Self::of_cells(&shown)
     }
 
-    /// The table with only its labels and figures, and without notes.
+    /// The table with only its labels, figures and published ones, and without notes.
     #[must_use]
     pub fn in_short(mut self) -> Self {
+        let stays =
+            |column: &Column| column.kind != ColumnKind::Text || column.title == "published";
         for row in &mut self.rows {
             let mut columns = self.columns.iter();
-            row.entries.retain(|_| columns.next().is_some_and(|it| it.kind != ColumnKind::Text));
+            row.entries.retain(|_| columns.next().is_some_and(stays));
             row.family = None;
         }
-        self.columns.retain(|column| column.kind != ColumnKind::Text);
+        self.columns.retain(stays);
         self.notes.clear();
         self
     }

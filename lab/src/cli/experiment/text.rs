@@ -71,7 +71,7 @@ fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let others = summary.cells.len().saturating_sub(table.rows.len());
     let more = (others > 0 && !has_details)
         .then(|| format!("`--details` also prints {}.", counted(others, "other cell")));
-    let letters = (table.has_letters() && !has_details).then(|| LETTERS.to_owned());
+    let letters = (table.has_letters() && !has_details).then(|| Table::LETTERS.to_owned());
     blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
     let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions).chain(&more);
     blocks.push(Vec::from_iter(warnings.map(wrap)).join("\n"));
@@ -81,8 +81,6 @@ fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     blocks.retain(|block| block.len() > 1);
     blocks.join("\n\n") + "\n"
 }
-
-const LETTERS: &str = "Values that share a letter do not differ significantly.";
 
 /// The blocks of text that the page folds away.
 fn details(shell: Shell, summary: &Summary) -> Vec<String> {

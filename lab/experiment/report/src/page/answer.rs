@@ -34,6 +34,7 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
                 @for caution in &opening.cautions { p class="note" { (prose(caution)) } }
             }
             @if !table.columns.is_empty() {
+                @if table.has_letters() { p class="hint" { (Table::LETTERS) } }
                 (answer_table(&table))
                 (folded("How to read this table", table_notes(&table, has_files)))
             }
