@@ -10,7 +10,6 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use synod_consensus::adversary::Behaviour;
-use synod_consensus::engine::BlockRoute;
 use synod_consensus::{Command as ReplicaCommand, Replica};
 use synod_machine::{PeerId, Time};
 use synod_peer::Command;
@@ -70,8 +69,7 @@ impl Progress {
 
 /// Whether the engine's rounds are those of the schedule.
 fn counts_on(replica: &Replica) -> bool {
-    replica.chain().about().block_route() == BlockRoute::Derived
-        && replica.engine_state().round.is_some()
+    replica.chain().derives_blocks() && replica.engine_state().round.is_some()
 }
 
 impl Schedule {

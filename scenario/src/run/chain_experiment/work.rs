@@ -69,13 +69,20 @@ pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Wor
     work
 }
 
+/// The bytes that say of which kind a replica's record is.
+const RECORD_TAGS_LEN: usize = 2;
+
 /// The bytes that a record takes on a disk, with all that a bundle stands for.
 pub(super) fn stored_len(record: &Record, bundling: Bundling) -> usize {
-    use synod_consensus::Record::{Coin, Undo};
-    let len = record.encoded_len();
+    use synod_consensus::Record::{Body, Coin, Payment, Undo};
     match record {
-        Record::Replica(Coin(_) | Undo(_)) => bundling.transactions(len),
-        _ => bundling.weigh(len, || Payload::of(record)),
+        // These know their lengths.
+        Record::Replica(Body(block)) => RECORD_TAGS_LEN + bundling.block_len(block),
+        Record::Replica(Payment(tx)) => {
+            RECORD_TAGS_LEN + bundling.weigh(tx.len(), || Payload::of(tx))
+        }
+        Record::Replica(Coin(_) | Undo(_)) => bundling.transactions(record.encoded_len()),
+        _ => bundling.weigh(record.encoded_len(), || Payload::of(record)),
     }
 }
 
