@@ -209,7 +209,7 @@ impl SimulatedChain<'_> {
                     let time = words::quantity(&Metric::of(FINALITY), point.published) + derived;
                     return Some(if is_missed { format!("{time}, missed") } else { time });
                 } else if is_missed {
-                    other_miss = Some("other figures missed".to_owned());
+                    other_miss = Some("none; other checks fail".to_owned());
                 }
             }
         }

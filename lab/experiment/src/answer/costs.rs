@@ -231,7 +231,7 @@ fn order(crossovers: &[Crossover]) -> Option<String> {
     };
     let dearer = Vec::from_iter(crossovers.iter().filter(is_like).map(|it| &it.dearer));
     Some(format!(
-        "Up to about {} tx/s, a node sends more with {} than with {}; at higher loads, less.",
+        "A node sends less with {1} than with {2} only above about {0} tx/s.",
         number(if first.load < 10.0 { first.load } else { first.load.round() }),
         first.cheaper,
         list(&dearer, "or")

@@ -54,7 +54,7 @@ pub(super) fn sentence(lineup: &Lineup<'_>, metric: &Metric) -> Option<String> {
         format!("{} with {}", words::quantity(metric, value), words::setting(axis, &[label]))
     });
     Some(format!(
-        "Of the other settings, the {} changes it most: for {}, from {low} to {high}.",
+        "Beside that, it depends most on the {}: for {}, it goes from {low} to {high}.",
         if matches!(&*axis.name, "confirmations" | "peers" | "replicas") {
             format!("number of {}", words::axis_title(&axis.name))
         } else {

@@ -240,7 +240,15 @@ impl<'a> ContestOpening<'a> {
             Some(format!("{} with {}", words::in_short(metric, figure), member.label))
         };
         let clauses = Vec::from_iter(self.lineup.featured().filter_map(clause));
-        (!clauses.is_empty()).then(|| format!("{} is {}", subject(metric), list(&clauses, "and")))
+        // The featured shares alone would suggest that no case is worse.
+        let mut all = self.ranked(metric);
+        all.reverse();
+        all.truncate(all.iter().take_while(|(_, it)| it.mean == all[0].1.mean).count());
+        let is_featured = all.iter().any(|(label, _)| self.summary.answer.featured.contains(label));
+        let worst = (words::is_share(metric) && !is_featured)
+            .then(|| format!("; it is worst with {}", self.with_figure(metric, &all)));
+        let (subject, worst) = (subject(metric), worst.unwrap_or_default());
+        (!clauses.is_empty()).then(|| format!("{subject} is {}{worst}", list(&clauses, "and")))
     }
 
     /// What the latencies of those members wait for whose blocks are not final at once.

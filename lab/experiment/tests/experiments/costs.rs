@@ -54,7 +54,7 @@ fn the_opening_has_both_parts_of_the_cost_and_the_load_at_which_the_order_change
     let opening = opening(&results(&[1.0, 20.0, 100.0, 300.0, 900.0], [lottery, votes]));
     let expected = [
         "The time is 1 s with a and 2 s with b.",
-        "Up to about 40 tx/s, a node sends more with b than with a; at higher loads, less.",
+        "A node sends less with b than with a only above about 40 tx/s.",
     ];
     assert_eq!(opening.sentences, expected);
     let notes = &opening.cost_tables()[0].notes;

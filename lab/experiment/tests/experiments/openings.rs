@@ -42,7 +42,7 @@ fn the_opening_is_about_the_largest_network_and_names_what_matters_most() {
         sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 9.0, 3.0]),
         [
             "The time is lowest with b (3 s) and highest with a (9 s).",
-            "Of the other settings, the number of nodes changes it most: for a, from 1 s with 8 \
+            "Beside that, it depends most on the number of nodes: for a, it goes from 1 s with 8 \
              nodes to 9 s with 16 nodes."
         ]
     );

@@ -34,7 +34,9 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
                 @for caution in &opening.cautions { p class="note" { (prose(caution)) } }
             }
             @if !table.columns.is_empty() {
-                @if table.has_letters() { p class="hint" { (Table::LETTERS) } }
+                @if table.has_letters() {
+                    p class="hint" { (Table::LETTERS) " " (PAIRED) }
+                }
                 (answer_table(&table))
                 (folded("How to read this table", table_notes(&table, has_files)))
             }
@@ -56,6 +58,8 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
         }
     }
 }
+
+const PAIRED: &str = "Runs are compared seed by seed, so close values can differ.";
 
 fn figure(index: usize, figure: &Figure, has_files: bool) -> Markup {
     let caption = html! {
