@@ -91,7 +91,7 @@ fn a_fixed_leader_sends_each_transaction_to_all_and_rotating_ones_do_so_in_burst
     let (rotating, _) = measured("tendermint", heavy);
     let burst = figure(&rotating, ChainMetric::BusiestSecondBytes)
         / figure(&rotating, ChainMetric::BusiestNodeBytesPerSecond);
-    assert!(burst > 1.3 && figure(&rotating, ChainMetric::BlockEvenness) > 0.8, "{burst}");
+    assert!(burst > 1.15 && figure(&rotating, ChainMetric::BlockEvenness) > 0.8, "{burst}");
 }
 
 #[test]

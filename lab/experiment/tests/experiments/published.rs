@@ -138,7 +138,7 @@ fn a_saturation_is_read_from_the_curve_as_far_as_the_curve_tells() {
     assert_eq!(rows(&summary), expected);
     assert_eq!(
         summary.answer.verdict[0],
-        "Published points, fitted, not predicted: 1 met, 2 missed and 1 undecided."
+        "Checks against published figures, fitted, not predicted: 1 met, 2 missed and 1 undecided."
     );
     assert_eq!(crate::plots_of(&summary)[0].marks[..2], [(0, 100.0), (0, 130.0)]);
     let coarse = restricted(&text, "rate", &["10", "300"]);

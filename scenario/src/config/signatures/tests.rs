@@ -101,7 +101,7 @@ fn a_written_time_wins_even_if_it_is_that_of_ed25519() {
 fn what_a_scheme_cannot_do_is_refused() {
     for (scheme, rest, expected) in [
         ("falcon-512", "chain.certificates = 'aggregate'", "falcon-512 cannot be aggregated"),
-        ("slh-dsa-128s", "chain.block-bytes-max = 12000\nload.rate = 1.0", "fit into a block"),
+        ("slh-dsa-128s", "chain.block-bytes-max = 7000\nload.rate = 1.0", "fit into a block"),
         ("rsa", "", "ml-dsa-44"),
     ] {
         let drawn = parse(scheme, rest).and_then(|it| it.draw_in(1, ".".as_ref()));
