@@ -352,7 +352,11 @@ impl<'a> ContestOpening<'a> {
 
     /// The first of these rivals, and those that are like it.
     fn leading<'b>(&self, metric: &Metric, ranked: &'b [Ranked<'a>]) -> &'b [Ranked<'a>] {
-        let alike = ranked[1..].iter().take_while(|other| self.is_like(metric, ranked[0], **other));
+        // A wide interval must not hide who is far from the first.
+        let is_close = |one: f64, other: f64| one.max(other) <= 2.0 * one.min(other);
+        let alike = ranked[1..].iter().take_while(|other| {
+            is_close(ranked[0].1.mean, other.1.mean) && self.is_like(metric, ranked[0], **other)
+        });
         &ranked[..=alike.count()]
     }
 

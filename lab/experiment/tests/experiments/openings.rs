@@ -126,7 +126,7 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
                       transaction counts once it is committed. Means of 2 runs, with 95 % \
                       intervals.";
     assert_eq!(opening.conditions, conditions);
-    assert!(opening.sentences[0].ends_with("but their guarantees differ."), "{opening:?}");
+    assert!(opening.sentences[0].ends_with("do not tell them apart."), "{opening:?}");
     let latex = fs::read_to_string(folder.path().join("tables/answer.tex")).expect("it is written");
     assert!(latex.contains("\nclassic & pbft & $<$ 1/3 Byzantine & immediate & "), "{latex}");
     for name in ["report.html", "summary.md"] {

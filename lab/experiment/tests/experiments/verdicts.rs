@@ -92,7 +92,7 @@ fn assert_says(verdict: &str, parts: &[&str]) {
 #[test]
 fn a_noisy_rival_behind_a_beaten_one_is_undecided_and_never_a_leader() {
     let said = verdict("time", 0.0, &[&[1.0; 3], &[2.0; 3], &[1.5, 3.0, 9.0]]);
-    let sentence = "highest with c and b (2 s to 4.5 s), but these runs do not tell them apart.";
+    let sentence = "highest with c (4.5 s), but these runs do not tell them apart.";
     assert_says(&said, &[sentence, "[a b ab]", "To tell a from c would take about 8 runs"]);
 }
 
@@ -118,10 +118,7 @@ fn only_equal_rivals_share_the_lead() {
         &["lowest with a and b (1 s)", "[a a b]"],
     );
     assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["time is 300 ms, and"]);
-    assert_says(
-        &verdict("time", 0.0, &[&[1.0], &[2.0]]),
-        &["too few to test the differences", "[- -]"],
-    );
+    assert_says(&verdict("time", 0.0, &[&[1.0], &[2.0]]), &["lowest with a (1 s)", "[- -]"]);
 }
 
 #[test]
