@@ -309,8 +309,8 @@ impl Chain {
         self.bundling
     }
 
-    /// Whether its engine derives blocks from an order. Unlike [`About::block_route`], this searches
-    /// no registry.
+    /// Whether its engine derives blocks from an order. Unlike [`About::block_route`], this
+    /// searches no registry.
     ///
     /// [`About::block_route`]: crate::engine::About::block_route
     #[doc(hidden)]
