@@ -61,7 +61,7 @@
   );
 
   // Tables first, so that they work even if a plot fails.
-  for (const table of document.querySelectorAll("main > section table")) makeSortable(table);
+  for (const table of document.querySelectorAll("main section table")) makeSortable(table);
   pinAxes();
   window.addEventListener("resize", pinAxes);
   // A folded table has no width.
