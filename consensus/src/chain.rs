@@ -309,15 +309,6 @@ impl Chain {
         self.bundling
     }
 
-    /// Whether its engine derives blocks from an order. Unlike [`About::block_route`], this
-    /// searches no registry.
-    ///
-    /// [`About::block_route`]: crate::engine::About::block_route
-    #[doc(hidden)]
-    pub fn derives_blocks(&self) -> bool {
-        self.other().is_some_and(|it| it.engine().block_route == crate::engine::BlockRoute::Derived)
-    }
-
     /// What the engine's seals in a value add to its payload.
     #[doc(hidden)]
     pub fn payload_in_seals(&self, value: &impl Serialize) -> Payload {

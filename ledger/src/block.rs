@@ -13,8 +13,8 @@ use synod_machine::{Bytes, Wire, wire};
 use crate::connect_cache::ConnectCache;
 use crate::{
     BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Header, Height,
-    OTHER_VALIDATORS_MAX, Rules, Seal, SharedHeader, Signatures, State, Tx, Undo, VersionedGenesis,
-    digest, merkle,
+    OTHER_VALIDATORS_MAX, Payload, Rules, Seal, SharedHeader, Signatures, State, Tx, Undo,
+    VersionedGenesis, digest, merkle,
 };
 
 /// The longest encoding of a block, in bytes. The genesis of a chain can set a lower limit.
@@ -22,14 +22,15 @@ pub const BLOCK_BYTES_MAX: usize = 4 << 20;
 
 /// A shared, immutable block. A clone only increments a reference count.
 ///
-/// All clones share the cached length, Merkle root and fingerprint, and the cached result of
-/// connecting the block.
+/// All clones share the cached length, payload, Merkle root and fingerprint, and the cached result
+/// of connecting the block.
 #[derive(Clone)]
 pub struct Block(Arc<Shared>);
 
 struct Shared {
     parts: Parts,
     len: OnceNonZeroUsize,
+    payload: OnceBox<Payload>,
     root: OnceBox<Bytes<32>>,
     fingerprint: OnceBox<Bytes<32>>,
     /// The result of connecting the block with [`Signatures::Check`].
@@ -111,6 +112,11 @@ impl Block {
             NonZeroUsize::new(wire::encoded_len(&self.0.parts)).expect("an encoding is never empty")
         };
         self.0.len.get_or_init(compute).get()
+    }
+
+    /// Returns the parts whose length a simulation can change.
+    pub(crate) fn payload(&self) -> Payload {
+        *self.0.payload.get_or_init(|| Box::new(Payload::of(self)))
     }
 
     /// Returns the length of the encoding without the certificate, in bytes. A chain's block size
@@ -294,6 +300,7 @@ impl Block {
         Self(Arc::new(Shared {
             parts,
             len: OnceNonZeroUsize::new(),
+            payload: OnceBox::new(),
             root: OnceBox::new(),
             fingerprint: OnceBox::new(),
             checked: ConnectCache::default(),

@@ -132,7 +132,7 @@ impl Bundling {
 
     /// The weighed length of a block.
     pub fn block_len(self, block: &Block) -> usize {
-        self.weigh(block.len(), || Payload::of(block))
+        self.weigh(block.len(), || block.payload())
     }
 
     /// The weighed length of a value whose encoding has `len` bytes. Its payload is counted only

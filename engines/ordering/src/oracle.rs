@@ -26,14 +26,15 @@ pub(crate) enum Fact {
     Skipped(u64),
 }
 
-/// An occasion on which there may be only one choice.
+/// An occasion on which there may be only one choice. Its name comes last, because numbers are
+/// quicker to compare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Occasion {
-    what: &'static str,
     round: u64,
     author: ValidatorId,
     /// `None` if all validators must choose alike.
     chooser: Option<ValidatorId>,
+    what: &'static str,
 }
 
 /// What a protocol tells the oracle of a simulated run. A real node ignores it.

@@ -10,6 +10,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::{BlockRoute, ValidatorId};
 use synod_consensus::{Command as ReplicaCommand, Replica};
 use synod_machine::{PeerId, Time};
 use synod_peer::Command;
@@ -58,18 +59,25 @@ struct Progress {
     round: u64,
 }
 
-impl Progress {
-    fn of(replica: &Replica) -> Self {
-        Self {
-            height: if counts_on(replica) { 0 } else { replica.state().height().0 },
-            round: replica.engine_state().round.map_or(0, |round| round.number),
-        }
-    }
+/// What the schedule reads from a validator's engine.
+struct Position {
+    progress: Progress,
+    /// Whether the engine's rounds are those of the schedule.
+    counts_on: bool,
+    leader: Option<ValidatorId>,
 }
 
-/// Whether the engine's rounds are those of the schedule.
-fn counts_on(replica: &Replica) -> bool {
-    replica.chain().derives_blocks() && replica.engine_state().round.is_some()
+impl Position {
+    fn of(replica: &Replica) -> Self {
+        let state = replica.engine_state();
+        let counts_on =
+            state.round.is_some() && replica.chain().about().block_route() == BlockRoute::Derived;
+        let progress = Progress {
+            height: if counts_on { 0 } else { replica.state().height().0 },
+            round: state.round.map_or(0, |round| round.number),
+        };
+        Self { progress, counts_on, leader: state.leader }
+    }
 }
 
 impl Schedule {
@@ -168,11 +176,11 @@ impl Trial {
             return;
         }
         let validators = self.plan.validators();
-        let is_validator = validators.contains(self.twins.original(peer));
-        let Some(node) = net.full_peer(peer).filter(|_| is_validator) else { return };
-        let state = node.replica().engine_state();
-        let counts_on = counts_on(node.replica());
-        let progress = Progress::of(node.replica());
+        if !validators.contains(self.twins.original(peer)) {
+            return;
+        }
+        let Some(node) = net.full_peer(peer) else { return };
+        let Position { progress, counts_on, leader } = Position::of(node.replica());
         let schedule = &mut self.schedule;
         let own = schedule.progress.entry(peer).or_default();
         let is_news = progress > *own;
@@ -192,7 +200,7 @@ impl Trial {
         }
         // The validators of an ordering protocol start in a round 0, which the schedule lacks.
         let is_in_front = progress == self.schedule.front && number > 0;
-        if let Some(leader) = state.leader.filter(|_| is_in_front) {
+        if is_in_front && let Some(leader) = leader {
             self.on_leader(net, validators.node_of(leader).0);
         }
         self.end_expired_moves(net);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use synod_machine::PeerId;
 use synod_sim::NetOf;
 
-use super::{Progress, Schedule, counts_on};
+use super::{Position, Progress, Schedule};
 use crate::config::{Move, MoveKind};
 use crate::run::chain_experiment::{FullPeers, Trial};
 
@@ -54,7 +54,7 @@ impl Trial {
         if let Some(senders) = &mut self.schedule.senders
             && let Some(node) = net.full_peer(peer)
         {
-            senders.announced.insert(peer, Progress::of(node.replica()).round);
+            senders.announced.insert(peer, Position::of(node.replica()).progress.round);
         }
     }
 
@@ -65,9 +65,8 @@ impl Trial {
         peer: PeerId,
     ) -> Option<u64> {
         let senders = self.schedule.senders.as_ref()?;
-        let replica = net.full_peer(peer)?.replica();
-        let progress = Progress::of(replica);
-        Some(if counts_on(replica) {
+        let Position { progress, counts_on, .. } = Position::of(net.full_peer(peer)?.replica());
+        Some(if counts_on {
             senders.announced.get(&peer).copied().unwrap_or(progress.round)
         } else if progress > self.schedule.front {
             self.schedule.round().number + 1
