@@ -5,10 +5,13 @@ mod clients;
 mod conflict;
 mod engine_log;
 mod fault_actions;
+mod hooks;
 mod limits;
 mod liveness;
+mod mining;
 mod parts;
 mod payments;
+mod replica_events;
 mod schedule;
 mod starts;
 mod switch;
@@ -19,29 +22,24 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use synod_collections::Collect;
-use synod_consensus::engine::EngineEvent;
-use synod_consensus::{
-    Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
-    Solution, WaitingFor,
-};
-use synod_dht::gossip::{self, GossipItem};
+use synod_consensus::{Chain, SafetyViolation, WaitingFor};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
-use synod_ledger::{Block, BlockId, CompactTarget, Payload, PublicKey, Tx, TxId, digest};
-use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time, Wire};
-use synod_peer::{Behaviour, Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
+use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_machine::{PeerId, Reject, Rng, Time};
+use synod_peer::{Behaviour, Peer, Record};
 use synod_sim::model::ChurnEvent;
-use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
+use synod_sim::{NetOf, Setup, UnsyncedWrites, World};
 
 use self::conflict::ConflictWatch;
 use self::engine_log::EngineLog;
 pub(crate) use self::limits::LimitLog;
+use self::mining::mining_pace;
 use self::schedule::Schedule;
 use self::starts::Starts;
 use crate::compat::ReleasedPlan;
 use crate::history::History;
-use crate::measure::{LoadSamples, RunLog, SwitchLog, is_sent_per_transaction};
-use crate::oracle::{check_disk_loss, check_mining_tip, check_view_start};
+use crate::measure::{LoadSamples, SwitchLog, is_sent_per_transaction};
 use crate::overlay::{Overlay, OverlayHost, SearchResults};
 use crate::payer::Payer;
 use crate::plan::by_role::Roles;
@@ -51,8 +49,6 @@ use crate::run::observe::Observed;
 use crate::run::reach::Reach;
 use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
 
-/// The simulated time that a node needs to read a record from its disk.
-const LOAD_TIME: Duration = Duration::from_micros(100);
 /// Nodes start at random times within this span, so that their timers are not synchronised.
 pub const START_SPREAD: Duration = Duration::from_secs(1);
 /// The alarm for the next search. [`Alarm`] can get no new variant.
@@ -357,13 +353,6 @@ impl Trial {
         most.filter(|_| content < self.chain().quorum_stake())
     }
 
-    /// Stops or restarts mining. If a transaction falls due while mining is stopped, the
-    /// transactions end.
-    pub fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
-        self.over_at = if is_on { None } else { self.over_at.or(Some(net.now())) };
-        self.restart_seal_timer(net);
-    }
-
     fn begin(&mut self, net: &mut NetOf<Self>) {
         let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect_set();
         let offline = self
@@ -401,34 +390,6 @@ impl Trial {
         }
     }
 
-    fn restart_seal_timer(&mut self, net: &mut NetOf<Self>) {
-        self.seal_timer += 1;
-        if self.race.has_miners() && self.over_at.is_none() {
-            net.alarm(net.now() + self.race.wait(), Alarm::Seal(self.seal_timer));
-        }
-    }
-
-    fn on_seal(&mut self, net: &mut NetOf<Self>) {
-        let winner = self.race.winner();
-        let job = net
-            .full_peer(winner)
-            .filter(|_| !self.resting.contains(&winner))
-            .and_then(|peer| peer.replica().job())
-            .map(|job| (job.id, job.target));
-        if self.race.is_accepted(job.map(|(_, target)| target))
-            && let Some((job, _)) = job
-        {
-            let seen = Solution::Declared { draw: self.race.draw_nonce() };
-            net.command(net.now(), winner, Command::Replica(ReplicaCommand::Mined { job, seen }));
-        }
-        if self.race.is_bound_loose() {
-            let jobs =
-                net.peers().filter_map(|peer| Some(net.full_peer(peer)?.replica().job()?.target));
-            self.race.tighten_bound(jobs.collect::<Vec<_>>().into_iter());
-        }
-        self.restart_seal_timer(net);
-    }
-
     fn schedule_churn(&mut self, net: &mut NetOf<Self>, index: usize) {
         if let Some((at, change)) = self.churn[index].1.next() {
             net.alarm(at, Alarm::Churn(index, change));
@@ -446,297 +407,6 @@ impl Trial {
             ChurnEvent::Up => {}
         }
         self.schedule_churn(net, index);
-    }
-
-    fn on_replica(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: ReplicaEvent) {
-        if let Some(trace) = net.recorder()
-            && let ReplicaEvent::Other(EngineEvent::Decided(block))
-            | ReplicaEvent::Tip { tip: block, .. } = event
-        {
-            self.engine_log
-                .commit_steps
-                .entry((block, peer))
-                .or_insert(trace.cause_of_effect(peer));
-        }
-        match event {
-            ReplicaEvent::Load(key) => {
-                let record = match net.disk(peer).get(&key) {
-                    Some(Record::Replica(record)) => Some(record.clone()),
-                    Some(Record::Discovery(_) | Record::Neighbours(_)) | None => None,
-                };
-                let loaded = ReplicaCommand::Loaded { key, record };
-                net.command(net.now() + LOAD_TIME, peer, Command::Replica(loaded));
-            }
-            ReplicaEvent::Mine(Some(job)) => {
-                if let Err(reason) = check_mining_tip(net, peer) {
-                    self.engine_log.violation.get_or_insert(reason);
-                }
-                if self.race.on_job(job.target) {
-                    self.restart_seal_timer(net);
-                }
-            }
-            ReplicaEvent::Submitted { ticket, result } => {
-                self.on_submitted(net, peer, ticket, result)
-            }
-            ReplicaEvent::Tip { tip, height, depth } => {
-                let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
-                self.observed.tip(net.now(), peer, replica, tip, height, depth);
-                self.look_for_conflict(net);
-                self.note_leader(net, peer, height);
-                self.load_samples.on_tip(net, &self.limits, &self.observed);
-                self.on_committed_blocks(net, peer);
-                self.stop_if_done(net);
-                self.on_progress(net, peer);
-            }
-            ReplicaEvent::Conflict(_) => self.observed.conflicts += 1,
-            ReplicaEvent::Offence(_) => self.observed.offences += 1,
-            ReplicaEvent::Evidence(evidence) => {
-                *self.observed.caught.entry(evidence.by()).or_default() += 1
-            }
-            ReplicaEvent::Other(event) => {
-                let is_honest = !self.plan.adversaries.contains_key(&peer);
-                match event {
-                    EngineEvent::Count(RunLog::ROUNDS) => self.on_round_counted(net, peer),
-                    EngineEvent::Round(_) => self.on_progress(net, peer),
-                    _ => {}
-                }
-                if let EngineEvent::Decided(block) = event
-                    && let Some(replica) = net.full_peer(peer).map(Peer::replica)
-                {
-                    self.observed.finality.on_decided(net.now(), peer, replica, block);
-                }
-                if let EngineEvent::Decided(block) = event
-                    && self.observed.keeps_arrivals
-                {
-                    self.engine_log.decided.entry((block, peer)).or_insert(net.now());
-                }
-                if let EngineEvent::Conflict(line)
-                | EngineEvent::Note(line)
-                | EngineEvent::Warning(line) = &event
-                {
-                    net.note(peer, line);
-                }
-                self.limits.on_engine_event(&event);
-                self.engine_log.on_event(net.now(), peer, event, is_honest);
-                self.look_for_conflict(net);
-            }
-            ReplicaEvent::Primary { view, .. } => {
-                self.observed.view = self.observed.view.max(view);
-                let reason = check_view_start(net, peer, self.plan.disk_sync).err();
-                self.observed.wrong_views.extend(reason.map(|reason| (peer, reason)));
-            }
-            ReplicaEvent::Stuck { height, reason } => {
-                self.observed.stuck.push((peer, height, reason))
-            }
-            ReplicaEvent::Mine(None) | ReplicaEvent::Pooled(_) => {}
-            ReplicaEvent::Replied { .. } => self.replied += 1,
-            ReplicaEvent::Violation(violation) => self.violations.push((peer, *violation)),
-            // The node's gossip router handles these events.
-            ReplicaEvent::Publish(_) | ReplicaEvent::Verdict { .. } => {}
-        }
-    }
-
-    /// Stops mining at the planned height, and ends the run when all online nodes have the same
-    /// tip. Where blocks are made for transactions only, the last transactions get theirs first.
-    fn stop_if_done(&mut self, net: &mut NetOf<Self>) {
-        if self.observed.height() < self.plan.stop.blocks {
-            return;
-        }
-        if self.over_at.is_none() {
-            self.set_mining(net, false);
-        }
-        let is_pending = |peer| {
-            let mempool = net.full_peer(peer).map(|it| it.replica().mempool());
-            !self.plan.adversaries.contains_key(&peer) && mempool.is_some_and(|it| !it.is_empty())
-        };
-        let has_work = || self.chain().about().is_final() && net.peers().any(is_pending);
-        if self.ends_at_height && self.observed.is_agreed() && !has_work() {
-            net.stop(format!("all peers are on one tip at height {}", self.observed.height()));
-        }
-    }
-}
-
-impl Experiment for Trial {
-    type Protocol = Peer;
-    type Alarm = Alarm;
-
-    /// Those of a full node with plain gossip. The simulator calls [`restore`](Self::restore).
-    fn params(&mut self, _: &NetOf<Self>, peer: PeerId) -> Params {
-        self.plain_params(peer)
-    }
-
-    fn restore(&mut self, net: &NetOf<Self>, peer: PeerId, disk: Vec<(Key, Record)>) -> Peer {
-        Peer::assemble(self.parts(net, peer), disk.into_iter())
-    }
-
-    fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Alarm) {
-        if matches!(alarm, Alarm::Client(_) | Alarm::Pay) {
-            self.load_samples.on_load(net, &self.limits);
-        }
-        match alarm {
-            Alarm::Churn(index, change) => self.on_churn(net, index, change),
-            Alarm::Client(client) => self.on_client(net, client),
-            Alarm::Deed(_) if alarm == SEARCH => {
-                if let Some(overlays) = &mut self.overlays {
-                    overlays.on_search_due(net, &self.dishonest);
-                }
-                self.schedule_search(net);
-            }
-            Alarm::Deed(number) => self.on_action_due(net, number),
-            Alarm::Pay => self.on_pay(net),
-            Alarm::Rival(tx) => {
-                self.submit(net, tx);
-            }
-            Alarm::Seal(number) if !self.race.has_miners() => self.on_schedule_timer(net, number),
-            Alarm::Seal(seal_timer) => {
-                if seal_timer == self.seal_timer {
-                    self.on_seal(net);
-                }
-            }
-            Alarm::Unheard(ticket) => self.on_client_timeout(net, ticket),
-        }
-    }
-
-    /// Tells the node the key of the other one, as the transport of a real node would prove it.
-    /// Only votes and batches need that.
-    fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
-        self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
-        let chain = &self.plan.chain;
-        let id = self.plan.validators().id_of(self.twins.original(other));
-        let validator = id.map(|id| &chain.genesis().engine.validators()[usize::from(id.0)]);
-        let has_batches = chain.payment_route() == PaymentRoute::Batches;
-        let made_up = || PublicKey(digest("transport key", &other.0));
-        if let Some(key) = validator.map(|it| it.key).or_else(|| has_batches.then(made_up)) {
-            net.command(
-                net.now(),
-                peer,
-                Command::Replica(ReplicaCommand::Authenticated { peer: other, key }),
-            );
-        }
-    }
-
-    fn on_disconnected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
-        if self.overlays.is_some() {
-            OverlayHost::on_disconnected(net, peer, other);
-        }
-    }
-
-    fn on_event(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: Event) {
-        match event {
-            Event::Discovery(event) => {
-                let overlays = self.overlays.as_mut().expect("only overlays have these events");
-                overlays.on_event(net, peer, event);
-            }
-            Event::Neighbours(_) => {} // The scenario sets the links.
-            Event::Replica(event) => self.on_replica(net, peer, event),
-        }
-    }
-
-    fn on_reject(&mut self, _: &mut NetOf<Self>, _: PeerId, sender: PeerId, reason: Reject) {
-        *self.rejects.entry((sender, reason)).or_default() += 1;
-    }
-
-    #[inline]
-    fn on_send(&mut self, peer: PeerId, to: &[PeerId], message: &Message) {
-        if let (Message::Discovery(message), Some(overlays)) = (message, &mut self.overlays) {
-            overlays.attribution.on_send(peer, to, message);
-        } else if let Some(reach) = &mut self.reach {
-            reach.on_send(peer, to, message);
-        }
-    }
-
-    #[inline]
-    fn on_persist(&mut self, net: &NetOf<Self>, peer: PeerId, record: &Record) {
-        if let Record::Replica(synod_consensus::Record::Body(block)) = record {
-            self.observed.stored(net.now(), peer, &block.id());
-        }
-        if let Some(bytes) = self.written_bytes.get_mut(peer.0 as usize) {
-            *bytes += work::stored_len(record, self.plan.chain.bundling()) as u64;
-        }
-    }
-
-    fn lost_to(&self, net: &NetOf<Self>, peer: PeerId, message: &Message) -> Vec<PeerId> {
-        let round = self.sending_round(net, peer);
-        round.map_or_else(Vec::new, |round| self.deaf_to(net, peer, Wire::kind(message), round))
-    }
-
-    fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        if self.undo_cancelled_start(net, peer) {
-            return;
-        }
-        if self.starts.wiped.remove(&peer) == Some(self.chain().era_id())
-            && let Err(reason) = check_disk_loss(net, &self.plan, peer)
-        {
-            self.engine_log.violation.get_or_insert(reason);
-        }
-        if self.plan.is_full(peer) {
-            self.observed.started(peer);
-        }
-        if self.resting.contains(&peer) {
-            net.command(net.now(), peer, Command::Replica(ReplicaCommand::SuspendMinting(true)));
-        }
-        self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
-        self.execute_waiting(net, peer);
-    }
-
-    /// Rumours and trees answer a duplicate.
-    #[inline]
-    fn flooded_id(&self, message: &Message) -> Option<u64> {
-        let is_flood = matches!(
-            self.plan.gossip,
-            Gossip::Plain(GossipParams::Flood(_) | GossipParams::Mesh(_))
-        );
-        let Message::Gossip(gossip::Message::Push(item)) = message else { return None };
-        let [a, b, c, d, e, f, g, h, ..] = item.fingerprint().0;
-        is_flood.then(|| u64::from_le_bytes([a, b, c, d, e, f, g, h]))
-    }
-
-    /// Equal blocks that are no clones of each other have different caches, which decide whether a
-    /// replica reads undo data.
-    fn is_same_record(one: &Record, other: &Record) -> bool {
-        use synod_consensus::Record::{Body, Header, Other, Undo};
-        match (one, other) {
-            (Record::Replica(Body(one)), Record::Replica(Body(other))) => {
-                std::ptr::eq(one.coinbase(), other.coinbase())
-            }
-            (Record::Replica(Header(_) | Other(_) | Undo(_)), _) => one == other,
-            _ => false,
-        }
-    }
-
-    fn is_common_key(key: &Key) -> bool {
-        synod_consensus::Record::is_common_key(key)
-    }
-
-    fn input_work(peer: &Peer, input: &Input<Peer>) -> Work {
-        work::of_input(peer.full_replica(), input)
-    }
-
-    fn carried_transactions(&self, input: &Input<Peer>) -> u64 {
-        let payments = match input {
-            Input::Command(Command::Replica(ReplicaCommand::Submit { .. })) => 1,
-            Input::Message { message, .. } => message.payload().payments,
-            Input::Command(_) | Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => 0,
-        };
-        self.plan.chain.bundling().transactions(payments) as u64
-    }
-
-    fn command_bytes(&self, command: &Command) -> u64 {
-        let Command::Replica(ReplicaCommand::Submit { tx, .. }) = command else { return 0 };
-        self.plan.chain.bundling().weigh(tx.len(), || Payload::of(tx)) as u64
-    }
-
-    fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {
-        work::of_effect(peer.full_replica(), effect)
-    }
-}
-
-/// The blocks per second of all miners at the era's first target, and that target. Only proof of
-/// work has a mining race.
-fn mining_pace(plan: &ScenarioPlan) -> (f64, CompactTarget) {
-    match plan.chain.pow() {
-        Some(pow) => (plan.hash_rate / pow.block_time().as_secs_f64(), pow.params().target),
-        None => (0.0, CompactTarget::MAX),
     }
 }
 
