@@ -41,7 +41,7 @@ impl Scenario {
     /// Checks that a bundle fits into a block of the chain.
     pub(super) fn check_room(&self, chain: &Chain, bundle: u32) -> Result<(), ScenarioError> {
         let scheme = self.chain.signatures;
-        let of_scheme = self.load.as_ref().filter(|_| scheme != SignatureScheme::Ed25519);
+        let of_scheme = if scheme == SignatureScheme::Ed25519 { None } else { self.load.as_ref() };
         let Some(load) = self.weighed_load().or(of_scheme) else { return Ok(()) };
         load.load(&self.stop).map_err(|error| error.within("load"))?;
         let bytes = self.transaction_len(load);

@@ -108,13 +108,16 @@ impl Phases {
         heights: &BTreeMap<TxId, usize>,
     ) -> Self {
         let mut first_latencies = Vec::new();
+        if !trial.observed().keeps_arrivals {
+            return Self { of_payments: BTreeMap::new(), first_latencies };
+        }
         let confirmed_at = |height: usize, peer: PeerId| {
             let rule = CommitRule::at(trial, height);
             let at = match rule.blocks_above {
                 Some(above) => main.get(height + above).and_then(|block| block.arrival(peer)),
                 None => trial.observed().finality.at_peer(main.get(height)?, peer),
             };
-            rule.or_switch(at).filter(|_| trial.observed().keeps_arrivals)
+            rule.or_switch(at)
         };
         let first_commit = |height: usize| {
             let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();

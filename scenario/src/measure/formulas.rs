@@ -12,9 +12,7 @@ use synod_machine::{MessageCount, Time};
 
 use super::simulated::SimulatedRun;
 use super::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
-use super::{
-    LatencyHistogram, LatencyPhases, LoggedTx, NodeUsage, ProcessUsage, RunLog, ratio, secs, theory,
-};
+use super::{LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, RunLog, ratio, secs, theory};
 use crate::ScenarioPlan;
 use crate::attack::orphaning;
 use crate::energy::{EnergyModel, Usage};
@@ -91,13 +89,13 @@ fn formula(metric: ChainMetric) -> Formula {
         M::MessagesToDecideTheory => Simulated(|run, _| theory::messages_to_decide(run.plan)),
 
         // The nodes.
-        M::BusiestNodeBytesPerSecond => Both(|run| run.log.busiest(bytes_sent)[0]),
-        M::BusiestNodeRatio => Both(|run| run.log.busiest(bytes_sent)[1]),
+        M::BusiestNodeBytesPerSecond => Both(|run| run.log.busiest_sender().per_second),
+        M::BusiestNodeRatio => Both(|run| run.log.busiest_sender().ratio),
         M::BusiestSecondBytes => {
             Both(|run| run.log.busiest_second_bytes.ok_or("no second of the window was counted"))
         }
-        M::BusiestNodeCores => Both(|run| run.log.busiest(|node| node.cpu_seconds)[0]),
-        M::BusiestNodeCpuRatio => Both(|run| run.log.busiest(|node| node.cpu_seconds)[1]),
+        M::BusiestNodeCores => Both(|run| run.log.busiest_processor().per_second),
+        M::BusiestNodeCpuRatio => Both(|run| run.log.busiest_processor().ratio),
         M::BlockEvenness => Both(|run| run.block_evenness()),
 
         // Work and energy.
@@ -128,11 +126,6 @@ fn formula(metric: ChainMetric) -> Formula {
         M::SafetyTimePreMining => Simulated(|run, sim| sim.safety_time_against_pre_mining(run)),
         M::RewardDistance => Simulated(|_, sim| sim.reward_distance()),
     }
-}
-
-#[expect(clippy::unnecessary_wraps, reason = "other counters of a node may be missing")]
-const fn bytes_sent(node: &NodeUsage) -> Option<f64> {
-    Some(node.sent.bytes as f64)
 }
 
 impl ChainMetric {

@@ -129,6 +129,13 @@ impl NodeCosts {
     }
 }
 
+/// The greatest value of a counter among the nodes.
+pub(super) struct BusiestNode {
+    pub(super) per_second: Figure,
+    /// Its ratio to the mean of all nodes.
+    pub(super) ratio: Figure,
+}
+
 impl RunLog {
     /// A row for each node of a run with a chain. If the run switches its consensus, the rows have
     /// no stakes, because those belong to an era.
@@ -144,7 +151,7 @@ impl RunLog {
         let row = |(index, usage): (usize, &NodeUsage)| NodeCosts {
             node: index as u32,
             region: regions.get(index).map(|name| (*name).to_owned()),
-            stake: powers.get(index).copied().filter(|_| has_stakes),
+            stake: if has_stakes { powers.get(index).copied() } else { None },
             power_share: powers.get(index).and_then(|power| ratio(*power, all_power)),
             bytes_sent: usage.sent.bytes,
             bytes_received: usage.received.bytes,
@@ -158,15 +165,28 @@ impl RunLog {
         self.nodes.iter().enumerate().map(row).collect()
     }
 
-    /// The greatest value of a counter among the nodes, per second, and its ratio to their mean.
-    pub(super) fn busiest(&self, counter: fn(&NodeUsage) -> Option<f64>) -> [Figure; 2] {
+    /// The node that has sent the most bytes.
+    pub(super) fn busiest_sender(&self) -> BusiestNode {
+        self.busiest(|node| Some(node.sent.bytes as f64))
+    }
+
+    /// The node that has used the most processor time.
+    pub(super) fn busiest_processor(&self) -> BusiestNode {
+        self.busiest(|node| node.cpu_seconds)
+    }
+
+    fn busiest(&self, counter: fn(&NodeUsage) -> Option<f64>) -> BusiestNode {
         let values: Option<Vec<f64>> = self.nodes.iter().map(counter).collect();
         let Some(values) = values.filter(|values| !values.is_empty()) else {
-            return [Err("the run did not count that for each node"); 2];
+            let missing = Err("the run did not count that for each node");
+            return BusiestNode { per_second: missing, ratio: missing };
         };
         let most = values.iter().copied().fold(0.0, f64::max);
         let mean = values.iter().sum::<f64>() / values.len() as f64;
-        [Ok(most / self.seconds()), ratio(most, mean).ok_or("all nodes were idle")]
+        BusiestNode {
+            per_second: Ok(most / self.seconds()),
+            ratio: ratio(most, mean).ok_or("all nodes were idle"),
+        }
     }
 
     /// The share of the window's blocks that were made within their maker's share of the power.
@@ -181,7 +201,9 @@ impl RunLog {
     fn blocks_by_node(&self) -> Result<Vec<u64>, &'static str> {
         let mut counts = vec![0; self.nodes.len()];
         for maker in self.on_chain().filter_map(|block| block.maker) {
-            counts.get_mut(maker.0 as usize).into_iter().for_each(|count| *count += 1);
+            if let Some(count) = counts.get_mut(maker.0 as usize) {
+                *count += 1;
+            }
         }
         let is_unknown = self.on_chain().next().is_some() && counts.iter().all(|it| *it == 0);
         if is_unknown { Err("no block names its maker") } else { Ok(counts) }

@@ -53,7 +53,7 @@ fn fields<'a>(name: &'a str, value: &'a str) -> Vec<(&'a str, &'a str)> {
         is_name.then(|| (name.trim(), value.trim()))
     };
     let inside = value.split_once(['(', '{']).and_then(|(_, rest)| rest.strip_suffix([')', '}']));
-    let parts = inside.filter(|_| name == RECORD).map(outer_parts);
+    let parts = if name == RECORD { inside.map(outer_parts) } else { None };
     parts.and_then(|it| it.into_iter().map(named).collect()).unwrap_or_else(|| vec![(name, value)])
 }
 
@@ -67,7 +67,7 @@ fn outer_parts(text: &str) -> Vec<&str> {
     text.split(is_boundary).collect()
 }
 
-/// Two certificates of one statement mean the same, whoever has signed them.
+/// Removes the signers of certificates, because two certificates of one statement mean the same.
 fn without_signers(value: &str) -> String {
     let mut parts = value.split(" signed by [");
     let start = parts.next().unwrap_or_default().to_owned();

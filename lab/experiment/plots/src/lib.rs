@@ -124,7 +124,7 @@ impl Plot {
 
     /// A warning if [`Self::for_file`] cannot draw all letters.
     pub fn warning_for_file(&self, path: &std::path::Path) -> Option<String> {
-        letters_warning(&[Figure::Plot(self.clone())]).filter(|_| is_pdf(path))
+        if is_pdf(path) { letters_warning(&[Figure::Plot(self.clone())]) } else { None }
     }
 
     /// The plot with its control characters made visible. plotters escapes the markup of SVG.

@@ -98,7 +98,10 @@ impl<'a> RunningScenario<'a> {
 
     /// From now on, follows what each node of a chain sends in each second.
     pub(crate) fn follow_bursts(&mut self) {
-        for index in self.network.indices().into_iter().filter(|_| self.plan.has_chain()) {
+        if !self.plan.has_chain() {
+            return;
+        }
+        for index in self.network.indices() {
             let bursts = self.runner.meter.bursts.clone();
             self.tasks.spawn(bursts.follow(self.network.client(index), self.runner.clock));
         }
