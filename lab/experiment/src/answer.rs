@@ -1,6 +1,7 @@
 //! The result of an experiment as a reader gets it: tables, one sentence, and what was assumed.
 
 mod assumptions;
+mod break_even;
 mod capacity;
 mod causes;
 mod cautions;
@@ -27,7 +28,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use synod_collections::{Collect, SharedSort};
 use synod_scenario::metrics::ChainMetric;
-use synod_text::capitalised;
 
 use self::assumptions::Topic;
 pub(crate) use self::assumptions::payment_route;
@@ -46,7 +46,7 @@ use crate::folder::Results;
 use crate::grid::{GridCell, Workload};
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Platform, Summary};
-use crate::words::{self, title};
+use crate::words;
 use crate::{Experiment, presets};
 
 /// What an experiment has shown.
@@ -63,6 +63,9 @@ pub struct Answer {
     /// The values of that axis that the opening is about.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub featured: Vec<String>,
+    /// The labels on the first axis that stand for real chains.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub chains: Vec<String>,
     /// The metrics that the experiment is about.
     pub headline: Vec<String>,
     /// The cell at whose labels sentences and plots hold the axes that they are not about.
@@ -195,7 +198,11 @@ pub(crate) fn answered(
     let mut opening = of_contest.unwrap_or_else(|| {
         let ranges = headline.iter().filter_map(|metric| range(&summary, metric));
         let findings = Vec::from_iter(
-            published::tally(&published).into_iter().chain(of_thresholds.clone()).chain(ranges),
+            published::tally(&published)
+                .into_iter()
+                .chain(of_thresholds.clone())
+                .chain(break_even::sentence(&summary, cells))
+                .chain(ranges),
         );
         opening::of_findings(&summary, experiment, cells, &findings)
     });
@@ -233,6 +240,7 @@ pub(crate) fn answered(
         opening: Opening { cautions, ..opening },
         compared: compared.map(|axis| summary.axes[axis].name.clone()),
         featured: summary.answer.featured.clone(),
+        chains: Vec::new(),
         headline: headline.iter().map(|metric| metric.name.clone()).collect(),
         reference,
         verdict,
@@ -251,7 +259,10 @@ pub(crate) fn answered(
 /// The built-in comparison whose results an earlier release has stored without a question.
 fn preset_of(Results { experiment, manifest, .. }: &Results) -> Option<Experiment> {
     let lacks_question = experiment.question.is_empty() && !manifest.origin.command.is_empty();
-    Experiment::parse(presets::find(&experiment.name).filter(|_| lacks_question)?.text).ok()
+    if !lacks_question {
+        return None;
+    }
+    Experiment::parse(presets::find(&experiment.name)?.text).ok()
 }
 
 fn assumed(summary: &Summary, results: &Results, cells: &[GridCell]) -> Vec<(String, String)> {
@@ -354,7 +365,7 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
         || summary.cells.iter().filter_map(|cell| Some((cell, cell.figures.get(&metric.name)?)));
     let low = figures().min_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
     let high = figures().max_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
-    let title = capitalised(&title(metric));
+    let title = opening::subject(metric);
     let varied = summary.varied_axes();
     if low.1.mean == high.1.mean {
         return Some(format!("{title} is {}.", words::estimate(metric, low.1)));

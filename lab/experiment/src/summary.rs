@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub use synod_records::RunFailure;
 use synod_scenario::measure::waits::Explanation;
 pub use synod_scenario::metrics::Better;
-use synod_scenario::metrics::MetricId;
+use synod_scenario::metrics::{ChainMetric, MetricId};
 use synod_sim::model::{Rate, Span};
 
 use crate::answer::Answer;
@@ -165,6 +165,24 @@ impl Metric {
     pub fn of(id: impl Into<MetricId>) -> Self {
         let spec = id.into().spec();
         Self::new(spec.name, spec.unit.symbol(), spec.about, spec.better)
+    }
+
+    /// Whether it is a time that transactions have waited.
+    pub const fn is_latency(&self) -> bool {
+        use ChainMetric as M;
+        let Some(MetricId::Chain(id)) = self.id else { return false };
+        self.is_client_latency()
+            || matches!(
+                id,
+                M::LatencyMean | M::LatencyP50 | M::LatencyP95 | M::LatencyP99 | M::LatencyMax
+            )
+    }
+
+    /// Whether it is a time that clients have waited for their transactions.
+    pub const fn is_client_latency(&self) -> bool {
+        use ChainMetric as M;
+        let Some(MetricId::Chain(id)) = self.id else { return false };
+        matches!(id, M::ClientLatencyMean | M::ClientLatencyP50 | M::ClientLatencyP99)
     }
 }
 

@@ -4,13 +4,14 @@ use std::time::Duration;
 
 use synod_consensus::engine::{Makers, params_of};
 use synod_scenario::Scenario;
-use synod_scenario::metrics::ChainMetric;
+use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::overlay::compare::KADEMLIA_CYCLE_ROUNDS;
 use synod_sim::model::Span;
 
 use crate::Experiment;
 use crate::grid::Window;
+use crate::summary::Metric;
 use crate::words::amount;
 
 /// How a chain confirms transactions, unless its blocks are final at once.
@@ -91,8 +92,8 @@ fn counts_throughput(experiment: &Experiment) -> bool {
 }
 
 /// What a window lacks for the metrics that a report puts first, as the end of a sentence.
-pub(crate) fn lack(scenario: &Scenario, window: Window, first: &[String]) -> Option<String> {
-    let has = |part: &str| first.iter().any(|metric| metric.contains(part));
+pub(crate) fn lack(scenario: &Scenario, window: Window, first: &[&Metric]) -> Option<String> {
+    let has = |id: MetricId| first.iter().any(|metric| metric.id == Some(id));
     let duration = window.duration.duration();
     let time = |span: Duration| amount(span.as_secs_f64(), "s");
     // Beyond this many cycles, the part of one matters little.
@@ -104,7 +105,7 @@ pub(crate) fn lack(scenario: &Scenario, window: Window, first: &[String]) -> Opt
             return Some(format!("it does not hold whole epochs of {}", time(epoch)));
         }
         Some(Pace::Lottery { block_time, .. })
-            if has(ChainMetric::PaymentsPerSecond.spec().name)
+            if has(ChainMetric::PaymentsPerSecond.into())
                 && duration < block_time.saturating_mul(BLOCKS_MIN) =>
         {
             return Some(format!("a lottery's throughput needs at least {BLOCKS_MIN} block times"));
@@ -115,9 +116,16 @@ pub(crate) fn lack(scenario: &Scenario, window: Window, first: &[String]) -> Opt
     let cycle = overlays.round.duration().saturating_mul(KADEMLIA_CYCLE_ROUNDS);
     let measured = scenario.stop.time.duration().saturating_sub(searches.from.duration());
     let has_kademlia = overlays.kinds.iter().any(|it| matches!(it.parse(), Ok(Overlay::Kademlia)));
-    (has("upkeep") && has_kademlia && cuts(measured, cycle))
+    (MAINTENANCE.into_iter().any(has) && has_kademlia && cuts(measured, cycle))
         .then(|| format!("Kademlia's maintenance needs whole cycles of {}", time(cycle)))
 }
+
+/// The metrics of an overlay's maintenance traffic.
+const MAINTENANCE: [MetricId; 3] = [
+    MetricId::Search(SearchMetric::UpkeepBytesPerPeerSecond),
+    MetricId::Search(SearchMetric::UpkeepMessagesPerPeerSecond),
+    MetricId::Search(SearchMetric::UpkeepMessagesPerPeerSecondSimulated),
+];
 
 /// With fewer, the blocks at both ends of the window shift the throughput by over a tenth.
 const BLOCKS_MIN: u32 = 30;

@@ -111,6 +111,7 @@ fn unit_for(metric: &Metric, value: f64) -> (f64, String) {
         "" => (1.0, String::new()),
         "1/s" if is_throughput(metric) => (1.0, " tx/s".to_owned()),
         "1/s" => (1.0, "/s".to_owned()),
+        "blocks" if value == 1.0 => (1.0, " block".to_owned()),
         unit => with_prefix(value, unit),
     }
 }

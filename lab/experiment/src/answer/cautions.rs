@@ -59,9 +59,11 @@ pub(super) fn of_result(
         ".",
     );
     // The search for a capacity chooses its own windows.
-    let first = Vec::from_iter(headline.iter().map(|metric| metric.name.clone()));
-    let lack = |cell: &GridCell| window::lack(cell.scenario()?, cell.window, &first);
-    let lacks = Vec::from_iter(cells.iter().filter(|_| experiment.knee.is_none()).map(lack));
+    let lack = |cell: &GridCell| match experiment.knee {
+        Some(_) => None,
+        None => window::lack(cell.scenario()?, cell.window, headline),
+    };
+    let lacks = Vec::from_iter(cells.iter().map(lack));
     for lack in lacks.iter().flatten().collect_set() {
         let is_affected = |at: usize| lacks[at].as_ref() == Some(lack);
         add(&is_affected, "The window is too short", &format!(": {lack}."));
@@ -96,8 +98,8 @@ fn of_signatures(cells: &[GridCell], headline: &[&Metric]) -> Vec<String> {
     let signed = Vec::from_iter(all.filter(|it| it.chain.signatures != SignatureScheme::Ed25519));
     let has_size =
         signed.iter().any(|it| it.load.as_ref().is_some_and(|it| it.transaction_bytes.is_some()));
-    let lacks_time = headline.iter().any(|it| it.name.contains("latency"))
-        && signed.iter().any(|it| it.processor.is_none());
+    let lacks_time =
+        headline.iter().any(|it| it.is_latency()) && signed.iter().any(|it| it.processor.is_none());
     let cautions = [
         (has_size, "`load.transaction-bytes` fixes the size of transactions under every scheme."),
         (lacks_time, "Without `processor`, signatures take no time; `compare signatures` has one."),
@@ -110,13 +112,14 @@ pub(super) fn of_method(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
     let single = summary.cells.iter().all(|cell| cell.runs < 2).then(|| {
         "Single runs have no intervals, so no difference can be told from chance.".to_owned()
     });
-    let real =
-        cells.iter().filter_map(GridCell::scenario).filter(|_| summary.place == Platform::Real);
-    let approximated = real.flat_map(approximations).collect_set().into_iter();
-    single
-        .into_iter()
-        .chain(approximated.map(|it| format!("Real nodes only approximate {it}.")))
-        .collect()
+    let mut cautions = Vec::from_iter(single);
+    if summary.place == Platform::Real {
+        let scenarios = cells.iter().filter_map(GridCell::scenario);
+        for approximated in scenarios.flat_map(approximations).collect_set() {
+            cautions.push(format!("Real nodes only approximate {approximated}."));
+        }
+    }
+    cautions
 }
 
 /// Where the seed has changed nothing.

@@ -36,7 +36,9 @@ pub(super) fn with_chains(
     let table = overview(&summary, experiment, &chains);
     let traffic = traffic(&summary, &chains);
     let runs = conditions::runs(&summary, &Vec::from_iter(chains.iter().map(|it| it.cell)));
+    let labels = chains.iter().map(|chain| chain.real.case.clone()).collect();
     let answer = &mut summary.answer;
+    answer.chains = labels;
     answer.verdict.clone_from(&sentences);
     answer.opening.setting = vec!["each chain with its own size, links and load".to_owned()];
     answer.opening.remark = Some(RANKS_NONE.to_owned());
@@ -77,7 +79,7 @@ fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
 fn overview(summary: &Summary, experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Table {
     let columns = [
         Column::figure("time to finality"),
-        Column::text("published"),
+        Column::essential_text("published"),
         Column::text("waits for"),
         Column::figure("sent by a node"),
         Column::figure("at a load of"),

@@ -2,13 +2,11 @@
 
 use synod_consensus::engine::{self, About, Family, Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::metrics::{ChainMetric, MetricId};
 use synod_text::counted;
 
 use super::assumptions::time;
 use crate::grid::{GridCell, Workload};
 use crate::presets::probe;
-use crate::summary::Metric;
 
 /// What a table says about the engine of a cell.
 pub(super) struct EngineFacts {
@@ -66,17 +64,6 @@ pub(super) fn awaited(cell: &GridCell) -> Option<String> {
     } else {
         format!("{} of {interval}", counted(scenario.confirmations, "block"))
     })
-}
-
-/// Whether a metric is a time that transactions have waited.
-pub(super) const fn is_latency(metric: &Metric) -> bool {
-    use ChainMetric as M;
-    let Some(MetricId::Chain(id)) = metric.id else { return false };
-    matches!(id, M::ClientLatencyMean | M::ClientLatencyP50 | M::ClientLatencyP99)
-        || matches!(
-            id,
-            M::LatencyMean | M::LatencyP50 | M::LatencyP95 | M::LatencyP99 | M::LatencyMax
-        )
 }
 
 /// Whether blocks become final later than they are made.

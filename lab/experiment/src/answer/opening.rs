@@ -10,7 +10,7 @@ use synod_text::list;
 use super::capacity::Capacities;
 use super::contest::{Contest, Ranked};
 use super::costs::{self, Costs};
-use super::engines::{Promise, awaited, is_latency};
+use super::engines::{Promise, awaited};
 use super::lineup::{Lineup, Member};
 use super::table::{Column, Entry, Table};
 use super::thresholds::about_runs;
@@ -92,7 +92,9 @@ pub(super) fn of_findings(
     let cells: Vec<&GridCell> = measured.map(|(cell, _)| cell).collect();
     let peers = conditions::peers(summary, &cells);
     let is_whole = |axis: &usize| skipped_values(summary, *axis).is_empty();
-    let axes = summary.varied_axes().into_iter().filter(is_whole).map(|axis| &summary.axes[axis]);
+    // An axis on which all measured cells agree is among what they share.
+    let varies = |axis: &usize| cells.iter().any(|it| it.values[*axis] != cells[0].values[*axis]);
+    let axes = (0..summary.axes.len()).filter(varies).filter(is_whole).map(|it| &summary.axes[it]);
     let spans = axes.filter(|axis| peers.is_none() || axis.name != "peers").map(words::span);
     let covered: Vec<String> = peers.iter().cloned().chain(spans).collect();
     let scope = match (cells.len(), summary.cells.len()) {
@@ -180,7 +182,7 @@ impl<'a> ContestOpening<'a> {
         Some(Opening {
             sentences: vec![format!("{finding}.")],
             setting: conditions::shared(self.summary, experiment, &cells),
-            remark: if headline.iter().any(|it| is_latency(it)) {
+            remark: if headline.iter().any(|it| it.is_latency()) {
                 self.waits()
             } else {
                 self.without_share()
@@ -198,7 +200,7 @@ impl<'a> ContestOpening<'a> {
         let members = &self.lineup.members;
         let mut columns = Vec::from_iter(headline.iter().map(|metric| Column::of_metric(metric)));
         let has_messages = headline.iter().any(|it| it.id == Some(MessagesPerPayment.into()));
-        let has_latency = headline.iter().any(|metric| is_latency(metric));
+        let has_latency = headline.iter().any(|metric| metric.is_latency());
         if members.iter().any(|member| member.engine.is_some()) {
             columns.splice(..0, ["tolerates", "finality"].map(Column::text));
             columns.extend(has_latency.then(|| Column::text("latency waits for")));
@@ -455,7 +457,7 @@ fn span(metric: &Metric, rivals: &[Ranked<'_>]) -> String {
 }
 
 /// A metric at the beginning of a sentence, in the singular.
-fn subject(metric: &Metric) -> String {
+pub(super) fn subject(metric: &Metric) -> String {
     if metric.id == Some(ChainMetric::BytesPerPeerSecond.into()) {
         return "A node's traffic".to_owned();
     }

@@ -29,6 +29,9 @@ pub struct Column {
     pub title: String,
     /// What it holds.
     pub kind: ColumnKind,
+    /// Whether a column of words stays in the short form of its table, as labels and figures do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_essential: bool,
 }
 
 /// What a [`Column`] holds.
@@ -99,11 +102,10 @@ impl Table {
         Self::of_cells(&shown)
     }
 
-    /// The table with only its labels, figures and published ones, and without notes.
+    /// The table with only its labels, figures and essential words, and without notes.
     #[must_use]
     pub fn in_short(mut self) -> Self {
-        let stays =
-            |column: &Column| column.kind != ColumnKind::Text || column.title == "published";
+        let stays = |column: &Column| column.kind != ColumnKind::Text || column.is_essential;
         for row in &mut self.rows {
             let mut columns = self.columns.iter();
             row.entries.retain(|_| columns.next().is_some_and(stays));
@@ -223,19 +225,27 @@ const METRICS_ACROSS_MAX: usize = 4;
 impl Column {
     /// The column of an axis.
     pub(super) fn label(axis: &str) -> Self {
-        Self { title: words::axis_title(axis), kind: ColumnKind::Label }
+        Self::new(words::axis_title(axis), ColumnKind::Label)
     }
 
     pub(super) fn text(title: &str) -> Self {
-        Self { title: title.to_owned(), kind: ColumnKind::Text }
+        Self::new(title.to_owned(), ColumnKind::Text)
+    }
+
+    pub(super) fn essential_text(title: &str) -> Self {
+        Self { is_essential: true, ..Self::text(title) }
     }
 
     pub(super) fn figure(title: &str) -> Self {
-        Self { title: title.to_owned(), kind: ColumnKind::Figure }
+        Self::new(title.to_owned(), ColumnKind::Figure)
     }
 
     pub(super) fn of_metric(metric: &Metric) -> Self {
-        Self { title: words::title(metric), kind: ColumnKind::Figure }
+        Self::new(words::title(metric), ColumnKind::Figure)
+    }
+
+    const fn new(title: String, kind: ColumnKind) -> Self {
+        Self { title, kind, is_essential: false }
     }
 }
 

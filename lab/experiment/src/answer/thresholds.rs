@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_text::{capitalised, list, number};
 
+use super::opening::subject;
 use super::table::{Column, Entry, Row, Table};
 use super::{Lookup, ascending, with_label};
 use crate::summary::{Estimate, Metric, Summary};
@@ -56,33 +57,44 @@ fn crossings_of(
         let is_undecided = line_points
             .iter()
             .all(|&(label, _)| figure(label).is_some_and(|estimate| estimate.high > threshold));
-        let text = match last_change {
-            None if is_above(line_points.first()?) => format!("always {range}"),
-            None if is_undecided => format!("not observed {range}"),
-            None => format!("never {range}"),
+        let extent = match last_change {
+            None if is_above(line_points.first()?) => Extent::Always(range),
+            None if is_undecided => Extent::NotObserved(range),
+            None => Extent::Never(range),
             Some(pair) => {
                 let near =
                     with_unit(crossing(pair[0].1, pair[1].1, threshold)?, axis.numbers_unit());
                 let side = if is_above(&pair[0]) { "below" } else { "above" };
                 let [from, to] = [0, 1].map(|end| pair[end].0);
-                format!("{side} about {} (between {from} and {to})", words::setting(axis, &[near]))
+                let limit = words::setting(axis, &[format!("about {near}")]);
+                Extent::Beyond(format!("{side} {limit} (between {from} and {to})"))
             }
         };
         let figures = points.iter().filter_map(|(label, _)| Some((*label, figure(label)?)));
-        Some((text, undecided(figures, threshold)))
+        Some((extent, undecided(figures, threshold)))
     };
     let caption =
         format!("{} exceeds {}", capitalised(&title(metric)), words::quantity(metric, threshold));
-    let (text, open) = describe(reference)?;
+    let (extent, open) = describe(reference)?;
     let place = words::place(&summary.axes, reference, &others);
-    let place = if place.is_empty() { place } else { format!("with {place}, ") };
-    let open = open.map(|open| format!(", but undecided at {open}")).unwrap_or_default();
-    let sentence = format!("{caption}: {place}{text}{open}.");
+    let place = if place.is_empty() { place } else { format!(", with {place}") };
+    let open = open.map(|open| format!(" That is undecided at {open}.")).unwrap_or_default();
+    let (subject, threshold) = (subject(metric), words::quantity(metric, threshold));
+    let sentence = match &extent {
+        Extent::Always(values) | Extent::Beyond(values) => {
+            format!("{subject} exceeds {threshold} {values}")
+        }
+        Extent::Never(values) => format!("{subject} never exceeds {threshold} {values}"),
+        Extent::NotObserved(values) => {
+            format!("{subject} was not observed above {threshold} {values}")
+        }
+    };
+    let sentence = format!("{sentence}{place}.{open}");
 
     let row = |line: &Vec<String>| {
-        let (text, open) = describe(line)?;
+        let (extent, open) = describe(line)?;
         let labels = others.iter().map(|axis| Entry::text(&line[*axis]));
-        let entries = [text, open.unwrap_or_default()].map(|text| Entry::text(&text));
+        let entries = [extent.in_short(), open.unwrap_or_default()].map(|text| Entry::text(&text));
         Some(Row { family: None, entries: labels.chain(entries).collect() })
     };
     let labels = others.iter().map(|axis| Column::label(&summary.axes[*axis].name));
@@ -94,6 +106,27 @@ fn crossings_of(
         notes: Vec::new(),
     };
     Some((sentence, table))
+}
+
+/// Where along an axis a metric exceeds its threshold, with the values of the axis in words.
+enum Extent {
+    Always(String),
+    /// On one side of a crossing.
+    Beyond(String),
+    Never(String),
+    /// No mean does, but all intervals reach above the threshold.
+    NotObserved(String),
+}
+
+impl Extent {
+    fn in_short(self) -> String {
+        match self {
+            Self::Always(values) => format!("always {values}"),
+            Self::Beyond(values) => values,
+            Self::Never(values) => format!("never {values}"),
+            Self::NotObserved(values) => format!("not observed {values}"),
+        }
+    }
 }
 
 /// Names the points whose intervals contain the threshold, and the runs that would narrow them

@@ -141,7 +141,7 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
 #[test]
 fn without_rivals_the_opening_has_the_findings_and_the_peers() {
     let opening = summary_of("[8, 16]", &["a"], &[1.0, 2.0]).answer.opening;
-    assert!(opening.sentences[0].starts_with("Time ranges from 1 s "), "{opening:?}");
+    assert!(opening.sentences[0].starts_with("The time ranges from 1 s "), "{opening:?}");
     assert_eq!(opening.setting[0], "8 to 16 simulated nodes");
     assert!(opening.rankings.is_empty());
 }

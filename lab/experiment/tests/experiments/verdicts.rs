@@ -161,7 +161,7 @@ fn a_threshold_within_an_interval_is_undecided() {
     let said = verdict_with(fields, "time", 0.0, &[&[1.0; 3], &[3.0, 4.0, 5.0]]);
     assert_says(
         &said,
-        &["never for 8 to 16 nodes, but undecided at 16 (about 38 runs would decide)"],
+        &["never exceeds 5 s for 8 to 16 nodes.", "undecided at 16 (about 38 runs would decide)"],
     );
 }
 

@@ -8,13 +8,14 @@ use synod_experiment::words;
 use super::super::layout;
 use crate::shell::{Shell, render};
 
-/// Formats a table and its notes. A table that is too wide loses its intervals if that helps, and
-/// continues below with the columns that still do not fit.
+/// Formats a table and its notes. A table that is too wide continues below with the columns that do
+/// not fit. If it then becomes too long, it loses its intervals.
 pub(super) fn table_text(shell: Shell, table: &Table) -> String {
     let full = parts(shell, table, |entry| &entry.text);
     let short = parts(shell, table, |entry| entry.short.as_ref().unwrap_or(&entry.text));
     let mut notes = table.notes.clone();
-    let mut blocks = if full.len() > 1 && short != full {
+    let lines: usize = full.iter().map(|part| part.lines().count()).sum();
+    let mut blocks = if full.len() > 1 && lines > LINES_MAX && short != full {
         notes.push("The intervals do not fit here; the report has them.".to_owned());
         short
     } else {
@@ -25,6 +26,9 @@ pub(super) fn table_text(shell: Shell, table: &Table) -> String {
     }
     blocks.join("\n\n")
 }
+
+/// More lines of a table would push the answer off a terminal.
+const LINES_MAX: usize = 22;
 
 /// How an entry is written.
 type Wording = fn(&Entry) -> &String;

@@ -1,6 +1,6 @@
 //! The latency of clients in the reference setting: its distribution, and its phases.
 
-use synod_experiment::summary::{CellSummary, Summary};
+use synod_experiment::summary::{CellSummary, Metric, Summary};
 use synod_experiment::words;
 use synod_plots::{Marks, Panel, Plot, Rows, Series};
 use synod_scenario::metrics::ChainMetric;
@@ -11,7 +11,8 @@ use crate::summary_plots::with_place;
 /// Whether the report is about the latency of clients, in a few cases.
 fn is_asked_for(summary: &Summary) -> bool {
     let answer = &summary.answer;
-    let is_about_it = answer.headline.iter().any(|name| name.starts_with("client_latency"));
+    let is_about_it =
+        answer.headline.iter().filter_map(|it| summary.metric(it)).any(Metric::is_client_latency);
     is_about_it && !answer.panels.is_empty()
 }
 

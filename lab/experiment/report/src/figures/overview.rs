@@ -22,8 +22,9 @@ pub(super) fn cases(summary: &Summary) -> Vec<(&CellSummary, Row)> {
     held.retain(|axis| Some(*axis) != rows);
     let mut cells = cells_at_reference(summary, &held);
     // A comparison of real chains has further cases, which only check the simulator.
-    if let Some(table) = summary.answer.opening.table.as_ref().filter(|it| it.name == "chains") {
-        cells.retain(|cell| table.rows.iter().any(|row| row.entries[0].text == cell.values[0]));
+    let chains = &summary.answer.chains;
+    if !chains.is_empty() {
+        cells.retain(|cell| chains.contains(&cell.values[0]));
     }
     cells.truncate(ROWS_MAX);
     let labels =
@@ -48,6 +49,9 @@ pub(super) fn figure(summary: &Summary) -> Option<Rows> {
     let mut metrics =
         Vec::from_iter(summary.answer.panels.iter().filter_map(|it| summary.metric(it)));
     metrics.retain(|metric| cells.iter().any(|cell| cell.figures.contains_key(&metric.name)));
+    let beside = Vec::from_iter(metrics.iter().filter_map(|it| Beside::of(summary, it)?.metric()));
+    // A metric that stands beside another needs no panel of its own.
+    metrics.retain(|metric| metric.id.is_none_or(|id| !beside.contains(&id)));
     let titles = Vec::from_iter(metrics.iter().map(|metric| title(metric)));
     let panels = Vec::from_iter(metrics.iter().map(|metric| panel(summary, &cells, metric)));
     (!panels.is_empty()).then(|| Rows { title: capitalised(&list(&titles, "and")), rows, panels })
@@ -76,7 +80,11 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
         title: heading(metric, cells),
         unit: unit.to_owned(),
         texts: cells.iter().map(text).collect(),
-        marks: Marks::Dots { key: beside.filter(|_| has_second).map(Beside::key), dots, is_log },
+        marks: Marks::Dots {
+            key: if has_second { beside.map(Beside::key) } else { None },
+            dots,
+            is_log,
+        },
     }
 }
 
@@ -146,6 +154,13 @@ impl Beside {
             _ => return None,
         };
         Some(Self::Metric(other, names))
+    }
+
+    const fn metric(self) -> Option<MetricId> {
+        match self {
+            Self::Metric(other, _) => Some(other),
+            Self::Published | Self::Simulated => None,
+        }
     }
 
     fn value(&self, summary: &Summary, cell: &CellSummary, metric: &Metric) -> Option<f64> {

@@ -18,7 +18,10 @@ pub(super) fn by_load(
 ) -> Vec<Plot> {
     let is_traffic = metric.id == Some(ChainMetric::BytesPerPeerSecond.into())
         && summary.axes[axis].unit == PAYMENTS_PER_SECOND;
-    let Some(costs) = summary.answer.opening.costs.as_ref().filter(|_| is_traffic) else {
+    if !is_traffic {
+        return vec![plot];
+    }
+    let Some(costs) = &summary.answer.opening.costs else {
         return vec![plot];
     };
     for series in &mut plot.series {
