@@ -30,7 +30,7 @@ class Step:
 
 # The parts that write to the same files.
 SHARED = {
-    "book": ["book", "dist"],
+    "book": ["aarch64", "book", "dist"],
     "clients": ["ci", "clients", "libp2p", "protocols"],
     "planted": ["planted-chain", "planted-votes", "specification"],
     "release": ["builds", "month"],
@@ -69,11 +69,13 @@ def obstacle(part: str) -> str | None:
 
 PROGRAMS = {
     "actionlint": ["actionlint"],
+    "aarch64-linux-gnu-strip": ["aarch64"],
     "c++": ["fuzz"],
     "cargo-deny": ["deny"],
     "node": ["book", "ci", "gate", "protocols"],
     "npm": ["book", "ci", "libp2p"],
-    "readelf": ["dist"],
+    "qemu-aarch64": ["aarch64"],
+    "readelf": ["aarch64", "dist"],
     "shellcheck": ["shellcheck"],
 }
 
@@ -104,7 +106,12 @@ NEEDS = [
         ["machines", "slurm"],
         f"{CAN_INSTALL} || bash -c 'type slurmd munged sshd'",
     ),
-    Need("rustup or micromamba", ["macos"], "command -v rustup || command -v micromamba"),
+    Need("Linux 6.7, with user namespaces", ["aarch64"], "scripts/support/emulate-aarch64 true"),
+    Need(
+        "rustup or micromamba",
+        ["aarch64", "macos"],
+        "command -v rustup || command -v micromamba",
+    ),
     Need(
         "the history: git fetch --unshallow",
         ["dist", "semver"],
