@@ -104,10 +104,10 @@ impl About {
 
     /// The names of the ways in which its validators can misbehave. Empty without validators.
     pub fn adversaries(&self) -> &'static [&'static str] {
-        match EngineType::named(self.name) {
-            Ok(engine) => engine.adversaries(),
-            Err(_) if self.makers() == Makers::Validators => &Behaviour::NAMES,
-            Err(_) => &[],
+        match EngineType::find(self.name) {
+            Some(engine) => engine.adversaries(),
+            None if self.makers() == Makers::Validators => &Behaviour::NAMES,
+            None => &[],
         }
     }
 
@@ -128,7 +128,7 @@ impl About {
     /// [quorum](Engine::quorum) takes all of those.
     pub fn small_committee(&self) -> usize {
         const USUAL: usize = 4;
-        let Ok(engine) = EngineType::named(self.name) else { return USUAL };
+        let Some(engine) = EngineType::find(self.name) else { return USUAL };
         let spares_one = |count: &usize| engine.quorum(*count).is_none_or(|it| it < *count);
         (USUAL..=self.validators_max()).find(spares_one).unwrap_or(USUAL)
     }

@@ -30,7 +30,7 @@ impl About {
             fields.extend(stakes);
             Ok(fields)
         }
-        if let Ok(engine) = EngineType::named(self.name) {
+        if let Some(engine) = EngineType::find(self.name) {
             return engine.complete(given);
         }
         let complete = match self.makers() {

@@ -89,22 +89,22 @@ impl BlockRoute {
 impl About {
     /// The engine's [`Engine::PROFILE`].
     pub fn profile(&self) -> Profile {
-        match (EngineType::named(self.name), self.makers()) {
-            (Ok(engine), _) => engine.profile,
-            (Err(_), Makers::Miners) => PowEngine::PROFILE,
-            (Err(_), Makers::Stakers) => PosEngine::PROFILE,
-            (Err(_), Makers::Validators) => PbftEngine::PROFILE,
+        match (EngineType::find(self.name), self.makers()) {
+            (Some(engine), _) => engine.profile,
+            (None, Makers::Miners) => PowEngine::PROFILE,
+            (None, Makers::Stakers) => PosEngine::PROFILE,
+            (None, Makers::Validators) => PbftEngine::PROFILE,
         }
     }
 
     /// How its blocks travel, which follows from [`Engine::SPREADS_PAYMENTS`] and
     /// [`Engine::VOTERS_DECIDE`].
     pub fn block_route(&self) -> BlockRoute {
-        match (EngineType::named(self.name), self.makers()) {
-            (Ok(engine), _) => engine.block_route,
-            (Err(_), Makers::Miners) => BlockRoute::of::<PowEngine>(),
-            (Err(_), Makers::Stakers) => BlockRoute::of::<PosEngine>(),
-            (Err(_), Makers::Validators) => BlockRoute::of::<PbftEngine>(),
+        match (EngineType::find(self.name), self.makers()) {
+            (Some(engine), _) => engine.block_route,
+            (None, Makers::Miners) => BlockRoute::of::<PowEngine>(),
+            (None, Makers::Stakers) => BlockRoute::of::<PosEngine>(),
+            (None, Makers::Validators) => BlockRoute::of::<PbftEngine>(),
         }
     }
 }

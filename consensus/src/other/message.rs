@@ -14,7 +14,7 @@ use synod_ledger::{Payload, Tx};
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
-use super::registry;
+use super::registry::{self, EngineType};
 use crate::committee::signal::Signal;
 use crate::engine::{About, Makers};
 use crate::pbft;
@@ -148,7 +148,7 @@ impl About {
     /// variants within these.
     #[doc(hidden)]
     pub fn has_message_kind(&self, kind: &str) -> bool {
-        let Some(engine) = registry::named(self.name) else {
+        let Some(engine) = EngineType::find(self.name) else {
             return self.makers() == Makers::Validators && pbft::PROTOCOL_KINDS.contains(&kind);
         };
         let within = |outer| {

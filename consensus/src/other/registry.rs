@@ -69,10 +69,6 @@ pub fn added() -> impl Iterator<Item = &'static EngineType> {
     ENGINES.iter().chain(FALLBACKS.iter().filter(|engine| ENGINES.tagged(engine.tag).is_none()))
 }
 
-pub(super) fn named(name: &str) -> Option<&'static EngineType> {
-    added().find(|engine| engine.about.name == name)
-}
-
 pub(super) fn tagged(tag: Tag) -> Option<&'static EngineType> {
     ENGINES.tagged(tag).or_else(|| FALLBACKS.tagged(tag))
 }
@@ -150,10 +146,15 @@ impl EngineType {
 
     /// The plugin engine with this name.
     pub fn named(name: &str) -> Result<&'static Self, EngineError> {
-        named(name).ok_or_else(|| {
+        Self::find(name).ok_or_else(|| {
             let expected = all().map(|about| about.name).collect::<Vec<_>>().join(", ");
             EngineError::Unknown { expected, got: name.to_string() }
         })
+    }
+
+    /// The same where a built-in engine is no error.
+    pub(crate) fn find(name: &str) -> Option<&'static Self> {
+        added().find(|engine| engine.about.name == name)
     }
 
     /// Its description.

@@ -20,7 +20,7 @@ use crate::metrics::Figure;
 use crate::private_mining::Wait;
 use crate::run::chain_experiment::FullPeers;
 use crate::run::outcome::{main_chain_blocks, stakes};
-use crate::{Found, REACHES, Trial};
+use crate::{Acknowledged, Found, REACHES, Trial};
 
 /// A simulated run, seen through a window.
 pub(super) struct SimulatedRun<'a> {
@@ -94,24 +94,28 @@ impl<'a> SimulatedRun<'a> {
         let mempools = Vec::from_iter(running.map(|peer| peer.replica().mempool()));
         let is_in_no_mempool =
             |id: &TxId| !mempools.is_empty() && !mempools.iter().any(|it| it.contains(id));
-        let logged = |id: &TxId| LoggedTx {
-            submitted: trial.submitted_at.get(id).copied(),
-            accepted: acknowledged.get(id).map(|payment| payment.at),
-            committed: self.committed_at(id),
-            node: acknowledged.get(id).map(|payment| payment.by),
-            client_latency: self.phases.of_payments.get(id).map(LatencyPhases::total),
-            phases: self.phases.of_payments.get(id).copied(),
-            is_dropped: !self.heights.contains_key(id) && is_in_no_mempool(id),
-            is_carried_over: false,
+        let logged = |(id, payment): (&TxId, Option<&Acknowledged>)| {
+            let height = self.heights.get(id);
+            let phases = self.phases.of_payments.get(id).copied();
+            LoggedTx {
+                submitted: trial.submitted_at.get(id).copied(),
+                accepted: payment.map(|payment| payment.at),
+                committed: height.and_then(|height| self.committed_at(*height)),
+                node: payment.map(|payment| payment.by),
+                client_latency: phases.as_ref().map(LatencyPhases::total),
+                phases,
+                is_dropped: height.is_none() && is_in_no_mempool(id),
+                is_carried_over: false,
+            }
         };
-        let all = acknowledged.keys().chain(unacknowledged).map(logged);
+        let with_payments = acknowledged.iter().map(|(id, payment)| (id, Some(payment)));
+        let all = with_payments.chain(unacknowledged.map(|id| (id, None))).map(logged);
         all.filter(|tx| tx.accepted.or(tx.committed).is_some()).collect()
     }
 
-    /// See [`LoggedTx::committed`].
-    fn committed_at(&self, id: &TxId) -> Option<Time> {
+    /// [`LoggedTx::committed`] for the transactions of the block at this height.
+    fn committed_at(&self, height: usize) -> Option<Time> {
         let trial = self.world.experiment();
-        let height = *self.heights.get(id)?;
         let observed = trial.observed();
         let rule = CommitRule::at(trial, height);
         let (at_half, at_first) = match self.main.get(height + rule.blocks_above.unwrap_or(0)) {
