@@ -244,7 +244,12 @@ fn how_ordered(crossovers: &[Crossover]) -> String {
         [] => {
             format!("Their order does not change at these loads (a gap below {margin} is a tie).")
         }
-        _ => "A load at which the order changes is interpolated between two measured ones.".into(),
+        [Crossover { between: [low, high], .. }, ..] => format!(
+            "A load at which the order changes is interpolated between two measured ones, the \
+             first between {} and {} tx/s.",
+            number(*low),
+            number(*high)
+        ),
     }
 }
 

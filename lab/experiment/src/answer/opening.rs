@@ -172,6 +172,7 @@ impl<'a> ContestOpening<'a> {
         let lacks_runs = !table.has_letters() && self.contest.has_too_few_runs(self.reference);
         let more_runs = lacks_runs.then(|| "For more runs, raise --repetitions.".to_owned());
         let advice = Vec::from_iter(self.runs_needed(first, &rivals).or(more_runs));
+        table.notes.extend(self.undecided(first, &rivals));
         table.notes.extend_from_slice(&advice);
         if experiment.cost_axis().is_some() {
             let note = "Messages and bytes per transaction are those of all nodes. They include \
@@ -344,7 +345,8 @@ impl<'a> ContestOpening<'a> {
         };
         let has_other_promises = rivals.len() < all.len() + best.len();
         let caveat = match (self.is_like(metric, best[0], all[0]), has_other_promises) {
-            (true, _) => ", but these runs do not tell them apart",
+            (true, true) => ", but their guarantees differ, and these runs do not tell them apart",
+            (true, false) => ", but these runs do not tell them apart",
             (false, true) => ", but their guarantees differ",
             (false, false) => "",
         };
@@ -396,6 +398,15 @@ impl<'a> ContestOpening<'a> {
         (!labels.is_empty()).then(|| {
             let names = words::rivals(self.axis(), &labels);
             format!("With {names}, a partition suffices, because this merchant does not wait for finality.")
+        })
+    }
+
+    /// The rivals that these runs do not tell from the best.
+    fn undecided(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> Option<String> {
+        let alike = self.alike(metric, rivals);
+        (!alike.is_empty()).then(|| {
+            let (best, alike) = (self.names(&[rivals[0].0]), self.names(&alike));
+            format!("In {}, these runs do not tell {best} from {alike}.", title(metric))
         })
     }
 
