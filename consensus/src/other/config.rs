@@ -57,6 +57,9 @@ pub struct SwarmSetting {
 }
 
 impl SwarmSetting {
+    /// The longest delay of a link. In some runs a few links have it, whatever the block time.
+    pub const DELAY_MAX: Duration = Duration::from_secs(3);
+
     /// A setting with these fields.
     pub const fn new(validators: usize, faulty: usize, block_time: Duration) -> Self {
         Self { validators, faulty, block_time }

@@ -197,6 +197,9 @@ impl Settings {
         // A quiet DAG takes this long for each round.
         let header_delay_ms =
             perhaps(&[timeout_ms / 16, timeout_ms / 4]).filter(|_| traits.is_paced);
+        // A timeout that does not grow must outlast a round over the slowest links: the entry into
+        // it, its proposal, and the votes.
+        let fixed_timeout_min = setting.block_time.max(SwarmSetting::DELAY_MAX * 3);
         Self {
             batch_bytes: perhaps(&[1_000, 20_000, 500_000]),
             batch_delay_ms: perhaps(&[0, timeout_ms / 10, timeout_ms / 2]).filter(|_| has_timer),
@@ -205,8 +208,7 @@ impl Settings {
             header_delay_ms,
             leader_rounds: perhaps(&[1, 2, 3]),
             leader_seed: perhaps(&[1, 2, 3]),
-            // Timeouts that do not grow must be long enough from the start.
-            timeouts_grow: perhaps(&[0]).map(|_| timeout < setting.block_time),
+            timeouts_grow: perhaps(&[0]).map(|_| timeout < fixed_timeout_min),
             wait_for_disconnected: perhaps(&[0, 1])
                 .filter(|_| traits.is_paced || traits.shape == Shape::Chain)
                 .map(|choice| choice == 1),
@@ -269,5 +271,30 @@ impl<P> Default for SettingsOf<P> {
 impl<P> fmt::Debug for SettingsOf<P> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.settings.fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_swarm_fixes_only_timeouts_that_outlast_a_round_over_its_slowest_links() {
+        let traits = Traits {
+            shape: Shape::Chain,
+            is_paced: false,
+            is_probabilistic: false,
+            waits_for_disconnected: false,
+        };
+        let is_ever_fixed = |seconds| {
+            let timeout = Duration::from_secs(seconds);
+            let setting = SwarmSetting::new(4, 1, timeout);
+            (0..50).any(|seed| {
+                let mut rng = Rng::new(seed, 0, "test");
+                Settings::for_swarm(traits, timeout, &setting, &mut rng).timeouts_grow
+                    == Some(false)
+            })
+        };
+        assert_eq!([4, 10].map(is_ever_fixed), [false, true]);
     }
 }

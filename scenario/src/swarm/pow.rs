@@ -4,6 +4,7 @@
 
 use std::ops::RangeInclusive;
 
+use synod_consensus::engine::SwarmSetting;
 use synod_ledger::Amount;
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Distribution, Links, Rate, Span, Topology};
@@ -265,7 +266,7 @@ pub(super) fn upload(sampler: &mut Sampler, gossip: &GossipConfig) -> Option<Rat
 }
 
 /// The maximum one-way delay of a link.
-const DELAY_MAX: Span = Span::from_millis(3_000);
+const DELAY_MAX: Span = Span::from_millis(SwarmSetting::DELAY_MAX.as_millis() as u64);
 
 pub(super) fn limits(sampler: &mut Sampler) -> LimitsConfig {
     let mut limits = LimitsConfig::default();
