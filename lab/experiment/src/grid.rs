@@ -116,7 +116,9 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
     if cells.is_empty() {
         let first = Vec::from_iter(labels.iter().map(|labels| labels[0].clone()));
         let rule = skipping_rule(experiment, &first).map(describe_rule).unwrap_or_default();
-        let message = format!("`skip` leaves no cell to run: the experiment skips {rule}");
+        let message = format!(
+            "`skip` leaves no cell to run: the experiment skips {rule}; choose other values"
+        );
         return Err(ExperimentError::Empty(message));
     }
     let runs = cells.len() * experiment.first_stage() as usize;

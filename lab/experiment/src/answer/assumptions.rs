@@ -171,8 +171,11 @@ fn of_chain(
         let disk = Some(scenario.disk.sync)
             .filter(|sync| *sync > Span::ZERO)
             .map_or("no time".to_owned(), time);
-        let processor =
-            scenario.processor.as_ref().map_or("computing takes no time".to_owned(), processor);
+        let processor = scenario.processor.as_ref().map_or(
+            "computing takes no time, so processor use is an estimate from the counted work"
+                .to_owned(),
+            processor,
+        );
         topics.push((Topic::Computers, format!("{processor}; writing to disk takes {disk}")));
     }
     if !scenario.places.is_empty() {

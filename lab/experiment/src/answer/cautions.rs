@@ -42,9 +42,11 @@ pub(super) fn of_result(
         "Runs are missing",
         "; `synod run --resume` adds them.",
     );
+    let is_halted = |at: usize| exceeds(at, ChainMetric::UnconfirmedShare, 1.0 - f64::EPSILON);
+    add(&is_halted, "No transaction was confirmed", ".");
     let losses = [ChainMetric::UnconfirmedShare, ChainMetric::RefusedShare];
     add(
-        &|at| losses.iter().any(|loss| exceeds(at, *loss, LOSS_MAX)),
+        &|at| !is_halted(at) && losses.iter().any(|loss| exceeds(at, *loss, LOSS_MAX)),
         "More than 5 % of the transactions were refused or never confirmed",
         ". Latencies leave them out.",
     );

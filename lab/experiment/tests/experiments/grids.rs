@@ -78,7 +78,7 @@ fn skipped_cells_are_left_out_and_an_empty_grid_is_an_error() {
     assert_eq!(values, ["4 pow", "4 pbft", "8 pow"]);
     assert_eq!(
         cells(&with_skip("peers = [4, 8]")).expect_err("no cell remains"),
-        "`skip` leaves no cell to run: the experiment skips peers = [4, 8]"
+        "`skip` leaves no cell to run: the experiment skips peers = [4, 8]; choose other values"
     );
 }
 

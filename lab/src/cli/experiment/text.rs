@@ -69,18 +69,31 @@ fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let mut blocks = vec![heading, wrap(&capitalised(&(opening.setting.join("; ") + ".")))];
     let table = Table::main(summary);
     let others = summary.cells.len().saturating_sub(table.rows.len());
-    let more = (others > 0 && !has_details)
-        .then(|| format!("`--details` also prints {}.", counted(others, "other cell")));
     let letters = (table.has_letters() && !has_details).then(|| Table::LETTERS.to_owned());
     blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
-    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions).chain(&more);
+    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions);
     blocks.push(Vec::from_iter(warnings.map(wrap)).join("\n"));
+    blocks.retain(|block| block.len() > 1);
     if has_details {
         blocks.extend(details(shell, summary));
+    } else if others > 0 {
+        // A small grid is usually one whose values the user has named.
+        let cells =
+            format!("All cells:\n\n{}", table_text(shell, &Table::of_cells(summary).in_short()));
+        let lines: usize = blocks.iter().chain([&cells]).map(|it| it.lines().count() + 1).sum();
+        blocks.push(if summary.cells.len() <= SMALL_GRID_MAX && lines <= LINES_MAX {
+            cells
+        } else {
+            format!("`--details` also prints {}.", counted(others, "other cell"))
+        });
     }
-    blocks.retain(|block| block.len() > 1);
     blocks.join("\n\n") + "\n"
 }
+
+/// A grid of so many cells is printed whole, if the answer then has at most [`LINES_MAX`] lines.
+const SMALL_GRID_MAX: usize = 9;
+/// With the report's path, these lines fill a terminal of 40.
+const LINES_MAX: usize = 39;
 
 /// The blocks of text that the page folds away.
 fn details(shell: Shell, summary: &Summary) -> Vec<String> {
@@ -100,7 +113,11 @@ fn details(shell: Shell, summary: &Summary) -> Vec<String> {
     }
     blocks.extend(answer.details().iter().map(wrap));
     blocks.push("ASSUMPTIONS".to_owned());
-    blocks.extend(answer.assumptions.iter().map(|(topic, text)| wrap(&format!("{topic}: {text}"))));
+    for (topic, text) in &answer.assumptions {
+        let lines =
+            Vec::from_iter(format!("{topic}: {text}").lines().map(|it| layout::wrap(shell, it)));
+        blocks.push(lines.join("\n"));
+    }
     blocks
 }
 
