@@ -25,8 +25,9 @@ use crate::private_mining::{DuelSetup, Wait};
 pub(super) static MODEL: Model = Model {
     name: "majority",
     about: "The attacker mines a secret branch, and publishes it when it is longer. THEORY is \
-            Rosenfeld's model for this attacker, who may give up. With blocks at fixed times it is \
-            Nakamoto's, which understates the risk after many confirmations.",
+            Rosenfeld's model for this attacker, who may give up. NAKAMOTO has honest blocks at \
+            fixed times, which understates the risk after many confirmations. It and ROSENFELD \
+            assume one block in hand, and an attacker that never gives up.",
     makers: Makers::Miners,
     measure: Measure::Success,
     parameters: &[

@@ -144,7 +144,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(help_heading = "Simulation")]
     amount_svg: Option<PathBuf>,
     /// The number of blocks behind the honest chain at which the attacker gives up, once the
-    /// merchant has delivered [default: 10; with --sim and --amount, the best for the attacker]
+    /// merchant has delivered [default: 10; with --sim and --amount, the one at which the attack
+    /// pays from the lowest amount]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     give_up: Option<u64>,
     /// The number of attacks; with --sim the minimum per cell [default: 1, with --sim 2000, for

@@ -5,7 +5,7 @@ use comfy_table::{Cell, Color, Table};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::attack::{AttackBalance, AttackProgress, DoubleSpendReport, DoubleSpendRun};
-use synod_scenario::attack::script::{Outcome, Share, coins};
+use synod_scenario::attack::script::{Outcome, PaymentStatus, Share, coins};
 use synod_text::counted;
 
 use crate::cli::attack::story::Story;
@@ -56,6 +56,10 @@ impl Narrator {
                 status_table(self.shell, &run.pair_statuses, &plan.corrupted_peers, &run.halted);
             let statuses = render(&statuses);
             self.story.line(&format!("\n{statuses}"));
+            let mut all = run.pair_statuses.iter().flat_map(|it| [&it.payment, &it.rival]);
+            if all.any(|status| matches!(status, PaymentStatus::Unknown)) {
+                self.story.line("`unknown`: the node has no record of that transaction.");
+            }
             if has_table {
                 self.story.line(&format!("\n{head}"));
             }
@@ -135,7 +139,9 @@ pub(super) fn balance(report: &DoubleSpendReport) -> String {
         coins(Amount(gain.unsigned_abs()))
     );
     if report.has_validators {
-        text += " An attack on validators forfeits no reward, so a success pays at any amount.";
+        text += " Where validators make the blocks, an attack forfeits no reward, so a success pays \
+                 at any amount. synod slashes no validator, although real chains such as Ethereum \
+                 slash those that vote twice.";
     }
     text
 }

@@ -14,7 +14,7 @@ use crate::shell::{Shell, format_number, render};
 /// What a command asks about coins.
 pub(in crate::cli::attack) struct Pricing<'a> {
     pub(in crate::cli::attack) prices: Prices,
-    /// Whether each case gets the give-up that is best for the attacker.
+    /// Whether each case gets the give-up with the lowest break-even amount.
     pub(in crate::cli::attack) chooses_give_up: bool,
     /// The file for the plot of the safe amounts.
     pub(in crate::cli::attack) svg: Option<&'a Path>,
@@ -45,7 +45,8 @@ pub(super) fn text(shell: Shell, found: &Findings, pricing: &Pricing<'_>) -> Str
         method += &format!("{NO_BREAK_EVEN}.");
     }
     if pricing.chooses_give_up {
-        method += " The attacker gives up at the fixed deficit that is best for it.";
+        method += " The attacker gives up at the deficit with the lowest BREAK EVEN. Well above \
+                   that amount, a larger `--give-up` succeeds more often and gains more.";
     }
     paragraphs.extend([method, summary(found)].map(|text| wrap(shell, &text)));
     paragraphs.join("\n\n")
