@@ -58,6 +58,7 @@ mod status;
 mod swarm;
 mod switch;
 mod timeline;
+mod tips;
 mod tour;
 mod tx;
 mod up;
@@ -482,7 +483,9 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
 /// Prints clap's error, which can also be a requested help text or version, and returns the exit
 /// code.
 fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
-    if let Some(tip) = attack::strategy_tip(&error, arguments) {
+    if let Some(tip) =
+        attack::strategy_tip(&error, arguments).or_else(|| tips::of(&error, arguments))
+    {
         error.remove(ContextKind::SuggestedSubcommand);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }

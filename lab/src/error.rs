@@ -161,6 +161,7 @@ impl CommandError {
                     crate::quote::quote_path(file)
                 ));
             }
+            Self::Experiment { source: ExperimentError::Empty(_), .. } => return None,
             Self::Experiment { .. } => {
                 "`synod compare consensus --print` prints a valid experiment; \
                  docs/reference/experiment-fields.md describes the fields"

@@ -33,6 +33,15 @@ const ALREADY_RUNNING: &str =
 const FIXED_PORT: &str =
     "end the program that uses it; for a new network, you can also choose another --api-port";
 
+const KEY_FORMATS: &str = "a key file contains the output of `synod wallet export`; a secret file \
+                           contains 64 hexadecimal digits";
+
+const NO_NODE_ANSWERS: &str = "`synod up` or `synod fault restart NODE` starts nodes, and \
+                               `synod fault resume NODE` continues a paused one";
+
+const TOO_FEW_COINS: &str = "choose a lower amount or another wallet; `synod wallet balance` shows \
+                             spendable and pending coins";
+
 /// The hint for an unknown engine. A loaded protocol need not have the name of its file.
 pub(crate) fn unknown_engine() -> String {
     let loaded = synod_subprocess::loaded().into_iter();
@@ -61,7 +70,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             "use --dir with an empty or new directory"
         }
         E::FaultsNeedTcp => "create a network with --transport tcp or --transport both",
-        E::Funds { .. } => "`synod wallet balance` shows spendable and pending coins",
+        E::Funds { .. } => TOO_FEW_COINS,
         E::NoPlay { needs_other_engine: false, .. } => SWITCH_PACE,
         E::NoPlay { .. } => SWITCH_PACE_AND_ENGINE,
         E::SnapshotExists { name } => {
@@ -72,10 +81,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Stake { .. } => {
             "`synod stake show` shows the locked coins; unconfirmed changes do not count yet"
         }
-        E::KeyFormat { .. } => {
-            "a key file contains the output of `synod wallet export`; a secret file contains 64 \
-             hexadecimal digits"
-        }
+        E::KeyFormat { .. } => KEY_FORMATS,
         E::MachinesLate { .. } => "`--timeout` lets the command wait longer",
         E::NoNetwork { .. } => {
             "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
@@ -83,10 +89,8 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::NotLoopback { .. } => {
             "attacks only run on networks that synod created, at the addresses that it chose"
         }
-        E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
-            "`synod up` or `synod fault restart NODE` starts nodes, and `synod fault resume NODE` \
-             continues a paused one"
-        }
+        E::NotRunning { peer } => return Some(of_stopped_node(peer)),
+        E::NoPeerAnswers { .. } => NO_NODE_ANSWERS,
         E::NotShared { .. } => "`synod find HASH` shows which nodes share it",
         E::TooFewPeers { .. } => "`synod fault restart NODE` starts a node again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
@@ -143,6 +147,10 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::WasReset => return None,
     };
     Some(hint.to_owned())
+}
+
+fn of_stopped_node(peer: &str) -> String {
+    format!("`synod fault restart {peer}` starts it, or `synod up` if the network is down")
 }
 
 fn of_contradiction(option: &str, wanted: &str) -> String {

@@ -89,7 +89,7 @@ pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, L
     if let Some(name) = new.validators.missing(genesis.engine.validators()).first() {
         let message = format!(
             "{name} is a validator, but its node was removed; first run `synod switch`, which \
-                 leaves it out"
+             leaves it out, or `synod switch --validators all`"
         );
         return Err(LocalnetError::InvalidRequest { message });
     }

@@ -15,6 +15,7 @@ use synod_scenario::input::split_table_name;
 use super::timeline::TimelineFiles;
 use crate::error::CommandError;
 use crate::quote::quote_path;
+use crate::shell::write_remark;
 
 /// The ids of the options that name outputs. Every other path on a command line is an input.
 const OPTIONS: [&str; 13] = [
@@ -32,6 +33,9 @@ const OPTIONS: [&str; 13] = [
     "timeline",
     "trace",
 ];
+
+/// The options that write a picture.
+const PICTURE_OPTIONS: [&str; 4] = ["--amount-svg", "--depth-svg", "--plot", "--svg"];
 
 /// The paths that a command writes, and those that it must leave alone.
 #[derive(Clone, Debug, Default)]
@@ -95,6 +99,9 @@ impl Outputs {
                 continue;
             }
             let name = quote_path(path);
+            if PICTURE_OPTIONS.contains(&&**option) && is_named_as_bitmap(path) {
+                write_remark("warning", &format!("{name} will be in SVG; synod draws no bitmaps"));
+            }
             if let Some(role) = self.inputs.iter().find_map(|input| role_in(input, path)) {
                 return Err(CommandError::usage(format!(
                     "`{option}` would write over {name}, {role}; choose another name"
@@ -122,6 +129,11 @@ fn role_in(input: &Path, path: &Path) -> Option<&'static str> {
         return Some("which is part of the network");
     }
     is_part_of_results(input, inner).then_some("which is part of the results")
+}
+
+fn is_named_as_bitmap(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default();
+    ["jpeg", "jpg", "png"].iter().any(|bitmap| extension.eq_ignore_ascii_case(bitmap))
 }
 
 fn is_same(one: &Path, other: &Path) -> bool {

@@ -176,7 +176,10 @@ impl Feature {
             },
             Self::Mine => Rule {
                 name: "`synod mine`",
-                pace: on_demand("this network has timed blocks, and makes none on demand"),
+                pace: on_demand(
+                    "this network has timed blocks, which come at its engine's own pace, and makes \
+                     none on demand",
+                ),
                 engine: None,
             },
             Self::Pruning => Rule {

@@ -97,7 +97,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
         let left_out = others.map(|index| {
             let peer = network.nodes()[index].name.clone();
             let error = match &answers[&index] {
-                Ok(_) => format!("{peer} is cut off from {}", peers[0].name),
+                Ok(_) => format!("{peer} is cut off from {}", name_of_side(&peers)),
                 Err(_) if network.state(index) == PeerState::Stopped => {
                     format!("{peer} is not running")
                 }
@@ -116,6 +116,14 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
         }
     };
     Ok(partition::sides(network.nodes(), &faults).into_iter().map(side).collect())
+}
+
+/// A side by its nodes: `peer3`, or `peer3 and 2 other nodes`.
+fn name_of_side(peers: &[ReachablePeer]) -> String {
+    match peers.len() - 1 {
+        0 => peers[0].name.clone(),
+        others => format!("{} and {}", peers[0].name, synod_text::counted(others, "other node")),
+    }
 }
 
 impl Side {

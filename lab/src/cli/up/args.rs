@@ -157,7 +157,7 @@ pub(in crate::cli) struct UpArgs {
     /// Open the network's live page in the browser; with --detach, use `synod view`
     #[arg(long, conflicts_with = "detach")]
     pub(super) open: bool,
-    /// Stop the network when the parent process ends, even if it is killed
+    /// Stop the network when the parent process ends, even if it is killed; not with --detach
     #[arg(long, conflicts_with = "detach")]
     pub(super) with_parent: bool,
     /// How long to wait for the machines, for all nodes to start and connect, and for a leader

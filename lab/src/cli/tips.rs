@@ -1,0 +1,58 @@
+//! Tips for command lines that people often try, and for which clap's guess would mislead.
+
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ContextValue};
+
+/// What to write in place of the argument that clap has refused.
+pub(super) fn of(error: &clap::Error, arguments: &[OsString]) -> Option<String> {
+    let refused = error.get(ContextKind::InvalidSubcommand).or(error.get(ContextKind::InvalidArg));
+    let ContextValue::String(refused) = refused? else { return None };
+    let is_in = |command: &[&str]| arguments.windows(command.len()).any(|words| words == command);
+    let is_first = arguments.get(1).is_some_and(|first| first == refused.as_str());
+    let is_number = refused.parse::<u64>().is_ok();
+    Some(match refused.as_str() {
+        "start" if is_first => "`synod up` starts a network".to_owned(),
+        "stop" if is_first => "`synod down` stops a network".to_owned(),
+        "--consensus" | "--engine" | "--load" | "--nodes" if is_in(&["compare"]) => {
+            format!("that is an axis: `--only {}=VALUES`", refused.trim_start_matches('-'))
+        }
+        "--spend" if is_in(&["tx", "send"]) => {
+            "`synod tx sign --spend` chooses the UTXOs, and `synod tx submit` sends it".to_owned()
+        }
+        height if is_number && is_in(&["block"]) => format!("write `synod block show {height}`"),
+        depth if is_number && is_in(&["reorg"]) => format!("write `synod reorg --depth {depth}`"),
+        side if is_in(&["fault", "partition"]) && !side.starts_with(['-', '<']) => {
+            "the sides are one argument: `synod fault partition 'peer1,peer2|rest'`".to_owned()
+        }
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn tip(line: &str) -> Option<String> {
+        let arguments = Vec::from_iter(line.split(' ').map(OsString::from));
+        of(&crate::cli::parse(&arguments).expect_err("the line is wrong"), &arguments)
+    }
+
+    #[test]
+    fn a_common_mistake_gets_the_command_that_was_meant() {
+        for (line, expected) in [
+            ("synod start", "`synod up`"),
+            ("synod stop", "`synod down`"),
+            ("synod compare consensus --nodes 4", "`--only nodes=VALUES`"),
+            ("synod tx send --spend 12a8:0", "`synod tx sign --spend`"),
+            ("synod block 3", "`synod block show 3`"),
+            ("synod reorg 2", "`synod reorg --depth 2`"),
+            ("synod fault partition peer1,peer2 peer3", "'peer1,peer2|rest'"),
+        ] {
+            assert!(tip(line).is_some_and(|tip| tip.contains(expected)), "{line}");
+        }
+        for line in ["synod node start", "synod block shw", "synod fault partition a|b --nope"] {
+            assert_eq!(tip(line), None, "{line}");
+        }
+    }
+}
