@@ -18,6 +18,7 @@ use synod_scenario::stats::Interval;
 
 pub(super) use self::balances::{NO_BREAK_EVEN, Pricing};
 use crate::cli::signals::workers;
+use crate::cli::view::check_writable;
 use crate::cli::{COMMIT, limits};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -83,8 +84,11 @@ impl SimulationArgs {
         let grid = self.grid(strategy, model, &choices)?;
         let mut study = grid.study();
         let pricing = choices.pricing.as_ref();
+        study.check().map_err(CommandError::usage)?;
+        let amount_svg = pricing.and_then(|pricing| pricing.svg);
+        let outputs = [self.csv.as_deref(), self.svg.as_deref(), choices.depth_svg, amount_svg];
+        outputs.into_iter().flatten().try_for_each(check_writable)?;
         if pricing.is_some_and(|pricing| pricing.chooses_give_up) {
-            study.check().map_err(CommandError::usage)?;
             study.cases = study.cases.into_iter().map(Case::with_best_give_up).collect();
         }
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
