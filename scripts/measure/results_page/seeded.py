@@ -194,7 +194,7 @@ def published_row(summary: Json, group: Json, point: Json) -> list[str]:
         published += " ({} to {})".format(*map(quantity, point["range"]))
     difference = MISSING
     if point["difference"] is not None:
-        difference = f"{100 * point['difference']:+.0f} %".replace("-", "\N{MINUS SIGN}")
+        difference = f"{round(100 * point['difference']):+d} %".replace("-", "\N{MINUS SIGN}")
     ours = quantity(point["ours"])
     setting = [cell["peers"], cell["crashed"], figure]
     return [*setting, published, ours, difference, verdict(group, point)]

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from . import page
@@ -48,6 +49,8 @@ SCENARIOS = {
     "flood-10k": "10,000 nodes flood 1,000 searches",
 }
 LARGE_SIMULATION = "sim run pow-speed --set peers=100000"
+# A timing that is quick to take, and scatters, is the median of so many runs.
+RUNS = 5
 # If other programs use more cores than this, a section says so.
 OTHER_CORES_MAX = 0.25
 
@@ -178,6 +181,16 @@ def benchmarks(program: Program, lines: list[str]) -> Json:
     return {report["name"]: report for report in reports}
 
 
+def median_benchmarks(program: Program, lines: list[str]) -> Json:
+    """Like `benchmarks`, with the median report of each name among several runs."""
+    runs = [benchmarks(program, lines) for _ in range(RUNS)]
+    return {name: median([run[name] for run in runs], "value") for name in runs[0]}
+
+
+def median(reports: list[Json], field: str) -> Json:
+    return sorted(reports, key=lambda report: report[field])[len(reports) // 2]
+
+
 def measure_lotteries(program: Program) -> Json:
     return {engine: benchmarks(program, [line]) for engine, line in LOTTERIES.items()}
 
@@ -225,9 +238,9 @@ def node_blocks(reports: Json) -> list[str]:
         ["memory when idle", value("idle-memory", "MB"), ""],
         ["processor when idle", number(100 * reports["idle-cpu"]["value"], "% of a core", 1), ""],
     ]
-    method = """The first three figures are for one core. Catching up is measured between two
-        processes on loopback. The idle figures are the highest among five nodes that do not
-        mine."""
+    method = f"""Each figure is the median of {RUNS} runs. The first three are for one core.
+        Catching up is measured between two processes on loopback. The idle figures are the highest
+        among five nodes that do not mine."""
     return [
         commands(*(f"synod {line}" for line in NODE_BENCHMARKS)),
         paragraph(method),
@@ -245,8 +258,8 @@ def lookup_blocks(reports: Json) -> list[str]:
         ]
         for name, title in overlays.items()
     ]
-    method = """Twenty nodes on loopback together begin 240 searches a second. A latency counts from
-        the time when its search was due."""
+    method = f"""Twenty nodes on loopback together begin 240 searches a second. A latency counts
+        from the time when its search was due. Each figure is the median of {RUNS} runs."""
     return [
         commands(f"synod {LOOKUPS}"),
         paragraph(method),
@@ -255,7 +268,11 @@ def lookup_blocks(reports: Json) -> list[str]:
 
 
 def measure_simulations(program: Program) -> Json:
-    return {name: program.run(f"sim run {name}")["outcome"]["cost"] for name in SCENARIOS}
+    def cost(name: str) -> Json:
+        runs = [program.run(f"sim run {name}")["outcome"]["cost"] for _ in range(RUNS)]
+        return median(runs, "wall_seconds")
+
+    return {name: cost(name) for name in SCENARIOS}
 
 
 def simulation_blocks(costs: Json) -> list[str]:
@@ -271,7 +288,7 @@ def simulation_blocks(costs: Json) -> list[str]:
     ]
     return [
         commands(*(f"synod sim run {name}" for name in SCENARIOS)),
-        paragraph("Each scenario runs once, on one core. A replica has a ledger and a disk."),
+        paragraph(f"The median of {RUNS} runs, on one core. A replica has a ledger and a disk."),
         table(["Scenario", "What happens", "Time", "Events a second", "Peak memory"], rows),
     ]
 
@@ -290,9 +307,9 @@ def large_simulation_blocks(cost: Json) -> list[str]:
 TIMINGS = [
     Timing("load", measure_loads, load_blocks, minutes=5),
     Timing("load-lotteries", measure_lotteries, lottery_blocks, minutes=5),
-    Timing("node", lambda program: benchmarks(program, NODE_BENCHMARKS), node_blocks, minutes=2),
-    Timing("lookups", lambda program: benchmarks(program, [LOOKUPS]), lookup_blocks, minutes=1),
-    Timing("simulator", measure_simulations, simulation_blocks, minutes=1),
+    Timing("node", partial(median_benchmarks, lines=NODE_BENCHMARKS), node_blocks, minutes=8),
+    Timing("lookups", partial(median_benchmarks, lines=[LOOKUPS]), lookup_blocks, minutes=4),
+    Timing("simulator", measure_simulations, simulation_blocks, minutes=4),
     Timing("simulator-large", measure_large_simulation, large_simulation_blocks, minutes=6),
 ]
 PARTS = [timing.part() for timing in TIMINGS]
