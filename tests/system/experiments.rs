@@ -387,16 +387,19 @@ fn real_and_simulated_peers_answer_the_same_queries() {
 }
 
 #[test]
-fn an_answer_names_the_settings_that_its_table_leaves_out() {
+fn a_small_grid_is_printed_whole_and_names_the_cells_that_confirmed_nothing() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let line = "compare consensus --repetitions 1 --only consensus=pbft,raft --only nodes=4 \
-                --only load=1 --only crashed=0,1";
-    let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        said.contains("crashed 0;") && said.contains("also prints 2 other cells"),
-        "{output:?}"
+    let said = |line: &str| text(&synod(folder.path(), &Vec::from_iter(line.split(' '))));
+    let answer = said(
+        "compare consensus --repetitions 1 --only consensus=pbft,raft --only nodes=4 \
+         --only load=1 --only crashed=0,1,2",
     );
+    let (opening, cells) = answer.split_once("All cells:").expect(&answer);
+    assert!(opening.contains("crashed 0;"), "{answer}");
+    assert!(opening.contains("No transaction was confirmed with crashed 2."), "{answer}");
+    assert_eq!(cells.lines().filter(|line| line.starts_with("raft")).count(), 3, "{answer}");
+    let details = said("report runs/consensus/latest --details");
+    assert!(details.contains("\nWith raft: known validators"), "{details}");
 }
 
 #[test]

@@ -98,6 +98,16 @@ fn two_outputs_need_two_paths() {
     }
 }
 
+#[test]
+fn a_simulated_attack_says_at_once_what_is_wrong_with_its_files() {
+    let net = prepare();
+    let attack = "attack double-spend --sim --share 0.3 -z 1";
+    let endless = synod(&net, &format!("{attack} --runs 10000000 --csv missing/a.csv"));
+    assert!(String::from_utf8_lossy(&endless.stderr).contains("missing/a.csv"), "{endless:?}");
+    let bitmap = synod(&net, &format!("{attack} --runs 10 --runs-max 10 --svg a.png"));
+    assert!(String::from_utf8_lossy(&bitmap.stderr).contains("a.png will be in SVG"), "{bitmap:?}");
+}
+
 fn prepare() -> Net {
     let net = Net::create(1, |settings| settings.wallets.truncate(1));
     fs::create_dir(net.folder.path().join("results")).expect("the folder is writable");
