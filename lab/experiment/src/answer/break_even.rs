@@ -1,6 +1,7 @@
 //! Says from which share of the hash rate selfish mining earns more than honest mining.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use synod_scenario::metrics::AttackMetric;
 use synod_text::{list, percent};
@@ -18,7 +19,7 @@ pub(super) fn sentence(summary: &Summary, cells: &[GridCell]) -> Option<String> 
         if let Workload::Attack(attack) = &cell.workload
             && let Some(revenue) = results.figure(AttackMetric::RevenueShare)
         {
-            let pool = Pool { share: attack.share, gains: revenue.low > attack.share };
+            let pool = Pool { share: attack.share, revenue: revenue.low..=revenue.high };
             let setting = words::place(&summary.axes, &cell.values, &others);
             settings.entry(setting).or_default().push(pool);
         }
@@ -27,14 +28,11 @@ pub(super) fn sentence(summary: &Summary, cells: &[GridCell]) -> Option<String> 
         return None;
     }
     let clause = |(setting, pools): (&String, &Vec<Pool>)| {
-        let sizes = match break_even(pools) {
-            Some(share) => format!("from a share of {}", percent(share)),
-            None => "at none of these shares".to_owned(),
-        };
-        if setting.is_empty() { sizes } else { format!("{sizes} with {setting}") }
+        let share = break_even(pools).map_or_else(|| "none of these".to_owned(), percent);
+        if setting.is_empty() { share } else { format!("{share} with {setting}") }
     };
     let clauses = list(&Vec::from_iter(settings.iter().map(clause)), "and");
-    Some(format!("Withholding clearly pays {clauses}."))
+    Some(format!("The least share at which withholding clearly pays is {clauses}."))
 }
 
 /// A sentence names the break-even of so many settings at most.
@@ -42,15 +40,16 @@ const SETTINGS_MAX: usize = 4;
 
 struct Pool {
     share: f64,
-    /// Whether the whole interval of its revenue lies above its share.
-    gains: bool,
+    /// The interval of its share of the rewards.
+    revenue: RangeInclusive<f64>,
 }
 
-/// The least share from which all pools gain.
+/// The least share that clearly gains, and is above all that clearly lose.
 fn break_even(pools: &[Pool]) -> Option<f64> {
-    let losers = pools.iter().filter(|pool| !pool.gains).map(|pool| pool.share);
-    let largest_loser = losers.fold(f64::NEG_INFINITY, f64::max);
-    pools.iter().map(|pool| pool.share).filter(|share| *share > largest_loser).reduce(f64::min)
+    let losers = pools.iter().filter(|pool| *pool.revenue.end() < pool.share);
+    let largest_loser = losers.map(|pool| pool.share).fold(f64::NEG_INFINITY, f64::max);
+    let winners = pools.iter().filter(|pool| *pool.revenue.start() > pool.share);
+    winners.map(|pool| pool.share).filter(|share| *share > largest_loser).reduce(f64::min)
 }
 
 #[cfg(test)]
@@ -58,13 +57,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_pool_that_gains_by_chance_is_not_the_break_even() {
-        let pools = |gains: [bool; 4]| {
-            let pools = [0.1, 0.2, 0.3, 0.4].into_iter().zip(gains);
-            Vec::from_iter(pools.map(|(share, gains)| Pool { share, gains }))
+    fn a_clear_loss_rules_smaller_shares_out_but_an_undecided_one_does_not() {
+        let (gain, loss, undecided) = ((0.01, 0.02), (-0.02, -0.01), (-0.01, 0.01));
+        let of = |surpluses: [(f64, f64); 3]| {
+            let pool = |(share, (low, high))| Pool { share, revenue: share + low..=share + high };
+            break_even(&Vec::from_iter([0.1, 0.2, 0.3].into_iter().zip(surpluses).map(pool)))
         };
-        assert_eq!(break_even(&pools([true, false, true, true])), Some(0.3));
-        assert_eq!(break_even(&pools([true; 4])), Some(0.1));
-        assert_eq!(break_even(&pools([false, true, true, false])), None);
+        assert_eq!(of([gain, loss, gain]), Some(0.3));
+        assert_eq!(of([undecided, gain, undecided]), Some(0.2));
+        assert_eq!(of([loss, undecided, undecided]), None);
     }
 }

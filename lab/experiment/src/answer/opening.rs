@@ -332,7 +332,10 @@ impl<'a> ContestOpening<'a> {
         let best = self.leading(metric, &all).to_vec();
         if best.len() == all.len() {
             let figure = span(metric, &all);
-            return format!("{subject} is {figure}, and these runs tell no case from another");
+            let names = self.some_names(&all);
+            return format!(
+                "{subject} is {figure} with {names}, which these runs do not tell apart"
+            );
         }
         let best_text = self.with_figure(metric, &best);
         all.drain(..best.len());
@@ -378,12 +381,16 @@ impl<'a> ContestOpening<'a> {
 
     /// Some rivals with their figures: `pow and pos (28 s to 31 s)`.
     fn with_figure(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> String {
+        format!("{} ({})", self.some_names(rivals), span(metric, rivals))
+    }
+
+    /// The names of a few rivals, or the first of many.
+    fn some_names(&self, rivals: &[Ranked<'a>]) -> String {
         let labels = Vec::from_iter(rivals.iter().map(|(label, _)| *label));
-        let names = match labels.len() {
+        match labels.len() {
             ..=NAMED_MAX => self.names(&labels),
             count => format!("{} and {} others", self.names(&labels[..1]), count - 1),
-        };
-        format!("{names} ({})", span(metric, rivals))
+        }
     }
 
     /// Under which members a merchant can be cheated without any share.

@@ -134,7 +134,10 @@ fn further_settings_do_not_weaken_the_letters_of_the_answer() {
 #[test]
 fn a_share_wins_by_its_counts() {
     let rivals: [&[f64]; 2] = [&[0.9; 3], &[1.0; 3]];
-    assert_says(&verdict("success", 10.0, &rivals), &["tell no case from another", "[a a]"]);
+    assert_says(
+        &verdict("success", 10.0, &rivals),
+        &["which these runs do not tell apart", "[a a]"],
+    );
     assert_says(&verdict("success", 1_000.0, &rivals), &["highest with b", "[b a]"]);
 }
 
