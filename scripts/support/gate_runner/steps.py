@@ -106,6 +106,11 @@ NEEDS = [
         ["machines", "slurm"],
         f"{CAN_INSTALL} || bash -c 'type slurmd munged sshd'",
     ),
+    Need(
+        "glibc for aarch64, as Debian's libc6-arm64-cross has it",
+        ["aarch64"],
+        "test -e ${QEMU_LD_PREFIX:-/usr/aarch64-linux-gnu}/lib/ld-linux-aarch64.so.1",
+    ),
     Need("Linux 6.7, with user namespaces", ["aarch64"], "scripts/support/emulate-aarch64 true"),
     Need(
         "rustup or micromamba",
