@@ -57,7 +57,7 @@ struct UpReport {
 
 pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), CommandError> {
     let mut from_file = args.config.as_deref().map(SettingsFile::load).transpose()?;
-    args.read_stakes(from_file.as_mut().map(|file| &mut file.settings))?;
+    args.read_stakes(from_file.as_mut())?;
     args.has_pace_from_file = from_file.as_ref().is_some_and(|file| file.settings.play.is_some());
     let args = Arc::new(args);
     let placement = args.machines.placement(context)?;

@@ -10,7 +10,7 @@ use synod_consensus::engine::Makers;
 use synod_dht::overlay::Quorum;
 use synod_localnet::description::pace::{Feature, Pace};
 use synod_localnet::description::settings::{
-    Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, Transport,
+    Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, SettingsFile, Transport,
 };
 use synod_localnet::description::{Description, Nodes};
 use synod_node::config::{Defence, DhtKind, SearchKind};
@@ -246,11 +246,11 @@ impl UpArgs {
     /// Its regions become those of the nodes.
     pub(super) fn read_stakes(
         &mut self,
-        from_file: Option<&mut Settings>,
+        from_file: Option<&mut SettingsFile>,
     ) -> Result<(), CommandError> {
         // A stored network has an engine that is not known yet.
-        let consensus = self.consensus.or(from_file.as_ref().map(|settings| settings.consensus));
-        if let Some((settings, path)) = from_file.zip(self.config.as_deref()) {
+        let consensus = self.consensus.or(from_file.as_ref().and_then(|file| file.consensus()));
+        if let Some((SettingsFile { settings, .. }, path)) = from_file.zip(self.config.as_deref()) {
             let folder = path.parent().unwrap_or(path);
             let regions = read_stakes_in(consensus, &mut settings.params, folder)?;
             if !regions.is_empty() && !settings.regions.is_empty() {

@@ -7,6 +7,7 @@ use synod_node::config::ConfigError;
 use synod_scenario::input;
 
 use super::Settings;
+use super::consensus::Consensus;
 use crate::error::LocalnetError;
 
 /// The settings file that `--config` names.
@@ -62,6 +63,11 @@ impl SettingsFile {
             wallets: self.choose("wallets", own.wallets, stored.wallets),
             ..own
         }
+    }
+
+    /// The engine, if the file names one.
+    pub fn consensus(&self) -> Option<Consensus> {
+        self.choose("consensus", Some(self.settings.consensus), None)
     }
 
     fn choose<T>(&self, name: &str, own: T, stored: T) -> T {
