@@ -27,8 +27,8 @@ const SWITCH_PACE: &str = "`synod switch --mine on-demand` changes the pace, and
 const SWITCH_PACE_AND_ENGINE: &str =
     "`synod switch pow --mine on-demand` changes the engine and the pace, and keeps the ledger";
 
-const ALREADY_RUNNING: &str =
-    "`synod status` shows its nodes; `synod fault restart NODE` starts a single one";
+const ALREADY_RUNNING: &str = "`synod status` shows its nodes, and `synod fault restart NODE` starts a single one; for other \
+     settings, run `synod down` first";
 
 const FIXED_PORT: &str =
     "end the program that uses it; for a new network, you can also choose another --api-port";

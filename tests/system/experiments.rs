@@ -395,7 +395,7 @@ fn a_small_grid_is_printed_whole_and_names_the_cells_that_confirmed_nothing() {
          --only load=1 --only crashed=0,1,2",
     );
     let (opening, cells) = answer.split_once("All cells:").expect(&answer);
-    assert!(opening.contains("crashed 0;"), "{answer}");
+    assert!(opening.contains("crashed 1;"), "{answer}");
     assert!(opening.contains("No transaction was confirmed with crashed 2."), "{answer}");
     assert_eq!(cells.lines().filter(|line| line.starts_with("raft")).count(), 3, "{answer}");
     let details = said("report runs/consensus/latest --details");

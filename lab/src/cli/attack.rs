@@ -31,7 +31,7 @@ use super::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::Shell;
+use crate::shell::{Shell, write_remark};
 use crate::units;
 
 /// `synod attack`.
@@ -155,6 +155,9 @@ impl RolesArgs {
     fn roles(&self, context: &Context) -> Result<Roles, CommandError> {
         // Without a network there are no wallets either. The missing network is the clearer error.
         context.network()?;
+        if [&self.from, &self.merchant].iter().any(|it| context.wallets().resolve(it).is_err()) {
+            write_remark("note", "`--from` and `--merchant` choose the wallets of an attack");
+        }
         let roles = Roles {
             attacker: context.unlock(&self.from, &self.passphrase)?,
             merchant: context.wallets().resolve(&self.merchant)?.address,

@@ -15,13 +15,21 @@ pub(super) fn of(error: &clap::Error, arguments: &[OsString]) -> Option<String> 
         "start" if is_first => "`synod up` starts a network".to_owned(),
         "stop" if is_first => "`synod down` stops a network".to_owned(),
         "--consensus" | "--engine" | "--load" | "--nodes" if is_in(&["compare"]) => {
-            format!("that is an axis: `--only {}=VALUES`", refused.trim_start_matches('-'))
+            format!(
+                "a comparison has axes instead, such as `--only {}=VALUES`",
+                refused.trim_start_matches('-')
+            )
         }
+        "restore" if is_in(&["snapshot"]) => "`synod snapshot revert` goes back to one".to_owned(),
         "--spend" if is_in(&["tx", "send"]) => {
             "`synod tx sign --spend` chooses the UTXOs, and `synod tx submit` sends it".to_owned()
         }
-        height if is_number && is_in(&["block"]) => format!("write `synod block show {height}`"),
-        depth if is_number && is_in(&["reorg"]) => format!("write `synod reorg --depth {depth}`"),
+        height if is_number && is_in(&["block", height]) => {
+            format!("write `synod block show {height}`")
+        }
+        depth if is_number && is_in(&["reorg", depth]) => {
+            format!("write `synod reorg --depth {depth}`")
+        }
         side if is_in(&["fault", "partition"]) && !side.starts_with(['-', '<']) => {
             "the sides are one argument: `synod fault partition 'peer1,peer2|rest'`".to_owned()
         }
@@ -45,13 +53,15 @@ mod tests {
             ("synod stop", "`synod down`"),
             ("synod compare consensus --nodes 4", "`--only nodes=VALUES`"),
             ("synod tx send --spend 12a8:0", "`synod tx sign --spend`"),
+            ("synod snapshot restore a", "`synod snapshot revert`"),
             ("synod block 3", "`synod block show 3`"),
             ("synod reorg 2", "`synod reorg --depth 2`"),
             ("synod fault partition peer1,peer2 peer3", "'peer1,peer2|rest'"),
         ] {
             assert!(tip(line).is_some_and(|tip| tip.contains(expected)), "{line}");
         }
-        for line in ["synod node start", "synod block shw", "synod fault partition a|b --nope"] {
+        for line in ["synod node start", "synod block show 3 4", "synod fault partition a|b --nope"]
+        {
             assert_eq!(tip(line), None, "{line}");
         }
     }

@@ -16,7 +16,7 @@ use serde_json::json;
 use synod_ledger::{Amount, Tx};
 use synod_localnet::LocalnetError;
 use synod_localnet::pay::order::Recipient;
-use synod_localnet::pay::payments::{self, ConfirmationWait, SignedPayment};
+use synod_localnet::pay::payments::{self, ConfirmationWait, PaymentReceipt, SignedPayment};
 use synod_localnet::pay::replace::Purpose;
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::reach::ReachablePeer;
@@ -212,6 +212,7 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     let paying = payments::pay(&peer, &wallet, &reservations, &order, wait, interrupt, progress);
     let receipt = obstacles.explain(paying).await?;
     warn_of_high_fee(order.fee, receipt.amount);
+    note_early_finality(&receipt, wait);
     context
         .shell
         .result(&receipt, || receipt_text(&receipt, &context.wallets().names_by_address()));
@@ -283,8 +284,17 @@ async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandEr
     if let Some(name) = tx.inputs.first().and_then(|input| names.get(&input.key.address())) {
         receipt.from.clone_from(name);
     }
+    note_early_finality(&receipt, wait);
     context.shell.result(&receipt, || receipt_text(&receipt, &names));
     Ok(())
+}
+
+/// Says why a wait has ended before its number of confirmations.
+fn note_early_finality(receipt: &PaymentReceipt, wait: Option<ConfirmationWait>) {
+    let is_early = wait.is_some_and(|wait| wait.confirmations > receipt.confirmations.max(1));
+    if is_early && receipt.is_final == Some(true) {
+        write_remark("note", "the transaction is final, so it needs no further confirmations");
+    }
 }
 
 /// Warns of a chosen fee that is probably a mistake.

@@ -154,11 +154,14 @@ pub(super) fn warn_if_blocked(port: u16, server: &str, setting: &str) {
     }
 }
 
-/// Reports a file that cannot be written before there is anything to lose. What the file holds
-/// stays.
+/// Reports a file that cannot be written before there is anything to lose. It changes no file,
+/// and leaves no new one.
 pub(super) fn check_writable(path: &Path) -> Result<(), CommandError> {
-    let file = std::fs::OpenOptions::new().create(true).append(true).open(path);
-    file.map(drop).map_err(|error| CommandError::io(path, error))
+    let checked = match std::fs::File::create_new(path) {
+        Ok(_) => std::fs::remove_file(path),
+        Err(_) => std::fs::OpenOptions::new().create(true).append(true).open(path).map(drop),
+    };
+    checked.map_err(|error| CommandError::io(path, error))
 }
 
 /// Writes a recording.
