@@ -117,7 +117,7 @@ fn only_equal_rivals_share_the_lead() {
         &verdict("time", 0.0, &[&[1.0; 2], &[1.0; 2], &[2.0; 2]]),
         &["lowest with a and b (1 s)", "[a a b]"],
     );
-    assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["time is 300 ms, and"]);
+    assert_says(&verdict("time", 0.0, &[&[0.3; 2], &[0.1 + 0.2; 2]]), &["300 ms with a and b,"]);
     assert_says(&verdict("time", 0.0, &[&[1.0], &[2.0]]), &["lowest with a (1 s)", "[- -]"]);
 }
 
