@@ -57,7 +57,7 @@ pub struct SwarmSetting {
 }
 
 impl SwarmSetting {
-    /// The longest delay of a link. In some runs a few links have it, whatever the block time.
+    /// The maximum delay of a link in the swarm. It does not depend on the block time.
     pub const DELAY_MAX: Duration = Duration::from_secs(3);
 
     /// A setting with these fields.
