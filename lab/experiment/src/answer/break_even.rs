@@ -58,7 +58,9 @@ mod tests {
 
     #[test]
     fn a_clear_loss_rules_smaller_shares_out_but_an_undecided_one_does_not() {
-        let (gain, loss, undecided) = ((0.01, 0.02), (-0.02, -0.01), (-0.01, 0.01));
+        let gain = (0.01, 0.02);
+        let loss = (-0.02, -0.01);
+        let undecided = (-0.01, 0.01);
         let of = |surpluses: [(f64, f64); 3]| {
             let pool = |(share, (low, high))| Pool { share, revenue: share + low..=share + high };
             break_even(&Vec::from_iter([0.1, 0.2, 0.3].into_iter().zip(surpluses).map(pool)))
