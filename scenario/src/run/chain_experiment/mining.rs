@@ -25,11 +25,8 @@ impl Trial {
 
     pub(super) fn on_seal(&mut self, net: &mut NetOf<Self>) {
         let winner = self.race.winner();
-        let job = net
-            .full_peer(winner)
-            .filter(|_| !self.resting.contains(&winner))
-            .and_then(|peer| peer.replica().job())
-            .map(|job| (job.id, job.target));
+        let miner = if self.resting.contains(&winner) { None } else { net.full_peer(winner) };
+        let job = miner.and_then(|peer| peer.replica().job()).map(|job| (job.id, job.target));
         if self.race.is_accepted(job.map(|(_, target)| target))
             && let Some((job, _)) = job
         {
