@@ -149,25 +149,49 @@ impl<P> Slot<P> {
 /// The slots of all heights that have messages or proposals.
 #[derive(Clone, Debug)]
 pub(super) struct Log<P> {
-    slots: BTreeMap<Height, Slot<P>>,
+    /// In ascending order. Each input looks up all undecided heights. They are at the end, and
+    /// seldom have gaps, so a list finds them without the search of a tree.
+    slots: Vec<(Height, Slot<P>)>,
 }
 
 impl<P> Log<P> {
     pub(super) const fn new() -> Self {
-        Self { slots: BTreeMap::new() }
+        Self { slots: Vec::new() }
+    }
+
+    /// The index of a height's slot, or else the index at which it belongs.
+    fn find(&self, height: Height) -> Result<usize, usize> {
+        let last = self.slots.last().map(|(last, _)| last.0);
+        let Some(distance) = last.and_then(|last| last.checked_sub(height.0)) else {
+            return Err(self.slots.len());
+        };
+        let without_gaps = (self.slots.len() as u64 - 1).saturating_sub(distance) as usize;
+        if self.slots[without_gaps].0 == height {
+            return Ok(without_gaps);
+        }
+        self.slots.binary_search_by_key(&height, |(height, _)| *height)
+    }
+
+    /// The number of slots up to and including a height.
+    fn count_up_to(&self, height: Height) -> usize {
+        self.find(height).map_or_else(|index| index, |index| index + 1)
     }
 
     pub(super) fn get(&self, height: Height) -> Option<&Slot<P>> {
-        self.slots.get(&height)
+        self.find(height).ok().map(|index| &self.slots[index].1)
     }
 
     pub(super) fn get_mut(&mut self, height: Height) -> Option<&mut Slot<P>> {
-        self.slots.get_mut(&height)
+        self.find(height).ok().map(|index| &mut self.slots[index].1)
     }
 
     /// The slot of a height. Creates it if it does not exist.
     pub(super) fn at(&mut self, height: Height) -> &mut Slot<P> {
-        self.slots.entry(height).or_insert_with(Slot::new)
+        let index = self.find(height).unwrap_or_else(|index| {
+            self.slots.insert(index, (height, Slot::new()));
+            index
+        });
+        &mut self.slots[index].1
     }
 
     /// The slots above a height, in ascending order.
@@ -175,7 +199,7 @@ impl<P> Log<P> {
         &self,
         height: Height,
     ) -> impl DoubleEndedIterator<Item = (Height, &Slot<P>)> {
-        self.slots.range(height.next()..).map(|(height, slot)| (*height, slot))
+        self.slots[self.count_up_to(height)..].iter().map(|(height, slot)| (*height, slot))
     }
 
     /// The same as [`above`](Self::above), mutable.
@@ -183,13 +207,13 @@ impl<P> Log<P> {
         &mut self,
         height: Height,
     ) -> impl Iterator<Item = (Height, &mut Slot<P>)> {
-        self.slots.range_mut(height.next()..).map(|(height, slot)| (*height, slot))
+        let start = self.count_up_to(height);
+        self.slots[start..].iter_mut().map(|(height, slot)| (*height, slot))
     }
 
     /// Removes and returns the slots up to and including a height.
-    pub(super) fn truncate(&mut self, height: Height) -> BTreeMap<Height, Slot<P>> {
-        let above = self.slots.split_off(&height.next());
-        core::mem::replace(&mut self.slots, above)
+    pub(super) fn truncate(&mut self, height: Height) -> Vec<(Height, Slot<P>)> {
+        self.slots.drain(..self.count_up_to(height)).collect()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -198,8 +222,8 @@ impl<P> Log<P> {
 
     /// The lowest and the highest height with a slot, or `None` if the log is empty.
     pub(super) fn range(&self) -> Option<RangeInclusive<Height>> {
-        let (first, _) = self.slots.first_key_value()?;
-        let (last, _) = self.slots.last_key_value()?;
+        let (first, _) = self.slots.first()?;
+        let (last, _) = self.slots.last()?;
         Some(*first..=*last)
     }
 }
@@ -214,5 +238,29 @@ pub(super) fn is_later_view(stored: Option<View>, view: View) -> bool {
 impl<P: Proposal> LoggedProposal<P> {
     pub(super) const fn new(proposal: P) -> Self {
         Self { proposal, is_stored: false }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slots_are_found_in_order_despite_gaps() {
+        let mut log = Log::<()>::new();
+        for height in [7, 3, 20, 4, 8, 7] {
+            log.at(Height(height)).has_voted = height % 2 == 0;
+        }
+        let above = |log: &Log<()>, height| -> Vec<u64> {
+            log.above(Height(height)).map(|(height, _)| height.0).collect()
+        };
+        for height in 0..22 {
+            let expected = [3, 4, 7, 8, 20].contains(&height).then_some(height % 2 == 0);
+            assert_eq!(log.get(Height(height)).map(|slot| slot.has_voted), expected, "{height}");
+        }
+        assert_eq!(above(&log, 4), [7, 8, 20]);
+        assert_eq!(above(&log, 9), [20]);
+        assert_eq!(log.truncate(Height(6)).len(), 2);
+        assert_eq!(above(&log, 0), [7, 8, 20]);
     }
 }
