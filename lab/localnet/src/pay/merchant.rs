@@ -191,7 +191,11 @@ impl Merchant {
         let mempool = mempool.map_err(|error| LocalnetError::api(&self.peer, error))?;
         for conflict in mempool.conflicts {
             for (id, other) in [(conflict.kept, conflict.seen), (conflict.seen, conflict.kept)] {
-                events.extend(self.book.add_conflict(id, other).map(Notice::Event));
+                if let Some(warning) = self.book.add_conflict(id, other) {
+                    // One poll can find both the rival and its victory.
+                    let loss = events.iter().position(|notice| notice.is_loss_of(id));
+                    events.insert(loss.unwrap_or(events.len()), Notice::Event(warning));
+                }
             }
         }
         Ok(())

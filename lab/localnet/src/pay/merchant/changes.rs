@@ -41,6 +41,17 @@ pub enum Change {
     },
 }
 
+impl Notice {
+    /// Whether it says that a double spend has won against this payment.
+    pub(super) fn is_loss_of(&self, payment: TxId) -> bool {
+        match self {
+            Self::Change(Change::Foiled { id, .. })
+            | Self::Event(MerchantEvent::Undone { id, .. }) => *id == payment,
+            _ => false,
+        }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Confirmed,
