@@ -141,6 +141,7 @@ impl Series {
             true if !attackers.is_empty() => Some(Attacker::with_stakes(network, attackers)),
             true => {
                 network.check_miners()?;
+                network.check_funds(attack.order()).await?;
                 on_progress(AttackProgress::Step("starting the attacker's node"));
                 let node = AttackerNode::start(network, program, attack.params.share).await?;
                 Some(Attacker::with_work(network, node))

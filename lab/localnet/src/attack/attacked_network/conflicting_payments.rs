@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_ledger::Tx;
-use synod_node::api::types::AddressQuery;
+use synod_node::api::types::{AddressQuery, CoinInfo};
 use synod_scenario::attack::script::Order;
 
 use super::{AttackedNetwork, POLL};
@@ -38,13 +38,7 @@ impl AttackedNetwork {
         let expected = order.cost();
         let poll = Poll::within(limit).every(POLL);
         loop {
-            let info = self
-                .client(self.merchant_peer)
-                .address(owner, AddressQuery { coins: Some(COINS_MAX) })
-                .await;
-            let listed = info
-                .map_err(|error| LocalnetError::api(self.name(self.merchant_peer), error))?
-                .coins;
+            let listed = self.attacker_coins().await?;
             let choose = |reserved: &Reserved| {
                 let free =
                     listed.iter().filter(|coin| is_usable(coin) && reserved.is_free(&owner, coin));
@@ -66,8 +60,7 @@ impl AttackedNetwork {
                     return Ok(pair);
                 }
                 Err(error @ LocalnetError::Funds { .. }) => {
-                    let unspent = listed.iter().filter(|coin| !coin.spent_by_pending);
-                    if take_until(unspent, expected).is_err() || !poll.again().await {
+                    if take_until(unspent(&listed), expected).is_err() || !poll.again().await {
                         return Err(error);
                     }
                 }
@@ -75,4 +68,25 @@ impl AttackedNetwork {
             }
         }
     }
+
+    /// Fails if the attacker's wallet cannot pay for the order, however long it waits.
+    pub async fn check_funds(&self, order: Order) -> Result<(), LocalnetError> {
+        let expected = order.cost();
+        let listed = self.attacker_coins().await?;
+        take_until(unspent(&listed), expected).map(drop).map_err(|got| {
+            let wallet = self.roles.attacker.name.clone();
+            LocalnetError::Funds { wallet, expected, got }
+        })
+    }
+
+    async fn attacker_coins(&self) -> Result<Vec<CoinInfo>, LocalnetError> {
+        let owner = self.roles.attacker.secret.address();
+        let query = AddressQuery { coins: Some(COINS_MAX) };
+        let info = self.client(self.merchant_peer).address(owner, query).await;
+        Ok(info.map_err(|error| LocalnetError::api(self.name(self.merchant_peer), error))?.coins)
+    }
+}
+
+fn unspent(coins: &[CoinInfo]) -> impl Iterator<Item = &CoinInfo> {
+    coins.iter().filter(|coin| !coin.spent_by_pending)
 }
