@@ -386,9 +386,10 @@ async fn tell_aftermath(stage: &mut Stage, peers: [usize; 2]) {
     if halted.contains(&stage.merchant) {
         stage.tell("the merchant's coins are on a halted branch, and cannot be spent").await;
     }
-    // Elsewhere, a block's own seal has no votes for its finality.
     if !target.chain.about().is_final() {
-        return;
+        let text = "synod names no culprits: the votes that made these blocks final are in later \
+                    blocks, and it does not compare them";
+        return stage.tell(text).await;
     }
     stage.culprits = culprits(votes);
     stage.show(|split| split.culprits.clone_from(&stage.culprits));
