@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
-use synod_ledger::TxId;
+use synod_ledger::{IdMap, TxId};
 use synod_machine::{PeerId, Time};
 
 use super::switches::CommitRule;
@@ -92,7 +92,7 @@ impl RunLog {
 
 /// The phases of the window's confirmed transactions in a simulated run.
 pub(super) struct Phases {
-    pub(super) of_payments: BTreeMap<TxId, LatencyPhases>,
+    pub(super) of_payments: IdMap<TxId, LatencyPhases>,
     /// The times from submission until the first peer has committed.
     first_latencies: Vec<Duration>,
 }
@@ -105,11 +105,11 @@ impl Phases {
         params: &MeasureParams,
         era: &Range<Time>,
         main: &[&Found],
-        heights: &BTreeMap<TxId, usize>,
+        heights: &IdMap<TxId, usize>,
     ) -> Self {
         let mut first_latencies = Vec::new();
         if !trial.observed().keeps_arrivals {
-            return Self { of_payments: BTreeMap::new(), first_latencies };
+            return Self { of_payments: IdMap::default(), first_latencies };
         }
         let confirmed_at = |height: usize, peer: PeerId| {
             let rule = CommitRule::at(trial, height);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::Collect;
 use synod_consensus::engine::{Faults, Makers};
-use synod_ledger::{Height, TxId};
+use synod_ledger::{Height, IdMap, TxId};
 use synod_machine::{PeerId, Time};
 use synod_sim::World;
 
@@ -29,7 +29,7 @@ pub(super) struct SimulatedRun<'a> {
     /// The main chain, from the genesis on.
     main: Vec<&'a Found>,
     /// The height of each transaction on the main chain.
-    heights: BTreeMap<TxId, usize>,
+    heights: IdMap<TxId, usize>,
     phases: Phases,
 }
 
@@ -88,7 +88,8 @@ impl<'a> SimulatedRun<'a> {
     fn transactions(&self) -> Vec<LoggedTx> {
         let trial = self.world.experiment();
         let acknowledged = trial.acknowledged();
-        let unacknowledged = self.heights.keys().filter(|id| !acknowledged.contains_key(id));
+        let unacknowledged =
+            self.heights.keys().filter(|id| !trial.submitted_at.contains_key(*id)).collect_set();
         let net = self.world.net();
         let running = net.peers().filter_map(|peer| net.full_peer(peer));
         let mempools = Vec::from_iter(running.map(|peer| peer.replica().mempool()));
@@ -109,7 +110,7 @@ impl<'a> SimulatedRun<'a> {
             }
         };
         let with_payments = acknowledged.iter().map(|(id, payment)| (id, Some(payment)));
-        let all = with_payments.chain(unacknowledged.map(|id| (id, None))).map(logged);
+        let all = with_payments.chain(unacknowledged.into_iter().map(|id| (id, None))).map(logged);
         all.filter(|tx| tx.accepted.or(tx.committed).is_some()).collect()
     }
 
@@ -249,8 +250,8 @@ impl<'a> SimulatedRun<'a> {
 }
 
 /// The height of each transaction on the chain.
-pub(super) fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
-    let mut heights = BTreeMap::new();
+pub(super) fn payment_heights(world: &World<Trial>) -> IdMap<TxId, usize> {
+    let mut heights = IdMap::default();
     for (height, block) in main_chain_blocks(world) {
         heights.extend(block.payments().iter().map(|tx| (tx.id(), height)));
     }

@@ -4,6 +4,7 @@
 //! completes a quorum. So the run is repeated with a trace, and the causes are followed backwards
 //! from the step in which the client's peer has committed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -72,7 +73,8 @@ pub fn explain(
         let submitted = *trial.submitted_at.get(&id)?;
         Some(Journey { peer, block, submitted, committed: decided.or(block.arrival(peer))? })
     };
-    let mut journeys = Vec::from_iter(payment_heights(world).into_iter().filter_map(journey));
+    let heights = BTreeMap::from_iter(payment_heights(world));
+    let mut journeys = Vec::from_iter(heights.into_iter().filter_map(journey));
     let latency = |journey: &Journey<'_>| journey.committed.since(journey.submitted);
     journeys.sort_by_key(latency);
     let explain = |(rank, share): (&str, f64)| {

@@ -25,7 +25,7 @@ use synod_collections::Collect;
 use synod_consensus::{Chain, SafetyViolation, WaitingFor};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
-use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_ledger::{Block, BlockId, IdMap, Tx, TxId};
 use synod_machine::{PeerId, Reject, Rng, Time};
 use synod_peer::{Behaviour, Peer, Record};
 use synod_sim::model::ChurnEvent;
@@ -112,7 +112,7 @@ pub struct Trial {
     /// Submitted transactions without an answer, by ticket, and when they were submitted.
     submitted: HashMap<u64, (Tx, Time)>,
     /// When each acknowledged transaction was submitted.
-    pub(crate) submitted_at: HashMap<TxId, Time>,
+    pub(crate) submitted_at: IdMap<TxId, Time>,
     last_ticket: u64,
     /// The node whose turn it is to get a bundle.
     next_receiver: usize,
@@ -197,7 +197,7 @@ impl Trial {
             arrivals: ArrivalSchedule::of(&plan),
             rng: Rng::new(plan.seed, 0, "trial"),
             submitted: HashMap::new(),
-            submitted_at: HashMap::new(),
+            submitted_at: IdMap::default(),
             last_ticket: 0,
             next_receiver: 0,
             waiting: HashMap::new(),
