@@ -408,8 +408,12 @@ impl<'a> ContestOpening<'a> {
         })
     }
 
-    /// The rivals that these runs do not tell from the best.
+    /// The rivals that these runs do not tell from the best. Single runs have no test, so they
+    /// would name every rival, however far it is behind.
     fn undecided(&self, metric: &Metric, rivals: &[Ranked<'a>]) -> Option<String> {
+        if self.summary.cells.iter().all(|cell| cell.runs < 2) {
+            return None;
+        }
         let alike = self.alike(metric, rivals);
         (!alike.is_empty()).then(|| {
             let (best, alike) = (self.names(&[rivals[0].0]), self.names(&alike));

@@ -122,6 +122,14 @@ fn only_equal_rivals_share_the_lead() {
 }
 
 #[test]
+fn single_runs_call_no_rival_undecided() {
+    let undecided = "do not tell a from b";
+    assert_says(&verdict("time", 0.0, &[&[1.0, 3.0, 2.0], &[3.0, 1.5, 2.0]]), &[undecided]);
+    let said = verdict("time", 0.0, &[&[1.0], &[100.0]]);
+    assert!(!said.contains(undecided), "{said}");
+}
+
+#[test]
 fn further_settings_do_not_weaken_the_letters_of_the_answer() {
     let pair: [&[f64]; 2] = [&[1.0; 3], &[1.8, 2.0, 2.2]];
     let rivals = "{ name = 'rival', cases = [{ name = 'a' }, { name = 'b' }] }";
