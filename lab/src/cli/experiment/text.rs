@@ -47,10 +47,7 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults, has_detail
         lines.push(format!("interrupted; continue with: {}", results.resume_command));
     }
     let files = match results.summary {
-        Some(_) => {
-            let page = results.folder.join(REPORT_FILE);
-            format!("figures and method, beside the CSV files: {}", page.display())
-        }
+        Some(_) => format!("figures and method: {}", results.folder.join(REPORT_FILE).display()),
         None => format!("results are in {}", results.folder.display()),
     };
     lines.push(escape::line(&files).into_owned());
