@@ -35,17 +35,13 @@ impl AttackedNetwork {
         let reservations = Reservations::of(self.network.dir());
         let wallet = &self.roles.attacker;
         let owner = wallet.secret.address();
-        let expected = order.cost();
         let poll = Poll::within(limit).every(POLL);
         loop {
             let listed = self.attacker_coins().await?;
             let choose = |reserved: &Reserved| {
                 let free =
                     listed.iter().filter(|coin| is_usable(coin) && reserved.is_free(&owner, coin));
-                let coins = take_until(free, expected).map_err(|got| {
-                    let wallet = wallet.name.clone();
-                    LocalnetError::Funds { wallet, expected, got }
-                })?;
+                let coins = self.coins_for(order, free)?;
                 let inputs =
                     coins.iter().map(|it| (outpoint(it), to_coin(it, owner), &wallet.secret));
                 let [payment, rival] =
@@ -60,7 +56,7 @@ impl AttackedNetwork {
                     return Ok(pair);
                 }
                 Err(error @ LocalnetError::Funds { .. }) => {
-                    if take_until(unspent(&listed), expected).is_err() || !poll.again().await {
+                    if self.coins_for(order, unspent(&listed)).is_err() || !poll.again().await {
                         return Err(error);
                     }
                 }
@@ -71,9 +67,17 @@ impl AttackedNetwork {
 
     /// Fails if the attacker's wallet cannot pay for the order, however long it waits.
     pub async fn check_funds(&self, order: Order) -> Result<(), LocalnetError> {
-        let expected = order.cost();
         let listed = self.attacker_coins().await?;
-        take_until(unspent(&listed), expected).map(drop).map_err(|got| {
+        self.coins_for(order, unspent(&listed)).map(drop)
+    }
+
+    fn coins_for<'a>(
+        &self,
+        order: Order,
+        coins: impl Iterator<Item = &'a CoinInfo>,
+    ) -> Result<Vec<&'a CoinInfo>, LocalnetError> {
+        let expected = order.cost();
+        take_until(coins, expected).map_err(|got| {
             let wallet = self.roles.attacker.name.clone();
             LocalnetError::Funds { wallet, expected, got }
         })
