@@ -88,6 +88,7 @@ impl<'a> SimulatedRun<'a> {
     fn transactions(&self) -> Vec<LoggedTx> {
         let trial = self.world.experiment();
         let acknowledged = trial.acknowledged();
+        // `submitted_at` has the same ids as `acknowledged`, and finds them faster.
         let unacknowledged =
             self.heights.keys().filter(|id| !trial.submitted_at.contains_key(*id)).collect_set();
         let net = self.world.net();
