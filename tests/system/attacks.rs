@@ -355,6 +355,8 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(text.contains(expected), "{args:?}: {text}");
         assert_eq!(output.status.code(), Some(code), "{args:?}: {text}");
+        let steps = String::from_utf8_lossy(&output.stdout);
+        assert!(!steps.contains("starting the attacker's node"), "{args:?}: {steps}");
     };
     check_refused(&net, &[], "peer1 is not running", 4);
     net.start(&[0, 1, 2, 3]).await;
@@ -370,6 +372,9 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     std::fs::write(&path, text.replacen("/ip4/127.0.0.1/", "/ip4/0.0.0.0/", 1))
         .expect("a writable folder");
     check_refused(&net, &[], "/ip4/0.0.0.0/", 4);
+
+    let miners = Net::up(2, |_| {}).await;
+    check_refused(&miners, &["--amount", "100000"], "can spend 1000 coins", 7);
 
     let voters = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
     check_refused(&voters, &["--strategy", "majority"], "against pbft, use `--strategy twins`", 2);

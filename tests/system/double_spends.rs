@@ -145,6 +145,13 @@ fn simulated_gasper_loses_confirmations_to_the_side_with_more_votes() {
     assert_eq!(report["undone"], 5, "{report:#}");
 }
 
+#[test]
+fn a_fork_of_gasper_says_why_it_names_no_culprits() {
+    let command = "attack double-spend --sim --consensus gasper --nodes 4 --colluders 2 --runs 1";
+    let story = printed(&NetDir::new(), command);
+    assert!(story.contains("synod names no culprits: the votes"), "{story}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn ctrl_c_brings_the_far_side_back() {
     let net = network("pbft", 4).await;

@@ -4,6 +4,8 @@ use std::io::{BufRead as _, BufReader};
 use std::process::Stdio;
 
 use serde_json::Value;
+use synod_localnet::pay::merchant::{Merchant, MerchantEvent, Notice};
+use synod_node::api::client::Client;
 
 use crate::outside::{NetDir, get, list, text};
 use crate::support::Running;
@@ -208,4 +210,29 @@ fn a_merchant_takes_a_bump_for_the_same_payment_and_a_cancellation_for_a_loss() 
     assert_eq!(next_event(), "delivered");
     net.run(&format!("tx cancel {second}"));
     assert_eq!(next_event(), "undone");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_merchant_that_finds_a_rival_and_its_victory_at_once_warns_first() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 2 --mine on-demand");
+    let bob = text(&net.run("wallet balance bob")["address"]).parse().expect("an address");
+    let mut merchant =
+        Merchant::open(Client::new(&apis[0]), "peer1", bob, 0).await.expect("the node answers");
+    let [utxo, _] = two_utxos(&net);
+    let (payment, _) = sign(&net, "payment", &format!("--to bob {utxo}"));
+    let (rival, _) = sign(&net, "rival", &format!("--to alice {utxo}"));
+    net.run("fault partition peer1|peer2");
+    net.run(&format!("tx submit {payment} --peer peer1"));
+    merchant.poll().await.expect("the node answers");
+
+    net.refuse(&format!("tx submit {rival} --peer peer1"));
+    net.run(&format!("tx submit {rival} --peer peer2"));
+    net.run("mine --peer peer2");
+    net.run("fault heal");
+    net.run("wait agreement");
+    let notices = merchant.poll().await.expect("the node answers");
+    let [Notice::Event(first), Notice::Event(second)] = &notices[..] else { panic!("{notices:?}") };
+    assert!(matches!(first, MerchantEvent::Warned { .. }), "{notices:?}");
+    assert!(matches!(second, MerchantEvent::Undone { .. }), "{notices:?}");
 }
