@@ -17,7 +17,7 @@ class Step:
 
     @property
     def needs_idle_machine(self) -> bool:
-        return self.part == "bench"
+        return self.part in ("bench", "calibration")
 
     @property
     def locks(self) -> list[str]:
