@@ -556,6 +556,9 @@ impl Driver {
                 self.release_all(batch).await?;
             }
         }
+        if !self.disk.is_busy() {
+            self.disk.on_idle();
+        }
         Ok(())
     }
 

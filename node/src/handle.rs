@@ -36,6 +36,8 @@ pub enum DriverRequest {
     Discovery(ContentRequest),
     /// Stop making blocks because the node is [drained](crate::api::drain), or go on.
     Drain(bool),
+    /// Reply when the records of all earlier steps are on disk.
+    Flush(oneshot::Sender<()>),
     /// Make blocks or move the time of a devnet.
     Play(PlayRequest),
     /// Run a query between two steps.
@@ -70,6 +72,7 @@ impl fmt::Debug for DriverRequest {
         match self {
             Self::Discovery(request) => write!(f, "{request:?}"),
             Self::Drain(is_drained) => write!(f, "drained: {is_drained}"),
+            Self::Flush(_) => f.write_str("flush"),
             Self::Play(request) => write!(f, "{request:?}"),
             Self::Query(_) => f.write_str("query"),
             Self::Reconfigure { update, .. } => write!(f, "{update:?}"),
@@ -507,6 +510,15 @@ impl NodeHandle {
             let _ = reply.send(query(view));
         });
         (self.inner.send)(DriverRequest::Query(query))?;
+        answer.await.map_err(|_| Stopped)
+    }
+
+    /// Waits until the [`Archive`] has all that earlier queries have seen. The protocol thread does
+    /// not wait for the disk, so it can be many blocks ahead of it.
+    pub async fn flush(&self) -> Result<(), Stopped> {
+        let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
+        let (reply, answer) = oneshot::channel();
+        (self.inner.send)(DriverRequest::Flush(reply))?;
         answer.await.map_err(|_| Stopped)
     }
 

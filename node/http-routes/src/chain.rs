@@ -48,6 +48,9 @@ pub(crate) async fn chain(
         )),
     };
     let (blocks, chain) = api.handle.query(read_view).await??;
+    if !blocks.iter().all(BlockPosition::is_in_memory) {
+        api.handle.flush().await?;
+    }
     let archive = api.handle.archive();
     let summaries = api.scan(move || {
         let summary = |position: &BlockPosition| -> Result<BlockSummary, Failure> {
@@ -237,12 +240,8 @@ async fn find_block(api: &Api, block_ref: BlockRef) -> Result<FoundBlock, Failur
         let position = position.with_confirmations(inclusion.confirmations);
         return Ok(FoundBlock { block, position, chain, has_undo: false });
     }
-    let archive = api.handle.archive();
-    let found = api.read(move || {
-        let block = position.body(&*archive)?.ok_or_else(|| position.missing(unknown))?;
-        Ok(FoundBlock { block, position, chain, has_undo: true })
-    });
-    found.await
+    let block = position.load(api).await?.ok_or_else(|| position.missing(unknown))?;
+    Ok(FoundBlock { block, position, chain, has_undo: true })
 }
 
 /// The default number of blocks in the list, which fill one screen.

@@ -62,8 +62,8 @@ pub(super) struct Disk {
     records: Mutex<BTreeMap<Key, Record>>,
     /// The position of each transaction in each block that contains it.
     index: Mutex<BTreeMap<(TxId, BlockId), u32>>,
-    /// Whether the next read of undo data comes before its write.
-    is_undo_late: AtomicBool,
+    /// Whether blocks, their index and undo data are missing until the next flush.
+    is_behind: AtomicBool,
 }
 
 impl Disk {
@@ -93,6 +93,9 @@ impl Archive for Disk {
     }
 
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError> {
+        if self.is_behind.load(Ordering::Relaxed) {
+            return Ok(None);
+        }
         Ok(self
             .get(Record::body_key(*id))
             .and_then(|record| if let Record::Body(it) = record { Some(it) } else { None }))
@@ -126,12 +129,18 @@ impl Archive for Disk {
     }
 
     fn tx_blocks(&self, tx: &TxId) -> Result<Vec<(BlockId, u32)>, StoreError> {
+        if self.is_behind.load(Ordering::Relaxed) {
+            return Ok(Vec::new());
+        }
         let index = self.index.lock().expect("no test panics while it holds the lock");
         let range = (*tx, BlockId(Bytes::ZERO))..=(*tx, BlockId(Bytes([0xff; 32])));
         Ok(index.range(range).map(|(&(_, block), &position)| (block, position)).collect())
     }
 
     fn tx_ids(&self, first: &TxId, last: &TxId, count_max: usize) -> Result<Vec<TxId>, StoreError> {
+        if self.is_behind.load(Ordering::Relaxed) {
+            return Ok(Vec::new());
+        }
         let index = self.index.lock().expect("no test panics while it holds the lock");
         let found: BTreeSet<TxId> =
             index.keys().map(|(tx, _)| *tx).filter(|tx| (first..=last).contains(&tx)).collect();
@@ -139,7 +148,7 @@ impl Archive for Disk {
     }
 
     fn undo(&self, id: &BlockId) -> Result<Option<Arc<Undo>>, StoreError> {
-        if self.is_undo_late.swap(false, Ordering::Relaxed) {
+        if self.is_behind.load(Ordering::Relaxed) {
             return Ok(None);
         }
         Ok(self
@@ -219,6 +228,10 @@ impl TestDriver {
         match request {
             DriverRequest::Discovery(_) => panic!("this peer takes part in no overlay"),
             DriverRequest::Drain(_) => {} // It mines only when a test says so.
+            DriverRequest::Flush(reply) => {
+                self.disk.is_behind.store(false, Ordering::Relaxed);
+                reply.send(()).expect("the caller waits");
+            }
             DriverRequest::Play(_) => panic!("this chain is not for play"),
             DriverRequest::Query(question) => {
                 let host = self.host.as_ref().expect("`run` has started the host");
@@ -345,9 +358,9 @@ impl Node {
         self.handle.query(|_| ()).await.expect("the driver runs");
     }
 
-    /// Lets the next read of undo data find nothing, as if it were still being written.
-    pub(super) fn delay_undo(&self) {
-        self.disk.is_undo_late.store(true, Ordering::Relaxed);
+    /// Hides what is stored of blocks until the next flush, as if it were still being written.
+    pub(super) fn delay_disk(&self) {
+        self.disk.is_behind.store(true, Ordering::Relaxed);
     }
 
     /// Deletes the body and the undo data of a block from the disk.

@@ -12,7 +12,6 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
-use std::time::Duration;
 
 use axum::response::sse::Event;
 use futures::stream::{self, Stream};
@@ -74,18 +73,14 @@ pub(super) async fn stream(
     let mut reader = Reader { api, last, address, dropped, steps: VecDeque::new(), events, stop };
     // A pruned block is an error that the reader can understand only before the stream begins.
     if reader.find_steps().await
-        && let Some(Step { block, .. }) = reader.steps.front().cloned()
+        && let Some(Step { block, .. }) = reader.steps.front()
+        && block.load(&reader.api).await?.is_none()
     {
-        let archive = reader.api.handle.archive();
         // Of a branch that was never its own, a node may only have the headers.
-        let missing = |block: &BlockPosition| match block.confirmations {
+        return Err(match block.confirmations {
             0 => Failure::unknown_block(BlockRef::Id(block.id)),
             _ => block.missing(Failure::unsettled),
-        };
-        reader
-            .api
-            .read(move || block.body(&*archive)?.map(drop).ok_or_else(|| missing(&block)))
-            .await?;
+        });
     }
     Ok(stream::unfold(reader, |mut reader| async move {
         let event = reader.next().await?;
@@ -105,7 +100,7 @@ impl Reader {
         }
         loop {
             if let Some(Step { joins, block: position, tip }) = self.steps.pop_front() {
-                let block = self.body(position).await?;
+                let block = position.load(&self.api).await.ok()??;
                 self.last = tip;
                 let changed = self.describe(&block);
                 return Some(if joins {
@@ -145,19 +140,6 @@ impl Reader {
                 _ = self.stop.wait_for(|&stop| stop) => return false,
             }
         }
-    }
-
-    /// Reads a block, which may still be on its way to the disk.
-    async fn body(&self, position: BlockPosition) -> Option<Block> {
-        for _ in 0..ATTEMPTS_MAX {
-            let archive = self.api.handle.archive();
-            let position = position.clone();
-            if let Some(block) = self.api.read(move || position.body(&*archive)).await.ok()? {
-                return Some(block);
-            }
-            tokio::time::sleep(RETRY_INTERVAL).await;
-        }
-        None
     }
 
     fn describe(&self, block: &Block) -> ChangedBlock {
@@ -243,6 +225,3 @@ fn steps(view: &View<'_>, last: BlockId) -> VecDeque<Step> {
 pub const DROPPED: &str = "dropped";
 /// The number of steps that are looked up at once.
 const STEPS_MAX: usize = 64;
-/// How often, and at which interval, a block is read that is not on disk yet.
-const ATTEMPTS_MAX: usize = 250;
-const RETRY_INTERVAL: Duration = Duration::from_millis(20);

@@ -28,6 +28,8 @@ pub fn list(api: &Api, query: ConflictedQuery) -> BoxFuture<'_, Result<Conflicte
             let mut candidates = Candidates::default();
             if !sources.is_empty() {
                 let filter = Filter::new(api, query).await?;
+                // A block that is not written yet may have confirmed a candidate again.
+                api.handle.flush().await?;
                 let archive = api.handle.archive();
                 candidates = api.scan(move || sources.search(&*archive, &filter)).await?;
             }

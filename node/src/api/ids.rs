@@ -5,6 +5,7 @@ use synod_ledger::{BlockNode, Tx, TxId};
 use synod_machine::Bytes;
 
 use super::error::Failure;
+use super::lookup::RECENT_BLOCKS;
 use super::types::{IdBeginning, MatchingIds};
 use super::{Api, views};
 use crate::handle::{ChainView, View};
@@ -16,8 +17,9 @@ pub fn matching_ids(
 ) -> BoxFuture<'_, Result<MatchingIds, Failure>> {
     Box::pin(async move {
         let (first, last) = beginning.range();
+        api.handle.flush().await?;
         let archive = api.handle.archive();
-        // Read before memory: a block that is written in between is found in memory.
+        // Read before memory: a block that arrives in between is found in memory.
         let stored =
             api.read(move || Ok(archive.tx_ids(&TxId(first), &TxId(last), MATCHES_MAX)?)).await?;
         let is_match = move |id: &Bytes<32>| (first..=last).contains(id);
@@ -75,5 +77,3 @@ fn lowest<T: Ord>(ids: impl Iterator<Item = T>) -> Vec<T> {
 /// The maximum number of ids of each kind in an answer. Two already show that a beginning is
 /// ambiguous.
 const MATCHES_MAX: usize = 10;
-/// The number of blocks by which the index of transactions on disk can lag behind, as in `lookup`.
-const RECENT_BLOCKS: usize = 64;

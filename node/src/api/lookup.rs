@@ -2,7 +2,8 @@
 //!
 //! The index of transactions on disk can lag behind the driver, and the driver may be reorganising.
 //! In neither case may a transaction appear lost. A lookup therefore searches recent blocks in
-//! memory, too, and reports a transaction as unknown only while the ledger is settled.
+//! memory, too. It reports a transaction as unknown or conflicted only while the ledger is settled,
+//! and after the disk has caught up.
 
 mod winner;
 
@@ -21,6 +22,7 @@ use super::error::Failure;
 use super::types::{AbandonedBlock, BlockRef, RepliesInfo, TransactionInfo, TransactionStatus};
 use super::{Api, remote, views};
 use crate::handle::{Archive, ChainView, FullChainView, View};
+use crate::store::StoreError;
 
 /// A block of the block tree.
 #[derive(Clone, Debug)]
@@ -95,7 +97,13 @@ impl BlockPosition {
         Self { confirmations, ..self }
     }
 
-    /// The block itself, from memory or disk.
+    /// Whether [`body`](Self::body) needs no disk.
+    pub const fn is_in_memory(&self) -> bool {
+        self.recent.is_some()
+    }
+
+    /// The block itself, from memory or disk. A new block may be in neither, unless the disk has
+    /// been [flushed](crate::handle::NodeHandle::flush).
     pub fn body(&self, archive: &dyn Archive) -> Result<Option<Block>, Failure> {
         match &self.recent {
             Some(block) => Ok(Some(block.clone())),
@@ -103,32 +111,47 @@ impl BlockPosition {
         }
     }
 
-    /// The block's undo data, from which amounts and fees follow. A block is confirmed before that
-    /// is on disk, so this waits for it.
-    pub async fn undo(&self, api: &Api) -> Result<Option<Arc<Undo>>, Failure> {
-        let is_expected = self.confirmations > 0 && self.height > Height(0) && !self.is_old();
-        let id = self.id;
-        for _ in 0..ATTEMPTS_MAX {
-            let archive = api.handle.archive();
-            let undo = api.read(move || Ok(archive.undo(&id)?)).await?;
-            if undo.is_some() || !is_expected {
-                return Ok(undo);
-            }
-            tokio::time::sleep(RETRY_INTERVAL).await;
+    /// The block itself. Waits for it if it is on its way to the disk.
+    pub async fn load(&self, api: &Api) -> Result<Option<Block>, Failure> {
+        if let Some(block) = &self.recent {
+            return Ok(Some(block.clone()));
         }
-        Ok(None)
+        let id = self.id;
+        read_flushed(api, move |archive| archive.block(&id)).await
     }
 
-    /// Whether the block is so old that it must be on disk, unless it was pruned.
-    pub(super) const fn is_old(&self) -> bool {
-        self.confirmations >= PRUNED_CONFIRMATIONS_MIN
+    /// The block's undo data, from which amounts and fees follow. Waits for them if they are on
+    /// their way to the disk.
+    pub async fn undo(&self, api: &Api) -> Result<Option<Arc<Undo>>, Failure> {
+        if self.height == Height::GENESIS {
+            return Ok(None);
+        }
+        let id = self.id;
+        read_flushed(api, move |archive| archive.undo(&id)).await
     }
 
-    /// Why the block is neither in memory nor on disk: it was pruned, or else the reason is
-    /// `other`. New blocks may not be on disk yet.
+    /// Why the block is neither in memory nor on disk: it was pruned if it is old enough for that,
+    /// or else the reason is `other`.
     pub fn missing(&self, other: impl FnOnce() -> Failure) -> Failure {
-        if self.is_old() { Failure::pruned(self.height) } else { other() }
+        let is_old = self.confirmations >= PRUNED_CONFIRMATIONS_MIN;
+        if is_old { Failure::pruned(self.height) } else { other() }
     }
+}
+
+/// Reads a record. If it is missing, waits for the disk to catch up and reads it again.
+async fn read_flushed<T: Send + 'static>(
+    api: &Api,
+    read: impl Fn(&dyn Archive) -> Result<Option<T>, StoreError> + Copy + Send + 'static,
+) -> Result<Option<T>, Failure> {
+    let attempt = || {
+        let archive = api.handle.archive();
+        api.read(move || Ok(read(&*archive)?))
+    };
+    if let Some(record) = attempt().await? {
+        return Ok(Some(record));
+    }
+    api.handle.flush().await?;
+    attempt().await
 }
 
 /// Where a transaction was found.
@@ -137,6 +160,17 @@ enum FoundTx {
     Conflicted(Tx),
     InBlock { block: BlockPosition, index: u32 },
     Pending { tx: Tx, fee: Option<Amount>, amounts: Vec<Amount> },
+}
+
+impl FoundTx {
+    /// Whether the transaction is pending or on the main chain.
+    const fn is_accepted(&self) -> bool {
+        match self {
+            Self::Conflicted(_) => false,
+            Self::InBlock { block, .. } => block.confirmations > 0,
+            Self::Pending { .. } => true,
+        }
+    }
 }
 
 /// What the driver of a full node knows of a transaction.
@@ -163,6 +197,7 @@ pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<Transacti
 }
 
 async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
+    let mut is_flushed = false;
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
         let (indexed, acknowledged) =
@@ -199,6 +234,11 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
         });
         // A confirmed transaction may be in a block that is no longer in memory and still being
         // written to disk.
+        if settled && !is_flushed && !found.as_ref().is_some_and(FoundTx::is_accepted) {
+            api.handle.flush().await?;
+            is_flushed = true;
+            continue;
+        }
         let settled =
             settled && !(found.is_none() && matches!(status, Some(TxStatus::Confirmed(_))));
         match found {
@@ -262,13 +302,10 @@ pub(super) fn if_conflicted(
     tx: &Tx,
     indexed: &[(BlockId, u32)],
 ) -> Option<TransactionInfo> {
-    match find(view, full, tx.id(), indexed)? {
-        FoundTx::InBlock { block, .. } if block.confirmations > 0 => None,
-        FoundTx::Pending { .. } => None,
-        FoundTx::Conflicted(_) | FoundTx::InBlock { .. } => {
-            Some(TransactionInfo { taken_back: abandoned_blocks(view, indexed), ..conflicted(tx) })
-        }
+    if find(view, full, tx.id(), indexed)?.is_accepted() {
+        return None;
     }
+    Some(TransactionInfo { taken_back: abandoned_blocks(view, indexed), ..conflicted(tx) })
 }
 
 /// Finds a transaction in the driver's state. `indexed` has the blocks, on any branch, that contain
@@ -415,9 +452,8 @@ fn in_block(
     Ok(Some(with_amounts(info, tx, &amounts)))
 }
 
-/// The number of recent blocks to search in memory. The index on disk lags behind by at most this
-/// many blocks.
-const RECENT_BLOCKS: usize = 64;
+/// The number of recent blocks to search in memory, which is as many as a replica keeps there.
+pub(super) const RECENT_BLOCKS: usize = 64;
 /// A block that the API calls pruned has at least this many confirmations.
 pub const PRUNED_CONFIRMATIONS_MIN: u64 = RECENT_BLOCKS as u64 + 1;
 

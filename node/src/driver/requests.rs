@@ -23,6 +23,7 @@ impl Driver {
                 self.is_drained = is_drained;
                 self.apply_faults(self.parts.info.faults.behaviour);
             }
+            DriverRequest::Flush(reply) => self.disk.request_flush(reply),
             DriverRequest::Play(request) => self.on_play_request(request),
             DriverRequest::Query(query) => {
                 self.refresh_info();

@@ -49,6 +49,7 @@ pub(crate) async fn publish(
 
 /// The items whose content is in this node's ledger.
 async fn in_ledger(api: &Api, items: Vec<Item>) -> Result<Vec<Item>, Failure> {
+    api.handle.flush().await?;
     let archive = api.handle.archive();
     api.read(move || {
         let mut found = Vec::new();

@@ -73,6 +73,20 @@ async fn next_change(
 }
 
 #[tokio::test]
+async fn a_reader_begins_at_a_block_that_is_still_being_written() {
+    let node = Node::start();
+    let first = node.mine().await;
+    for _ in 0..3 {
+        node.mine().await;
+    }
+    node.delay_disk();
+    let response = node.response("/v1/events?after=0").await;
+    assert_eq!(response.status().as_u16(), 200);
+    let change = next_change(&mut response.into_body().into_data_stream()).await;
+    assert!(matches!(change, ChainEvent::Connected(block) if block.id == first));
+}
+
+#[tokio::test]
 async fn a_reader_goes_on_from_any_block_without_a_gap_or_a_repetition() {
     let node = Node::start();
     let paid = pay(ALICE, coin(ALICE, 0), 30);

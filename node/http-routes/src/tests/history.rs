@@ -4,17 +4,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use axum::body::Body;
+use serde_json::Value;
 use synod_consensus::{AcceptedReply, TxStatus};
 use synod_ledger::{
     Block, BlockId, BlockTree, Coinbase, CompactTarget, Header, Height, Mempool, MempoolLimits,
     Output, Seal, Tx, TxId, U256,
 };
 use synod_machine::{Bytes, Counters, Time};
+use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::types::{
-    AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind,
-    Status, TransactionInfo, TransactionStatus, TreeNode,
+    AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, ConflictedList, MatchingIds,
+    MempoolInfo, NodeStatus, SealKind, Status, TransactionInfo, TransactionStatus, TreeNode,
 };
-use synod_node::handle::{ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, View};
+use synod_node::handle::{
+    ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, Stopped, View,
+};
 
 use crate::testing::{
     ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay,
@@ -68,6 +72,58 @@ async fn the_chain_is_listed_newest_first_in_pages() {
         let page: Vec<BlockSummary> = node.read(&format!("/v1/chain?{query}")).await;
         assert_eq!(page.len(), len, "{query}");
     }
+}
+
+/// A node that connects a long branch at once is many blocks ahead of its disk.
+#[tokio::test]
+async fn blocks_on_their_way_to_the_disk_are_neither_unknown_nor_pruned() {
+    let node = Node::start();
+    for _ in 0..=PRUNED_CONFIRMATIONS_MIN {
+        node.mine().await;
+    }
+    let reward = node.read::<BlockInfo>("/v1/blocks/1").await.coinbase.id.to_string();
+    for path in [
+        "/v1/chain",
+        "/v1/chain?before=3",
+        "/v1/blocks/1",
+        "/v1/blocks/1/ids",
+        &format!("/v1/blocks/{}", PRUNED_CONFIRMATIONS_MIN - 5),
+        &format!("/v1/transactions/{reward}"),
+        &format!("/v1/ids/{}", &reward[..12]),
+    ] {
+        let written: Value = node.read(path).await;
+        node.delay_disk();
+        assert_eq!(node.read::<Value>(path).await, written, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_double_spend_is_judged_by_blocks_on_their_way_to_the_disk() {
+    let node = Node::start();
+    let both = pay(BOB, coin(BOB, 0), 30);
+    let loser = pay(ALICE, coin(ALICE, 0), 30);
+    let winner = pay(ALICE, coin(ALICE, 0), 40);
+    for tx in [&both, &loser, &winner] {
+        node.submit(tx).await;
+    }
+    node.mine().await;
+    let first = block_by_bob(chain().id(), 1, vec![both.clone(), winner.clone()]);
+    let second = block_by_bob(first.id(), 2, Vec::new());
+    node.receive(first).await;
+    node.receive(second).await;
+    for _ in 0..3 {
+        node.mine().await;
+    }
+
+    node.delay_disk();
+    let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", both.id())).await;
+    assert_eq!(info.status, TransactionStatus::Confirmed);
+    node.delay_disk();
+    let list: ConflictedList = node.read("/v1/conflicted").await;
+    assert_eq!(Vec::from_iter(list.transactions.iter().map(|info| info.id)), [loser.id()]);
+    node.delay_disk();
+    let mempool: MempoolInfo = node.read("/v1/mempool").await;
+    assert_eq!(mempool.conflicts[0].kept, winner.id());
 }
 
 #[tokio::test]
@@ -275,7 +331,11 @@ fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
     let queries = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&queries);
     let send = move |request| {
-        let DriverRequest::Query(question) = request else { panic!("only queries are sent") };
+        let question = match request {
+            DriverRequest::Flush(reply) => return reply.send(()).map_err(|()| Stopped),
+            DriverRequest::Query(question) => question,
+            request => panic!("unexpected request {request:?}"),
+        };
         question(&View {
             chain: &chain,
             engine: None,
@@ -309,8 +369,8 @@ async fn a_transaction_is_reported_as_unknown_only_by_a_settled_node() {
     assert_eq!((status.as_u16(), code(&body)), (404, "unknown_transaction"));
     assert_eq!(
         queries.load(Ordering::Relaxed),
-        3,
-        "the lookup must repeat its query until the node has settled"
+        4,
+        "the lookup must repeat its query until the node has settled, and once after a flush"
     );
 
     let (handle, _) = unsettled_until(usize::MAX);

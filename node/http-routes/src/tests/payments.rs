@@ -235,10 +235,10 @@ async fn a_fee_is_known_although_its_block_is_still_being_written() {
     let tx = pay(ALICE, coin(ALICE, 0), 30);
     node.submit(&tx).await;
     node.mine().await;
-    node.delay_undo();
+    node.delay_disk();
     let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", tx.id())).await;
     assert_eq!(info.fee, Some(Amount(5)));
     let written = node.get("/v1/blocks/1").await;
-    node.delay_undo();
+    node.delay_disk();
     assert_eq!(node.get("/v1/blocks/1").await, written);
 }

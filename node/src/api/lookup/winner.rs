@@ -98,6 +98,7 @@ pub async fn correct_conflicts(
     if conflicts.is_empty() {
         return Ok(conflicts);
     }
+    api.handle.flush().await?;
     let archive = api.handle.archive();
     let spenders = conflicts.iter().flat_map(|it| [(it.coin, it.seen), (it.coin, it.kept)]);
     let spenders = BTreeSet::from_iter(spenders);
