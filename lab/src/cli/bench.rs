@@ -32,7 +32,7 @@ pub(super) enum BenchCommand {
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
-    /// Run all benchmarks; takes more than half an hour
+    /// Run all benchmarks; takes about an hour
     #[command(after_help = "Example:\n  synod bench all --json > bench.json")]
     All,
     /// Measure how fast full blocks are validated and connected, relative to batch signature checks
