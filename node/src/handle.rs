@@ -503,23 +503,19 @@ impl NodeHandle {
         &self,
         query: impl FnOnce(&View<'_>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
-        let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
-        let (reply, answer) = oneshot::channel();
-        let query = Box::new(move |view: &View<'_>| {
-            // The caller may be gone.
-            let _ = reply.send(query(view));
-        });
-        (self.inner.send)(DriverRequest::Query(query))?;
-        answer.await.map_err(|_| Stopped)
+        let request = |reply: oneshot::Sender<T>| {
+            DriverRequest::Query(Box::new(move |view: &View<'_>| {
+                // The caller may be gone.
+                let _ = reply.send(query(view));
+            }))
+        };
+        self.ask(request).await
     }
 
     /// Waits until the [`Archive`] has all that earlier queries have seen. The protocol thread does
     /// not wait for the disk, so it can be many blocks ahead of it.
     pub async fn flush(&self) -> Result<(), Stopped> {
-        let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
-        let (reply, answer) = oneshot::channel();
-        (self.inner.send)(DriverRequest::Flush(reply))?;
-        answer.await.map_err(|_| Stopped)
+        self.ask(DriverRequest::Flush).await
     }
 
     /// Submits a transaction. `Ok` means that it is on this node's disk.
@@ -561,10 +557,7 @@ impl NodeHandle {
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> ContentRequest,
     ) -> Result<T, Stopped> {
-        let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
-        let (reply, answer) = oneshot::channel();
-        (self.inner.send)(DriverRequest::Discovery(request(reply)))?;
-        answer.await.map_err(|_| Stopped)
+        self.ask(|reply| DriverRequest::Discovery(request(reply))).await
     }
 
     /// Sends a request about a devnet and waits for its result.
@@ -572,21 +565,23 @@ impl NodeHandle {
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> PlayRequest,
     ) -> Result<T, Stopped> {
-        let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
-        let (reply, answer) = oneshot::channel();
-        (self.inner.send)(DriverRequest::Play(request(reply)))?;
-        answer.await.map_err(|_| Stopped)
+        self.ask(|reply| DriverRequest::Play(request(reply))).await
     }
 
     /// Replaces the injected faults of this node.
     pub async fn set_faults(&self, faults: Faults, mining_paused: bool) -> Result<(), Stopped> {
+        let faults = faults.into();
+        self.ask(|reply| DriverRequest::SetFaults { faults, mining_paused, reply }).await
+    }
+
+    /// Waits for a free slot, sends a request, and waits for its reply.
+    async fn ask<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<T>) -> DriverRequest,
+    ) -> Result<T, Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
-        (self.inner.send)(DriverRequest::SetFaults {
-            faults: faults.into(),
-            mining_paused,
-            reply,
-        })?;
+        (self.inner.send)(request(reply))?;
         answer.await.map_err(|_| Stopped)
     }
 

@@ -3,13 +3,11 @@
 //! A drain lasts as long as the connection that has asked for it. So a command that is killed
 //! leaves no node drained, and one that is slow is never overtaken by a time limit.
 
-use std::time::Duration;
-
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures::future::BoxFuture;
 use futures::stream;
-use synod_ledger::{BlockId, Height, Tx};
+use synod_ledger::{Height, Tx};
 use synod_machine::wire;
 
 use super::client::ErrorCode;
@@ -47,9 +45,8 @@ pub fn info(api: &Api, query: DrainQuery) -> BoxFuture<'_, Result<DrainInfo, Fai
     };
     Box::pin(async move {
         let (tip, height, txs) = api.handle.query(read_view).await??;
-        if height > Height::GENESIS {
-            wait_stored(api, tip).await?;
-        }
+        // A block is connected before it is on disk, from where other nodes fetch it.
+        api.handle.flush().await?;
         let encode = |tx: &Tx| hex::encode(&wire::encode(tx));
         let list = move || Ok(txs.iter().flatten().map(encode).collect());
         let transactions = api.read(list).await?;
@@ -130,19 +127,3 @@ impl Drop for Drain {
         });
     }
 }
-
-/// A block is connected before it is on disk.
-async fn wait_stored(api: &Api, block: BlockId) -> Result<(), Failure> {
-    for _ in 0..ATTEMPTS_MAX {
-        let archive = api.handle.archive();
-        if api.read(move || Ok(archive.block(&block)?.is_some())).await? {
-            return Ok(());
-        }
-        tokio::time::sleep(RETRY_INTERVAL).await;
-    }
-    Err(Failure::unsettled())
-}
-
-/// How often, and at which interval, the disk is asked for the tip: about five seconds in all.
-const ATTEMPTS_MAX: usize = 250;
-const RETRY_INTERVAL: Duration = Duration::from_millis(20);

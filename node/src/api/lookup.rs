@@ -278,21 +278,16 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
 
 /// Whether a block on this node's disk confirms the transaction.
 pub async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
-    for _ in 0..ATTEMPTS_MAX {
-        let found = match transaction(api, id).await {
-            // The index has the transaction in an old block of the main chain.
-            Err(failure) if failure.is(ErrorCode::Pruned) => return Ok(true),
-            found => found?.filter(|info| info.status == TransactionStatus::Confirmed),
-        };
-        let Some(block) = found.and_then(|info| info.block) else { return Ok(false) };
-        let archive = api.handle.archive();
-        let indexed = api.read(move || Ok(archive.tx_blocks(&id)?)).await?;
-        if indexed.iter().any(|(durable, _)| *durable == block) {
-            return Ok(true);
-        }
-        tokio::time::sleep(RETRY_INTERVAL).await;
-    }
-    Err(Failure::unsettled())
+    let found = match transaction(api, id).await {
+        // The index has the transaction in an old block of the main chain.
+        Err(failure) if failure.is(ErrorCode::Pruned) => return Ok(true),
+        found => found?.filter(|info| info.status == TransactionStatus::Confirmed),
+    };
+    let Some(block) = found.and_then(|info| info.block) else { return Ok(false) };
+    let find_entry = move |archive: &dyn Archive| {
+        Ok(archive.tx_blocks(&id)?.into_iter().find(|(durable, _)| *durable == block))
+    };
+    read_flushed(api, find_entry).await?.map(|_| true).ok_or_else(Failure::unsettled)
 }
 
 /// Describes `tx` if it is neither confirmed nor pending. The node must be settled.

@@ -13,8 +13,9 @@ use synod_ledger::{
 use synod_machine::{Bytes, Counters, Time};
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::types::{
-    AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, ConflictedList, MatchingIds,
-    MempoolInfo, NodeStatus, SealKind, Status, TransactionInfo, TransactionStatus, TreeNode,
+    AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, ConflictedList, DrainInfo,
+    MatchingIds, MempoolInfo, NodeStatus, SealKind, Status, TransactionInfo, TransactionStatus,
+    TreeNode,
 };
 use synod_node::handle::{
     ChainView, DriverRequest, FullChainView, NodeHandle, RecentBlocks, Stopped, View,
@@ -124,6 +125,16 @@ async fn a_double_spend_is_judged_by_blocks_on_their_way_to_the_disk() {
     node.delay_disk();
     let mempool: MempoolInfo = node.read("/v1/mempool").await;
     assert_eq!(mempool.conflicts[0].kept, winner.id());
+}
+
+#[tokio::test]
+async fn a_node_that_leaves_names_a_tip_that_is_on_its_disk() {
+    let node = Node::start();
+    let tip = node.mine().await;
+    node.delay_disk();
+    let info: DrainInfo = node.read("/v1/drain").await;
+    assert_eq!(info.tip, tip);
+    assert!(node.handle.archive().block(&tip).expect("the disk is readable").is_some());
 }
 
 #[tokio::test]
