@@ -1,7 +1,7 @@
 //! Helpers of the API's tests: a real replica on its own thread with a disk in memory, and requests
 //! without sockets.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
@@ -159,6 +159,7 @@ impl Archive for Disk {
 
 enum DriverInput {
     Block(Block),
+    BlocksDuringFlush(Vec<Block>),
     Mine,
     Request(DriverRequest),
     Stop,
@@ -176,6 +177,8 @@ struct TestDriver {
     job: u64,
     /// The number of blocks mined so far, which gives each block a different draw.
     draws: u64,
+    /// The blocks that arrive during each of the next flushes.
+    late_blocks: VecDeque<Vec<Block>>,
     /// Where to send the results of submitted transactions, by ticket.
     submits:
         BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>, bool)>,
@@ -203,14 +206,8 @@ impl TestDriver {
         while let Ok(input) = inputs.recv() {
             self.now = self.now + Duration::from_secs(2);
             match input {
-                DriverInput::Block(block) => {
-                    let id = block.id().0;
-                    self.step(Command::Gossip {
-                        id,
-                        from: PeerId(9),
-                        item: GossipItem::Block(block),
-                    });
-                }
+                DriverInput::Block(block) => self.receive(block),
+                DriverInput::BlocksDuringFlush(blocks) => self.late_blocks.push_back(blocks),
                 DriverInput::Mine => {
                     self.draws += 1;
                     self.step(Command::Mined {
@@ -224,12 +221,20 @@ impl TestDriver {
         }
     }
 
+    fn receive(&mut self, block: Block) {
+        let id = block.id().0;
+        self.step(Command::Gossip { id, from: PeerId(9), item: GossipItem::Block(block) });
+    }
+
     fn on_request(&mut self, request: DriverRequest) {
         match request {
             DriverRequest::Discovery(_) => panic!("this peer takes part in no overlay"),
             DriverRequest::Drain(_) => {} // It mines only when a test says so.
             DriverRequest::Flush(reply) => {
-                self.disk.is_behind.store(false, Ordering::Relaxed);
+                self.disk.is_behind.store(!self.late_blocks.is_empty(), Ordering::Relaxed);
+                for block in self.late_blocks.pop_front().unwrap_or_default() {
+                    self.receive(block);
+                }
                 reply.send(()).expect("the caller waits");
             }
             DriverRequest::Play(_) => panic!("this chain is not for play"),
@@ -339,6 +344,7 @@ impl Node {
             now: Time::ZERO,
             job: 0,
             draws: 0,
+            late_blocks: VecDeque::new(),
             submits: BTreeMap::new(),
         };
         let thread = std::thread::spawn(move || driver.run(&inbox));
@@ -356,6 +362,12 @@ impl Node {
     pub(super) async fn receive(&self, block: Block) {
         self.inputs.send(DriverInput::Block(block)).expect("the driver runs");
         self.handle.query(|_| ()).await.expect("the driver runs");
+    }
+
+    /// Receives blocks during a flush, which therefore leaves the disk behind. Each call is for one
+    /// more flush.
+    pub(super) fn receive_during_flush(&self, blocks: Vec<Block>) {
+        self.inputs.send(DriverInput::BlocksDuringFlush(blocks)).expect("the driver runs");
     }
 
     /// Hides what is stored of blocks until the next flush, as if it were still being written.

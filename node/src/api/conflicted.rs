@@ -12,7 +12,7 @@ use super::Api;
 use super::client::ErrorCode;
 use super::error::Failure;
 use super::forks::ForkIndex;
-use super::lookup::{self, ATTEMPTS_MAX, BlockPosition, RETRY_INTERVAL};
+use super::lookup::{self, ATTEMPTS_MAX, BlockPosition, FLUSHES_MAX, RETRY_INTERVAL};
 use super::types::{
     ConflictedList, ConflictedQuery, OutputInfo, TransactionInfo, TransactionStatus,
 };
@@ -22,23 +22,36 @@ use crate::handle::{Archive, ChainView, FullChainView, View};
 pub fn list(api: &Api, query: ConflictedQuery) -> BoxFuture<'_, Result<ConflictedList, Failure>> {
     Box::pin(async move {
         let limit = query.limit.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize;
+        let mut overtaken = 0;
         for _ in 0..ATTEMPTS_MAX {
             let forks = api.forks.clone();
             let sources = api.handle.query(move |view| Sources::of(view, &forks)).await??;
             let mut candidates = Candidates::default();
+            let mut flushed_tip = None;
             if !sources.is_empty() {
                 let filter = Filter::new(api, query).await?;
                 // A block that is not written yet may have confirmed a candidate again.
+                flushed_tip = Some(api.handle.query(|view| view.tip()).await?);
                 api.handle.flush().await?;
                 let archive = api.handle.archive();
                 candidates = api.scan(move || sources.search(&*archive, &filter)).await?;
             }
-            let judge = move |view: &View<'_>| candidates.losers(view, limit);
-            if let Some(mut list) = api.handle.query(judge).await?? {
-                add_amounts(api, &mut list.transactions).await;
-                return Ok(list);
+            let judge = move |view: &View<'_>| {
+                let is_complete =
+                    flushed_tip.is_some_and(|tip| lookup::is_in_memory_since(view, tip));
+                candidates.losers(view, limit).map(|list| (list, is_complete))
+            };
+            match api.handle.query(judge).await?? {
+                (Some(mut list), is_complete) if is_complete || list.transactions.is_empty() => {
+                    add_amounts(api, &mut list.transactions).await;
+                    return Ok(list);
+                }
+                (Some(_), _) => overtaken += 1,
+                (None, _) => tokio::time::sleep(RETRY_INTERVAL).await,
             }
-            tokio::time::sleep(RETRY_INTERVAL).await;
+            if overtaken == FLUSHES_MAX {
+                break;
+            }
         }
         Err(Failure::unsettled())
     })

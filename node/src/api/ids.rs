@@ -19,7 +19,8 @@ pub fn matching_ids(
         let (first, last) = beginning.range();
         api.handle.flush().await?;
         let archive = api.handle.archive();
-        // Read before memory: a block that arrives in between is found in memory.
+        // Read before memory: a block that arrives in between is found there, unless a long branch
+        // displaces it at once.
         let stored =
             api.read(move || Ok(archive.tx_ids(&TxId(first), &TxId(last), MATCHES_MAX)?)).await?;
         let is_match = move |id: &Bytes<32>| (first..=last).contains(id);

@@ -180,6 +180,8 @@ struct TxState {
     status: Option<TxStatus>,
     /// False while the node loads its chain or reorganises.
     settled: bool,
+    /// The tip, if the search may have missed blocks that are on their way to the disk.
+    unflushed_tip: Option<BlockId>,
     decided: bool,
     replies: Option<RepliesInfo>,
     taken_back: Vec<AbandonedBlock>,
@@ -197,7 +199,8 @@ pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<Transacti
 }
 
 async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
-    let mut is_flushed = false;
+    let mut flushed_tip = None;
+    let mut flushes = 0;
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
         let (indexed, acknowledged) =
@@ -210,10 +213,12 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
                     .recent
                     .accepted_reply(&id)
                     .map(|answer| views::replies(view.chain, &answer));
+                let is_complete = flushed_tip.is_some_and(|tip| is_in_memory_since(view, tip));
                 Some(TxState {
                     found: find(view, full, id, &indexed),
                     status: full.recent.tx_status(&id),
                     settled: view.settled,
+                    unflushed_tip: (!is_complete).then(|| view.tip()),
                     decided: full.recent.is_decided(&id),
                     replies,
                     taken_back: abandoned_blocks(view, &indexed),
@@ -221,7 +226,7 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
             }
             ChainView::Light(_) => None,
         };
-        let Some(TxState { found, status, settled, decided, replies, taken_back }) =
+        let Some(TxState { found, status, settled, unflushed_tip, decided, replies, taken_back }) =
             api.handle.query(read_view).await?
         else {
             return remote::transaction(api, id).await.map(Some);
@@ -234,9 +239,13 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
         });
         // A confirmed transaction may be in a block that is no longer in memory and still being
         // written to disk.
-        if settled && !is_flushed && !found.as_ref().is_some_and(FoundTx::is_accepted) {
+        if settled && unflushed_tip.is_some() && !found.as_ref().is_some_and(FoundTx::is_accepted) {
+            if flushes == FLUSHES_MAX {
+                break;
+            }
             api.handle.flush().await?;
-            is_flushed = true;
+            flushes += 1;
+            flushed_tip = unflushed_tip;
             continue;
         }
         let settled =
@@ -288,6 +297,13 @@ pub async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
         Ok(archive.tx_blocks(&id)?.into_iter().find(|(durable, _)| *durable == block))
     };
     read_flushed(api, find_entry).await?.map(|_| true).ok_or_else(Failure::unsettled)
+}
+
+/// Whether the main chain extends `tip`, and [`find`] searches all later blocks in memory. If `tip`
+/// was seen before a flush, and the index was read after it, a search then misses no block.
+pub(super) fn is_in_memory_since(view: &View<'_>, tip: BlockId) -> bool {
+    let mut blocks = views::ancestors_from(view, view.tip()).take(RECENT_BLOCKS + 1);
+    blocks.find(|id| *id == tip || view.recent_block(id).is_none()) == Some(tip)
 }
 
 /// Describes `tx` if it is neither confirmed nor pending. The node must be settled.
@@ -457,3 +473,6 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The maximum number of attempts of a lookup, which take about a second in all.
 pub(super) const ATTEMPTS_MAX: usize = 50;
+
+/// A lookup gives up if new blocks overtake so many of its flushes, as on a node that catches up.
+pub(super) const FLUSHES_MAX: usize = 4;

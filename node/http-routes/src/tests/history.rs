@@ -127,6 +127,68 @@ async fn a_double_spend_is_judged_by_blocks_on_their_way_to_the_disk() {
     assert_eq!(mempool.conflicts[0].kept, winner.id());
 }
 
+/// A chain whose first block confirms `tx`. The node keeps only two blocks in memory.
+fn branch_with(tx: &Tx, length: u64) -> Vec<Block> {
+    let mut blocks = vec![block_by_bob(chain().id(), 1, vec![tx.clone()])];
+    for height in 2..=length {
+        let parent = blocks.last().expect("the first block").id();
+        blocks.push(block_by_bob(parent, height, Vec::new()));
+    }
+    blocks
+}
+
+#[tokio::test]
+async fn a_transaction_is_found_in_a_branch_that_arrives_during_the_lookup() {
+    let node = Node::start();
+    let tx = pay(ALICE, coin(ALICE, 0), 30);
+    node.mine().await;
+    node.receive_during_flush(branch_with(&tx, 6));
+    let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", tx.id())).await;
+    assert_eq!((info.status, info.confirmations), (TransactionStatus::Confirmed, 6));
+}
+
+#[tokio::test]
+async fn a_transaction_is_not_listed_as_conflicted_if_a_branch_confirms_it_meanwhile() {
+    let node = Node::start();
+    let refused = pay(ALICE, coin(ALICE, 0), 40);
+    node.submit(&pay(ALICE, coin(ALICE, 0), 30)).await;
+    node.submit(&refused).await;
+    let is_listed = async || {
+        let list: ConflictedList = node.read("/v1/conflicted").await;
+        list.transactions.iter().any(|info| info.id == refused.id())
+    };
+    assert!(is_listed().await);
+    node.receive_during_flush(branch_with(&refused, 6));
+    assert!(!is_listed().await);
+}
+
+#[tokio::test]
+async fn a_conflict_names_the_winner_of_a_block_that_arrives_meanwhile() {
+    let node = Node::start();
+    let refused = pay(ALICE, coin(ALICE, 0), 40);
+    node.submit(&pay(ALICE, coin(ALICE, 0), 30)).await;
+    node.submit(&refused).await;
+    node.receive_during_flush(branch_with(&refused, 1));
+    let mempool: MempoolInfo = node.read("/v1/mempool").await;
+    assert_eq!(mempool.conflicts[0].kept, refused.id());
+}
+
+#[tokio::test]
+async fn a_node_whose_blocks_keep_overtaking_its_disk_gives_no_verdict() {
+    let refused = pay(ALICE, coin(ALICE, 0), 40);
+    for path in ["/v1/conflicted", &format!("/v1/transactions/{}", refused.id())] {
+        let node = Node::start();
+        node.submit(&pay(ALICE, coin(ALICE, 0), 30)).await;
+        node.submit(&refused).await;
+        for blocks in branch_with(&pay(BOB, coin(BOB, 0), 30), 12).chunks(3) {
+            node.receive_during_flush(blocks.to_vec());
+        }
+        let (status, body) = node.get(path).await;
+        assert_eq!((status.as_u16(), code(&body)), (503, "unsettled"), "{path}");
+        assert_eq!(node.get(path).await.0.as_u16(), 200, "{path}");
+    }
+}
+
 #[tokio::test]
 async fn a_node_that_leaves_names_a_tip_that_is_on_its_disk() {
     let node = Node::start();

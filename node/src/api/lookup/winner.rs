@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::TxStatus;
-use synod_ledger::{OutPoint, Tx, TxId};
+use synod_ledger::{BlockId, OutPoint, Tx, TxId};
 
-use super::{BlockPosition, find_transaction};
+use super::{BlockPosition, RECENT_BLOCKS, find_transaction};
 use crate::api::error::Failure;
 use crate::api::types::{ConflictInfo, ConflictingTransaction, PaymentInfo, TransactionStatus};
-use crate::api::{Api, history};
+use crate::api::{Api, history, views};
 use crate::handle::{ChainView, View};
 
 /// The maximum number of conflicting transactions that are looked up, the latest first.
@@ -98,6 +98,7 @@ pub async fn correct_conflicts(
     if conflicts.is_empty() {
         return Ok(conflicts);
     }
+    let flushed_tip = api.handle.query(|view| view.tip()).await?;
     api.handle.flush().await?;
     let archive = api.handle.archive();
     let spenders = conflicts.iter().flat_map(|it| [(it.coin, it.seen), (it.coin, it.kept)]);
@@ -109,10 +110,14 @@ pub async fn correct_conflicts(
     let spenders = api.read(read).await?;
     let correct = move |view: &View<'_>| {
         let ChainView::Full(full) = &view.chain_view else { return conflicts };
+        let unindexed = confirmed_since(view, flushed_tip);
         let mut winners = BTreeMap::new();
         for (coin, id, blocks) in spenders {
             let mut blocks = blocks.iter().filter_map(|(id, _)| BlockPosition::by_id(view, *id));
-            if full.mempool.contains(&id) || blocks.any(|it| it.confirmations > 0) {
+            if full.mempool.contains(&id)
+                || unindexed.contains(&id)
+                || blocks.any(|it| it.confirmations > 0)
+            {
                 winners.insert(coin, id);
             }
         }
@@ -126,4 +131,15 @@ pub async fn correct_conflicts(
         conflicts
     };
     Ok(api.handle.query(correct).await?)
+}
+
+/// The transactions of the main chain's blocks after `tip`, as far as these are in memory.
+fn confirmed_since(view: &View<'_>, tip: BlockId) -> BTreeSet<TxId> {
+    let later =
+        views::ancestors_from(view, view.tip()).take(RECENT_BLOCKS).take_while(|id| *id != tip);
+    let mut ids = BTreeSet::new();
+    for block in later.filter_map(|id| view.recent_block(&id)) {
+        ids.extend(block.payments().iter().map(Tx::id));
+    }
+    ids
 }
