@@ -60,7 +60,7 @@ export async function* parse(parts) {
 }
 
 /**
- * Reads the tip synchronously, in a child process: the caller's next block could overtake a `fetch`
+ * Reads the tip synchronously, in a child process: the caller's next block could overtake a request
  * in this one.
  * @param {Transport} transport
  * @returns {string}

@@ -1,5 +1,9 @@
 /** HTTP requests to a node: the token, time limits, and which requests are sent again. */
+import { text as readText } from "node:stream/consumers";
 import { setImmediate as turn, setTimeout as sleep } from "node:timers/promises";
+import { send } from "./http.js";
+
+/** @import { Answer } from "./http.js" */
 
 /** A refusal. `code` does not change between releases. */
 export class ApiError extends Error {
@@ -40,7 +44,6 @@ export class Transport {
     this.url = (address.includes("://") ? address : `http://${address}`).replace(/\/+$/, "");
     this.timeoutMs = Math.min(timeoutMs, TIMER_MS_MAX);
     this.#token = (token ?? process.env.SYNOD_API_TOKEN ?? "").trim();
-    // The error of `fetch` for such a header would quote the token.
     if (!/^[ -~]*$/.test(this.#token)) {
       throw new RangeError("the token has characters that cannot be sent; copy it from api.token");
     }
@@ -59,7 +62,7 @@ export class Transport {
    */
   async call(request, { timeoutMs = Infinity, signal } = {}) {
     // The node may have restarted while this process was blocked. In a whole turn of the event
-    // loop, `fetch` notices the closed connections, on which the only attempt would fail.
+    // loop, the agent notices the closed connections, on which the only attempt would fail.
     if (!request.isIdempotent) await turn().then(turn);
     const deadline = performance.now() + Math.min(timeoutMs, this.timeoutMs);
     let refusal;
@@ -108,14 +111,13 @@ export class Transport {
     try {
       const sent = this.#send({ method: "GET", path }, limit);
       const response = await limit.within(silenceMs, sent);
-      const type = response.headers.get("content-type") ?? "text/event-stream";
-      if (response.status !== 200 || !type.startsWith("text/event-stream") || !response.body) {
+      const type = response.headers["content-type"] ?? "text/event-stream";
+      if (response.status !== 200 || !type.startsWith("text/event-stream")) {
         await limit.within(silenceMs, readAnswer(response, String));
         throw foreign(response.status);
       }
-      const reader = response.body.getReader();
       for (;;) {
-        const { done, value } = await limit.within(silenceMs, reader.read());
+        const { done, value } = await limit.within(silenceMs, response.body.next());
         if (done) return;
         yield value;
       }
@@ -125,9 +127,9 @@ export class Transport {
     }
   }
 
-  /** @type {(request: Request, limit: Limit) => Promise<Response>} */
+  /** @type {(request: Request, limit: Limit) => Promise<Answer>} */
   #send({ method, path, body, headers }, { signal }) {
-    return fetch(this.url + path, {
+    return send(new URL(this.url + path), {
       method,
       headers: {
         ...headers,
@@ -135,12 +137,7 @@ export class Transport {
         ...(body && { "content-type": "application/json" }),
       },
       body: body ? JSON.stringify(body) : undefined,
-      redirect: "manual",
       signal,
-    }).catch((error) => {
-      // Nothing was sent, and another attempt would fail alike.
-      if (error.cause?.message !== "bad port") throw error;
-      throw new RangeError(`fetch refuses the port of ${this.url}; give the API another port`);
     });
   }
 }
@@ -160,10 +157,7 @@ export function isTemporary({ status, code, retryAfterMs }) {
  */
 export function isConnectionError(error) {
   if (!(error instanceof Error)) return false;
-  // `fetch` reports the network's errors, and a wrong URL, as the cause of a `TypeError`.
-  const cause = /** @type {any} */ (error.cause);
-  const isNetwork =
-    error instanceof TypeError && Boolean(cause) && cause.code !== "ERR_INVALID_URL";
+  const isNetwork = error instanceof TypeError && Boolean(error.cause);
   return isNetwork || error.name === "TimeoutError";
 }
 
@@ -206,10 +200,10 @@ function wasNotExamined(/** @type {ApiError} */ { status, code }) {
   return status === 429 || ["indexing", "unsettled"].includes(code);
 }
 
-/** @type {(response: Response, parse?: (text: string) => any) => Promise<any>} */
+/** @type {(response: Answer, parse?: (text: string) => any) => Promise<any>} */
 async function readAnswer(response, parse = JSON.parse) {
-  const text = await response.text();
-  if (response.ok) return text ? parse(text) : undefined;
+  const text = await readText(response.body);
+  if (response.status < 300) return text ? parse(text) : undefined;
   let error = foreign(response.status);
   try {
     const detail = JSON.parse(text).error;
@@ -217,7 +211,7 @@ async function readAnswer(response, parse = JSON.parse) {
   } catch {
     // The answer is not the node's, as `error` says.
   }
-  error.retryAfterMs = retryAfterMs(response.headers.get("retry-after") ?? "");
+  error.retryAfterMs = retryAfterMs(response.headers["retry-after"] ?? "");
   throw error;
 }
 

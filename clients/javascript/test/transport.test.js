@@ -1,8 +1,10 @@
 /** Tests of single requests: what is sent, what is sent again, and when the client gives up. */
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
+import http from "node:http";
 import { test } from "node:test";
-import { inspect } from "node:util";
+import { inspect, promisify } from "node:util";
 import { Worker } from "node:worker_threads";
 import { Node, Wallet } from "../src/index.js";
 import { SILENCE, STREAM, answer, refusal, serve } from "./mock.js";
@@ -128,9 +130,9 @@ test("the request for the tip has the token, and is asked again", async (context
 
 test("the token is not shown", async (context) => {
   const { address } = await serve(context, "");
-  const isHidden = (value) => !inspect(value, { depth: null }).includes("secret");
-  assert.throws(() => new Node(address, { token: "secret\nsecret" }), isHidden);
-  const node = new Node(address, { token: "secret" });
+  const isHidden = (value) => !inspect(value, { depth: null }).includes("hunter2");
+  assert.throws(() => new Node(address, { token: "hunter2\nhunter2" }), isHidden);
+  const node = new Node(address, { token: "hunter2" });
   assert(isHidden(node));
   await assert.rejects(node.status(), isHidden);
 });
@@ -171,11 +173,29 @@ test("a partial history says so", async (context) => {
   assert((await partial.next()).done);
 });
 
-test("a port that fetch refuses is reported at once", async (context) => {
+test("a refused connection is reported at once, with its cause", async () => {
+  const server = http.createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const node = new Node(`127.0.0.1:${server.address().port}`);
+  await once(server.close(), "close");
+  const isRefusal = (error) => error instanceof TypeError && error.cause.code === "ECONNREFUSED";
+  await assert.rejects(node.status(), isRefusal);
+});
+
+test("proxies of the environment are not used", async (context) => {
+  const proxy = await serve(context, answer("", 403));
+  const { address, lines } = await serve(context, STATUS);
+  const client = JSON.stringify(new URL("../src/index.js", import.meta.url));
+  const script = `import(${client}).then(({ Node }) => new Node("${address}").status())`;
+  const env = { NODE_USE_ENV_PROXY: "1", HTTP_PROXY: `http://${proxy.address}` };
+  await promisify(execFile)(process.execPath, ["--eval", script], { env });
+  assert.deepEqual([lines(), proxy.lines()], [["GET /v1/status"], []]);
+});
+
+// Node.js 20 ignores `NODE_USE_ENV_PROXY`. Later ones give the proxy to these two.
+test("neither fetch nor the global agent is used", async (context) => {
   const { address } = await serve(context, STATUS);
-  const fetch = context.mock.method(globalThis, "fetch", async () => {
-    throw new TypeError("fetch failed", { cause: new Error("bad port") });
-  });
-  await assert.rejects(new Node(address).status(), /give the API another port/);
-  assert.equal(fetch.mock.callCount(), 1);
+  context.mock.method(globalThis, "fetch", () => assert.fail("fetch was used"));
+  context.mock.method(http.globalAgent, "addRequest", () => assert.fail("the agent was used"));
+  assert.equal((await new Node(address).status()).height, 3);
 });

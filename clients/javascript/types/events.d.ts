@@ -20,7 +20,7 @@ export function parse(parts: AsyncIterable<Uint8Array>): AsyncGenerator<{
     data: string;
 }, void>;
 /**
- * Reads the tip synchronously, in a child process: the caller's next block could overtake a `fetch`
+ * Reads the tip synchronously, in a child process: the caller's next block could overtake a request
  * in this one.
  * @param {Transport} transport
  * @returns {string}

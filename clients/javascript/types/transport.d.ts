@@ -15,6 +15,7 @@ export function isConnectionError(error: unknown): boolean;
 export function timeoutError(message: string): Error & {
     name: string;
 };
+/** @import { Answer } from "./http.js" */
 /** A refusal. `code` does not change between releases. */
 export class ApiError extends Error {
     /**
