@@ -125,6 +125,8 @@ mod released;
 mod replacements;
 #[path = "system/searches.rs"]
 mod searches;
+#[path = "system/secrets.rs"]
+mod secrets;
 #[path = "system/selfish.rs"]
 mod selfish;
 #[path = "system/signals.rs"]

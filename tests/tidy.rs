@@ -152,7 +152,7 @@ const EDGES: [(&str, &[&str]); 45] = [
     ("node/http-routes", &["consensus", "dht", "ledger", "machine", "node", "peer"]),
     (
         "node/startup",
-        &["consensus", "dht", "ledger", "machine", "node", "node-http-routes", "peer"],
+        &["consensus", "dht", "files", "ledger", "machine", "node", "node-http-routes", "peer"],
     ),
     ("support/allocator", &[]),
     ("support/collections", &[]),

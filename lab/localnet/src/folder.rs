@@ -10,6 +10,7 @@ pub mod create;
 pub mod discard;
 pub mod fault_files;
 pub mod files;
+pub(crate) mod git;
 pub mod lock;
 pub mod manifest;
 pub mod names;

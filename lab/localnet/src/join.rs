@@ -252,7 +252,7 @@ pub fn create_peer(
     if let Some(mining) = &peer.mining {
         mining.miner.give_to_external_node(&data, &chain_id.to_string())?;
     }
-    files::create_dir(&data)?;
+    files::create_secret_dir(&data)?;
     if old.is_none_or(|old| old.era_digest() != target.genesis.era_digest()) {
         save_genesis(dir, &target.genesis)?;
     }

@@ -143,10 +143,11 @@ fn marker_of(path: &Path) -> PathBuf {
     path.with_extension("unused")
 }
 
-/// Writes a file that only its owner can read. It is written under a temporary name and renamed, so
-/// that a crash leaves the complete file or none.
+/// Writes a file that only its owner can read, and that git ignores. It is written under a
+/// temporary name and renamed, so that a crash leaves the complete file or none.
 pub(crate) fn write_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
-    fs::create_dir_all(folder_of(path))?;
+    synod_files::create_secret_folder(folder_of(path))?;
+    synod_files::hide_from_git(path)?;
     synod_files::write(path, content, PRIVATE_MODE, Durability::FileAndFolder)
 }
 
@@ -185,6 +186,7 @@ mod tests {
         assert_ne!(created.secret(), &[0; 32]);
         let mode = fs::metadata(&path).expect("a file").permissions().mode() & 0o777;
         assert_eq!(mode, 0o600);
+        fs::remove_file(path.with_file_name(synod_files::IGNORE_FILE)).expect("it is hidden");
         let files = || fs::read_dir(folder.path().join("data")).expect("a folder").count();
         assert_eq!(files(), 2, "there must be a key file and a marker file");
         assert!(Identity::is_unused(&path));

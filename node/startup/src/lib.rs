@@ -23,6 +23,7 @@ use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire};
 use synod_node::config::{
     Config, ConfigError, DhtKind, Handshake, MiningConfig, RunFile, SABOTEUR, load_genesis,
+    stake_key,
 };
 use synod_node::driver::{self, DriverError, Records};
 use synod_node::handle::{NodeHandle, NodeInfo};
@@ -298,7 +299,8 @@ fn open_data(
     key_path: &Path,
 ) -> Result<(Identity, Arc<Store>), StartError> {
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
-    std::fs::create_dir_all(&config.data).map_err(data_error)?;
+    synod_files::create_secret_folder(&config.data).map_err(data_error)?;
+    hide_secrets(&config.data, key_path).map_err(data_error)?;
     // A new key would count as unused, and so would the old one once it is restored over it.
     if !key_path.exists() && config.data.join(store::FILE).exists() {
         return Err(StartError::KeyMissing { path: key_path.to_owned() });
@@ -308,6 +310,18 @@ fn open_data(
     Identity::use_up(key_path).map_err(data_error)?;
     damage_report::remove(&config.data).map_err(data_error)?;
     Ok((identity, Arc::new(store)))
+}
+
+/// Hides the keys and the token from git, whoever has put them into the data folder.
+fn hide_secrets(data: &Path, key_path: &Path) -> io::Result<()> {
+    for entry in std::fs::read_dir(data)? {
+        let path = entry?.path();
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if path == key_path || name == api::TOKEN_FILE || stake_key::is_file_name(&name) {
+            synod_files::hide_from_git(&path)?;
+        }
+    }
+    Ok(())
 }
 
 async fn serve(

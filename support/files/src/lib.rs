@@ -1,8 +1,11 @@
 //! Writes files so that a reader finds them whole or not at all, syncs them, and removes them.
+//! It also hides secret files from git.
 //!
 //! The content first goes to a hidden draft beside the file, `.NAME.RANDOM`. The draft is removed
 //! after an error, and stays only if the process is killed. Errors are those of the system, without
 //! a path, so that the caller can name the file.
+
+mod git;
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -10,6 +13,8 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 
 use tempfile::NamedTempFile;
+
+pub use self::git::{IGNORE_FILE, create_secret_folder, hide_from_git};
 
 /// What a write has put on the disk when it returns, and so what a power cut can leave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

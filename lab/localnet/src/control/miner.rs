@@ -107,7 +107,7 @@ impl Miner {
     /// address.
     pub fn install(&self, data: &Path) -> Result<(), LocalnetError> {
         let Some((name, text)) = self.key_file() else { return Ok(()) };
-        files::create_dir(data)?;
+        files::create_secret_dir(data)?;
         files::write_secret(&data.join(name), text.as_bytes())
     }
 
@@ -121,7 +121,7 @@ impl Miner {
         let _lock = Wallets::of(&stake.dir).lock()?;
         self.check_unused_in(&stake.dir, chain_id)?;
         self.check_external_nodes(chain_id, data.canonicalize().ok().as_deref())?;
-        files::create_dir(data)?;
+        files::create_secret_dir(data)?;
         let data = data.canonicalize().map_err(|error| LocalnetError::io(data, error))?;
         let key = data.join(stake_key::file_name(&self.address()));
         files::write(

@@ -12,7 +12,7 @@ use crate::folder::change_lock::ChangeLock;
 use crate::folder::create::{self, create_locked, with_parents};
 use crate::folder::lock::NetworkLock;
 use crate::folder::scenario::RealScenario;
-use crate::folder::{actual_settings, configs, fault_files, snapshots};
+use crate::folder::{actual_settings, configs, fault_files, git, snapshots};
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::machines::{self, Placement};
@@ -79,6 +79,7 @@ pub async fn prepare(
         }
         opened => opened?,
     };
+    git::hide_network(existing.dir())?;
     // A wrong setting is reported even if the network is running.
     if !existing.has_pending_change() {
         choose_checked(&existing)?;

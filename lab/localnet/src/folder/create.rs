@@ -1,6 +1,7 @@
 //! Creates a network's directory: the genesis, the wallets, and each node's key and configuration.
 //!
 //! ```text
+//! .gitignore         hides the network's files from git
 //! net.toml           the manifest: settings, nodes, ports
 //! genesis.toml       the chain's first block
 //! episode.jsonl      the faults since the network was started

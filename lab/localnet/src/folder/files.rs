@@ -32,8 +32,9 @@ pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
     create().map_err(|error| LocalnetError::io(&base, error))
 }
 
-/// Like [`write()`], but only the file's owner may read the file.
+/// Like [`write()`], but only the file's owner may read the file, and git ignores it.
 pub fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
+    hide_from_git(path)?;
     write_with_mode(path, bytes, PRIVATE_MODE)
 }
 
@@ -46,6 +47,16 @@ pub fn read(path: &Path) -> Result<String, LocalnetError> {
 /// Creates a directory and its parents.
 pub fn create_dir(path: &Path) -> Result<(), LocalnetError> {
     fs::create_dir_all(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Like [`create_dir`], for a directory of secrets. Git ignores all of it, if it is new.
+pub(crate) fn create_secret_dir(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::create_secret_folder(path).map_err(|error| LocalnetError::io(path, error))
+}
+
+/// Makes git ignore a file, or a folder with its content.
+pub(crate) fn hide_from_git(path: &Path) -> Result<(), LocalnetError> {
+    synod_files::hide_from_git(path).map_err(|error| LocalnetError::io(path, error))
 }
 
 /// Removes a file, or a folder with its content, if it exists.
@@ -130,6 +141,7 @@ mod tests {
             fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777,
             0o600
         );
+        fs::remove_file(dir.path().join(synod_files::IGNORE_FILE)).expect("the secret is hidden");
         assert_eq!(fs::read_dir(dir.path()).expect("a readable directory").count(), 1);
     }
 }

@@ -227,7 +227,7 @@ impl Wallets {
     /// Creates the folder, and waits until no other process adds a wallet. The lock ends when the
     /// file is dropped.
     pub(crate) fn lock(&self) -> Result<File, LocalnetError> {
-        files::create_dir(&self.dir)?;
+        files::create_secret_dir(&self.dir)?;
         let path = self.dir.join(LOCK_FILE);
         let file = File::options().create(true).truncate(false).write(true).open(&path);
         let locked = file.and_then(|file| file.lock().map(|()| file));

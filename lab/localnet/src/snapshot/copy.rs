@@ -94,7 +94,7 @@ pub(crate) async fn copy_peer(
     index: NodeId,
     data: &Path,
 ) -> Result<(), LocalnetError> {
-    files::create_dir(data)?;
+    files::create_secret_dir(data)?;
     copy_stake_key(network, index, data)?;
     let [from, to] = [&network.data_path(index), data].map(|data| {
         let store = data.join(STORE);
@@ -158,7 +158,7 @@ fn fill_copy(
     let mut cuts = BTreeMap::new();
     for (index, entry) in description.nodes.iter() {
         let data = draft.join(&entry.name).join(DATA);
-        files::create_dir(&data)?;
+        files::create_secret_dir(&data)?;
         let key = network.data_path(index).join(IDENTITY_FILE);
         copy_tree(&key, &data.join(IDENTITY_FILE))?;
         if create::load_identity(&data)?.peer().to_string() != entry.peer_id {

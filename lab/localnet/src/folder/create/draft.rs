@@ -4,9 +4,9 @@ use std::path::Path;
 use std::{fs, io};
 
 use crate::error::LocalnetError;
-use crate::folder::files;
 use crate::folder::lock::{LOCK, NetworkLock};
 use crate::folder::manifest::MANIFEST;
+use crate::folder::{files, git};
 
 /// Creates `dir`, which must be new or empty, with the files that `fill` writes. Returns its lock.
 ///
@@ -30,6 +30,7 @@ pub(crate) fn create_with(
         // Another command may have created the network before this one had the lock.
         check_empty(dir)?;
         remove_files(&draft)?;
+        git::hide_network(&draft)?;
         fill(&draft)?;
         synod_crash::point("create/drafted");
         // A rename replaces an empty directory and fails on any other, so nothing is ever

@@ -42,8 +42,10 @@ pub(crate) fn make_key(
     node: &mut Node,
     seed: Option<u64>,
 ) -> Result<(), LocalnetError> {
-    let data = dir.join(&node.name).join(DATA);
-    files::create_dir(&data)?;
+    let folder = dir.join(&node.name);
+    let data = folder.join(DATA);
+    files::create_secret_dir(&folder)?;
+    files::create_secret_dir(&data)?;
     let identity = match seed {
         Some(seed) => {
             let secret = seeded_key("play peer", seed, &node.name);

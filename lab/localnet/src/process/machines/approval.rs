@@ -82,7 +82,8 @@ fn secret_path() -> Option<PathBuf> {
 
 /// Writes a new secret atomically. Never replaces an existing secret.
 fn create_secret(path: &Path) -> io::Result<()> {
-    fs::create_dir_all(path.parent().expect("the secret lies in a folder"))?;
+    synod_files::create_secret_folder(synod_files::folder_of(path))?;
+    synod_files::hide_from_git(path)?;
     let secret = random::<SECRET_BYTES>().map_err(io::Error::other)?;
     synod_files::write_new(path, &secret.0, PRIVATE_MODE, Durability::File)
 }
@@ -117,6 +118,7 @@ mod tests {
         create_secret(&own).expect_err("it exists");
         assert_eq!(Approval::with_secret(&own, &"rack1"), approval);
         assert_eq!(own.metadata().expect("it exists").permissions().mode() & 0o777, 0o600);
+        fs::remove_file(own.with_file_name(synod_files::IGNORE_FILE)).expect("it is hidden");
         assert_eq!(fs::read_dir(home.path().join("own")).expect("it exists").count(), 1);
     }
 }

@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use synod_collections::{Collect, SharedSort};
-use synod_files::{remove_all, sync};
+use synod_files::{IGNORE_FILE, remove_all, sync};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
 
@@ -97,8 +97,10 @@ pub(crate) fn is_held_by(folder: &Path, machine: &str) -> bool {
 /// Whether a node's folder has data that configuring the node would not recreate. An unreadable
 /// folder counts as having data.
 pub(crate) fn has_data(folder: &Path) -> bool {
+    let is_recreated =
+        |it: fs::DirEntry| it.file_name() == TOKEN_FILE || it.file_name() == IGNORE_FILE;
     match fs::read_dir(folder.join(DATA)) {
-        Ok(mut entries) => entries.any(|it| !it.is_ok_and(|it| it.file_name() == TOKEN_FILE)),
+        Ok(mut entries) => entries.any(|it| !it.is_ok_and(is_recreated)),
         Err(error) => error.kind() != io::ErrorKind::NotFound,
     }
 }

@@ -104,7 +104,7 @@ impl Roster {
     /// Locks the roster against other commands that start or collect the machines. Blocks until the
     /// lock is free, and holds it until the returned file is closed.
     pub(crate) fn lock(dir: &Path) -> Result<File, LocalnetError> {
-        files::create_dir(&folder(dir))?;
+        files::create_secret_dir(&folder(dir))?;
         let path = folder(dir).join(".lock");
         let locked = File::create(&path).and_then(|file| file.lock().map(|()| file));
         locked.map_err(|error| LocalnetError::io(&path, error))
