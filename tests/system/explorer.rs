@@ -119,8 +119,7 @@ struct Explorer {
 impl Explorer {
     async fn start(net: &NetDir) -> Self {
         let view = Watcher::start(net, "view --no-open");
-        wait("the page", async || view.last()["page"].is_string()).await;
-        let address = text(&view.last()["page"]).replace("http:", "").replace('/', "");
+        let address = view.page().await.address;
         Self { address, _view: view }
     }
 

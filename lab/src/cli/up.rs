@@ -136,7 +136,10 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
         write_remark("warning", &damage.to_string());
         write_remark("hint", &damage.hint().unwrap_or_default());
     }
-    started.page.iter().filter(|_| args.open).for_each(|url| view::open(url));
+    let _redirect = match &server {
+        Some(server) if args.open => view::browser::open(server, ""),
+        Some(_) | None => None,
+    };
     let violation = tokio::select! {
         Some(never) = OptionFuture::from(server.map(Server::serve)) => match never {},
         violation = watch_status(context, &mut network, &lock) => violation,

@@ -1,8 +1,9 @@
 //! `synod view`: the live page of the running network or of a recording.
 
+pub(super) mod browser;
+
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
 use std::sync::Arc;
 
 use clap::Args;
@@ -132,9 +133,8 @@ pub(super) async fn serve(
     let url = server.url() + fragment;
     let announce = async {
         shell.progress(&json!({ "page": url }), || format!("The page is at {url} until Ctrl-C."));
-        if !args.no_open && !shell.json {
-            open(&url);
-        }
+        let opens = !args.no_open && !shell.json;
+        let _redirect = if opens { browser::open(&server, fragment) } else { None };
         server.serve().await
     };
     tokio::select! {
@@ -176,25 +176,4 @@ pub(super) fn save(shell: Shell, path: &Path, feed: &Feed) -> Result<(), Command
         crate::quote::quote_path(path)
     ));
     Ok(())
-}
-
-/// Opens an address in the browser, if this is a desktop. The address has been printed, so a
-/// failure does no harm.
-pub(super) fn open(url: &str) {
-    let has_display =
-        ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
-    if cfg!(target_os = "macos") || has_display {
-        let mut opener = tokio::process::Command::new(if cfg!(target_os = "macos") {
-            "open"
-        } else {
-            "xdg-open"
-        });
-        let _ = opener
-            .arg(url)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .spawn();
-    }
 }

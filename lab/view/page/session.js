@@ -2,13 +2,14 @@
 
 import { part, say } from "./dom.js";
 
-const token = document.querySelector("meta[name=token]")?.getAttribute("content");
+/** The secret that commands need. It stays in the address, so a reload keeps it. */
+const token = new URLSearchParams(location.search).get("token") ?? "";
 
 /** Whether the page is a file with its recording inside. */
 export const isExported = document.getElementById("recording") !== null;
 
 /** Whether there is a network or a run that takes commands. */
-export const isLive = Boolean(token);
+export const isLive = document.querySelector("meta[name=live]") !== null;
 
 /** An exported page reads about this many letters at a time, and draws in between. */
 const PIECE = 1_000_000;
@@ -35,7 +36,7 @@ export async function readRecords(take) {
 export async function command(body) {
   say("refusal", "");
   try {
-    const headers = { authorization: `Bearer ${token}` };
+    const headers = { authorization: `Bearer ${encodeURIComponent(token)}` };
     const answer = await (await fetch("v1/commands", { method: "POST", headers, body: JSON.stringify(body) })).json();
     if (!answer.error) return answer;
     say("refusal", answer.error.message);

@@ -85,10 +85,10 @@ pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-sr
                                  'none'; frame-ancestors 'none'; require-trusted-types-for \
                                  'script'";
 
-/// The page as the server sends it. Without a token, it sends no commands.
-pub(crate) fn index(token: Option<&str>) -> String {
+/// The page as the server sends it. Only a live one offers commands.
+pub(crate) fn index(is_live: bool) -> String {
     fill(html! {
-        @if let Some(token) = token { meta name="token" content=(token); }
+        @if is_live { meta name="live" content="true"; }
         (links(|name, _| name.to_owned()))
     })
 }

@@ -1,8 +1,9 @@
 //! The page's HTTP server, on loopback.
 //!
 //! Other web pages that the user has open can send requests to it, too. So a request must name this
-//! server in `Host`, which defeats DNS rebinding, and must have no other `Origin`. A command needs
-//! the token in the page, which others cannot read.
+//! server in `Host`, which defeats DNS rebinding, and must have no other `Origin`. Every program on
+//! the machine can read from the server, so no answer contains the token that a command needs. The
+//! page takes it from its own address.
 
 mod ledger;
 
@@ -58,6 +59,10 @@ struct Shared {
 }
 
 impl Source {
+    const fn takes_commands(&self) -> bool {
+        !matches!(self, Self::Recording(_))
+    }
+
     fn feed(&self) -> &Feed {
         match self {
             Self::Network(network) => network.feed(),
@@ -92,9 +97,19 @@ impl Server {
         })
     }
 
-    /// The page's address.
+    /// The page's address, with the token if the page takes commands.
     pub fn url(&self) -> String {
-        format!("http://{}/", self.shared.address)
+        let Shared { address, token, .. } = &*self.shared;
+        if self.has_secret_url() {
+            format!("http://{address}/?token={token}")
+        } else {
+            format!("http://{address}/")
+        }
+    }
+
+    /// Whether the address has the token. It must then stay out of logs and processes' arguments.
+    pub fn has_secret_url(&self) -> bool {
+        self.shared.source.takes_commands()
     }
 
     /// Answers requests until this future is dropped.
@@ -187,15 +202,14 @@ impl Shared {
             refusal(
                 StatusCode::UNAUTHORIZED,
                 "token_required",
-                "the page is out of date; load it again",
+                "this page's address has no valid token; open the whole address that synod printed",
             )
         })
     }
 }
 
 async fn index(State(shared): State<Arc<Shared>>) -> Html<String> {
-    let takes_commands = !matches!(shared.source, Source::Recording(_));
-    Html(page::index(takes_commands.then_some(&shared.token)))
+    Html(page::index(shared.source.takes_commands()))
 }
 
 async fn file(Path(name): Path<String>) -> Response {

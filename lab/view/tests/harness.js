@@ -82,7 +82,7 @@ export class Bench {
     page.on("pageerror", (error) => this.problems.push(error.stack));
     page.on("dialog", (dialog) => this.problems.push(`a script has run: ${dialog.message()}`));
     page.on("console", (line) => /Content Security|Trusted/.test(line.text()) && this.problems.push(line.text()));
-    const own = ["data:", "blob:", url.split("#")[0]];
+    const own = ["data:", "blob:", url.split(/[?#]/)[0]];
     page.on("request", (it) => own.some((start) => it.url().startsWith(start)) || this.problems.push(it.url()));
     await page.goto(url);
     await page.waitForSelector("#nodes > *, #slide svg, .exploring #explorer");

@@ -123,8 +123,8 @@ test("attacks: the branches race, the merchant loses the payment, and the try is
 });
 
 test("the server refuses other pages, and commands without the token", async () => {
-  const post = (headers) => fetch(`${url}v1/commands`, { method: "POST", headers, body: '{"do":"heal"}' });
-  const authorization = `Bearer ${await page.getAttribute("meta[name=token]", "content")}`;
+  const post = (headers) => fetch(new URL("v1/commands", url), { method: "POST", headers, body: '{"do":"heal"}' });
+  const authorization = `Bearer ${new URL(url).searchParams.get("token")}`;
   const answers = await Promise.all(
     [{}, { authorization, origin: "http://example.test" }, { authorization }].map(post),
   );

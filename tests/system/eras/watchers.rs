@@ -2,7 +2,7 @@
 
 use super::switch;
 use crate::membership::watchers::Watcher;
-use crate::outside::{NetDir, events, list, text};
+use crate::outside::{NetDir, events, list};
 use crate::support::wait;
 
 #[tokio::test]
@@ -29,8 +29,7 @@ async fn the_page_tells_two_eras_with_one_number_apart() {
     }
     switch(&net, "tendermint");
     let view = Watcher::start(&net, "view --no-open");
-    wait("the page", async || view.last()["page"].is_string()).await;
-    let address = text(&view.last()["page"]).replace("http:", "").replace('/', "");
+    let address = view.page().await.address;
     let mut records = events(&address, "/v1/events", "");
     assert!(records.any(|record| record["engine"] == "tendermint"));
     net.run("snapshot revert b");

@@ -140,6 +140,13 @@ pub(crate) struct Watcher {
     output: NamedTempFile,
 }
 
+/// The parts of the address of a live page.
+pub(crate) struct Page {
+    /// The host and the port.
+    pub(crate) address: String,
+    pub(crate) token: String,
+}
+
 impl Watcher {
     pub(crate) fn start(net: &NetDir, line: &str) -> Self {
         Self::start_text(net, &format!("{line} --json"))
@@ -166,6 +173,14 @@ impl Watcher {
 
     pub(crate) fn last(&self) -> Value {
         self.values().pop().unwrap_or_default()
+    }
+
+    /// Waits for the address of the live page that the command serves.
+    pub(crate) async fn page(&self) -> Page {
+        wait("the page", async || self.last()["page"].is_string()).await;
+        let url = text(&self.last()["page"]).replace("http://", "");
+        let (address, token) = url.split_once("/?token=").expect("a live page has a token");
+        Page { address: address.to_owned(), token: token.to_owned() }
     }
 
     pub(crate) async fn prints(&self, words: &str) {
