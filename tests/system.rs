@@ -83,6 +83,8 @@ mod json_fields;
 mod light;
 #[path = "system/limits.rs"]
 mod limits;
+#[path = "system/live_page.rs"]
+mod live_page;
 #[path = "system/loads.rs"]
 mod loads;
 #[path = "system/machines.rs"]

@@ -96,6 +96,11 @@ pub fn examine_with_kind(
     examine_plan(plan, options, &mut |_| {}, watch)
 }
 
+/// Makes the checks that [`examine`] makes at the end of a run, and returns the first that fails.
+pub fn check_end(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken> {
+    failed_check(world, checks).map(|failure| failure.broken)
+}
+
 /// Why a run has failed.
 struct Failure {
     broken: Broken,

@@ -101,6 +101,7 @@ struct State {
     moves: MoveWatch,
     searches: SearchWatch,
     tables: TableWatch,
+    failure: Option<String>,
 }
 
 impl Recorder {
@@ -142,6 +143,7 @@ impl Recorder {
             cuts: BTreeMap::new(),
             traced_up_to: (256.0 * TRACED_ARRIVALS / arrivals) as u8,
             traced: HashSet::new(),
+            failure: None,
         };
         Ok(Self { feed, state: Arc::new(Mutex::new(state)) })
     }
@@ -157,6 +159,17 @@ impl Recorder {
         let ended = self.lock().searches.take_ended(Time::MAX);
         ended.into_iter().for_each(|search| self.feed.note(millis(at), &Note::Search(search)));
         self.feed.note(millis(at), &Note::End { text: text.to_owned() });
+    }
+
+    /// Notes that the run has ended with a failed check.
+    pub fn fail(&self, at: Time, reason: &str) {
+        self.lock().failure = Some(reason.to_owned());
+        self.finish(at, &format!("A check has failed: {reason}"));
+    }
+
+    /// The reason for which a check has failed, if one has.
+    pub fn failure(&self) -> Option<String> {
+        self.lock().failure.clone()
     }
 
     /// The records.

@@ -170,6 +170,23 @@ test("a scenario's oracles end a run that is watched", async () => {
   await page.selectOption("#speed", "2");
   await sees(page, "#story", "A check has failed: unsafe");
   await page.close();
+  assert.deepEqual(await run.stop(), [5, null]);
+});
+
+test("commands need the address that synod has printed, and a reload keeps its token", async () => {
+  const run = await bench.serve("sim", "run", "clicked.toml", "--view");
+  const stranger = await bench.open(run.url.split("?")[0]);
+  await press(stranger, "p3");
+  await press(stranger, "Cut off");
+  await sees(stranger, "#refusal", "no valid token");
+  await stranger.close();
+  const page = await bench.open(run.url);
+  await page.waitForURL(/#/);
+  await page.reload();
+  await press(page, "p2");
+  await press(page, "Cut off");
+  await sees(page, "#facts", "p2 cut off");
+  await page.close();
   await run.stop();
 });
 

@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_experiment::timeline::Timeline;
+use synod_localnet::LocalnetError;
 use synod_localnet::description::settings::Gossip;
 use synod_scenario::checked_run::{
     CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
@@ -161,7 +162,8 @@ pub(super) async fn run_viewed(context: &Context, args: &RunArgs) -> Result<Exit
     let record = args.record.as_deref().map(|path| (path, recorder.feed()));
     let run = LiveRun::start(&file.scenario, plan, recorder.clone());
     view::show(context.shell, Source::Simulation(run), &args.page, record).await?;
-    Ok(Exit::Ok)
+    let Some(reason) = recorder.failure() else { return Ok(Exit::Ok) };
+    Err(LocalnetError::Check { what: format!("a check has failed: {reason}") }.into())
 }
 
 pub(super) fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError> {
@@ -344,8 +346,11 @@ fn run_one(
 /// Records the moves of a run, and how it has ended.
 pub(super) fn finish_recording(recorder: &Recorder, run: &CheckedRun) {
     recorder.note_moves(run.world.experiment());
-    let failure = run.broken.as_ref().map(|broken| format!("A check has failed: {broken}"));
-    recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
+    let now = run.world.net().now();
+    match &run.broken {
+        Some(broken) => recorder.fail(now, &broken.to_string()),
+        None => recorder.finish(now, "The run has ended"),
+    }
 }
 
 /// Writes the selected outputs and the trace.

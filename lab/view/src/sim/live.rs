@@ -6,9 +6,10 @@ use std::time::{Duration, Instant};
 use synod_dht::search::Question;
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
+use synod_scenario::checked_run::{self, RunOptions};
 use synod_scenario::config::{Action, Check};
 use synod_scenario::oracle::Oracles;
-use synod_scenario::{Scenario, ScenarioPlan, Trial, advance};
+use synod_scenario::{Broken, Scenario, ScenarioPlan, Trial, Watch, advance};
 use synod_sim::model::Span;
 use synod_sim::{RunStatus, World};
 use tokio::sync::oneshot;
@@ -45,7 +46,15 @@ pub(super) struct Simulation {
     checks: u64,
     /// The run's scenario, with the actions that were pressed.
     scenario: Scenario,
-    has_ended: bool,
+    ending: Option<Ending>,
+}
+
+/// How a run has ended.
+enum Ending {
+    /// A check has failed, for this reason.
+    Failed(String),
+    /// The run is over, as this sentence says.
+    Over(String),
 }
 
 impl LiveRun {
@@ -65,7 +74,7 @@ impl LiveRun {
                     Err(RecvTimeoutError::Disconnected) => return,
                     Err(RecvTimeoutError::Timeout) => {
                         stepped_at = Instant::now();
-                        if *readers.borrow() > 0 && !simulation.has_ended {
+                        if *readers.borrow() > 0 && simulation.ending.is_none() {
                             simulation.step();
                         }
                     }
@@ -95,25 +104,36 @@ impl Simulation {
         let oracles =
             (scenario.checks.contains(&Check::Oracles)).then(|| Oracles::of(world.experiment()));
         recorder.attach(world.net_mut());
-        Self {
-            world,
-            recorder,
-            speed,
-            attack: None,
-            oracles,
-            checks: 0,
-            scenario,
-            has_ended: false,
-        }
+        Self { world, recorder, speed, attack: None, oracles, checks: 0, scenario, ending: None }
     }
 
     /// Advances the run by the time of one tick, or as far as it gets in that time.
     fn step(&mut self) {
         let started_at = Instant::now();
         self.run(self.now() + TICK.mul_f64(self.speed), |_| started_at.elapsed() < TICK);
-        if self.speed > 0.0 && !self.has_ended {
+        if matches!(self.ending, Some(Ending::Over(_)))
+            && let Some(broken) = self.check_end()
+        {
+            self.ending = Some(Ending::Failed(broken.to_string()));
+        }
+        if let Some(ending) = &self.ending {
+            self.note_ending(ending);
+        } else if self.speed > 0.0 {
             self.note(&Note::Clock { speed: self.speed });
         }
+    }
+
+    /// Makes the checks that a run without a page has at its end.
+    fn check_end(&self) -> Option<Broken> {
+        let checks = &self.scenario.checks;
+        if self.oracles.is_none() {
+            return checked_run::check_end(&self.world, checks);
+        }
+        // To check liveness, the oracles steer the run: they stop its miners, and go on past its
+        // end. So they get a run of their own, from the same plan.
+        let plan = self.world.experiment().scenario_plan().clone();
+        let options = RunOptions { checks: checks.clone(), ..RunOptions::default() };
+        checked_run::examine(plan, &options, |_| Watch::GoOn).broken
     }
 
     /// Advances the run to a time or to its end, as long as `goes_on` holds.
@@ -122,41 +142,47 @@ impl Simulation {
         let end = plan.stop.time;
         let look = plan.chain.block_time() / LOOKS_PER_BLOCK;
         let target = end.min(target);
-        while !self.has_ended && self.now() < target && goes_on(self) {
+        while self.ending.is_none() && self.now() < target && goes_on(self) {
             let until = if self.attack.is_some() { target.min(self.now() + look) } else { target };
             let ending = match advance(&mut self.world, until, EVENTS_MAX) {
-                Err(broken) => Some(format!("A check has failed: {broken}")),
-                Ok(RunStatus::Idle) => Some("Nothing more happens".to_owned()),
+                Err(broken) => Some(Ending::Failed(broken.to_string())),
+                Ok(RunStatus::Idle) => Some(Ending::Over("Nothing more happens".to_owned())),
                 Ok(RunStatus::Stopped) => {
-                    Some(format!("The run has ended: {}", self.world.stopped().unwrap_or_default()))
+                    let reason = self.world.stopped().unwrap_or_default();
+                    Some(Ending::Over(format!("The run has ended: {reason}")))
                 }
                 Ok(RunStatus::Paused | RunStatus::Until) => {
-                    (self.now() >= end).then(|| "The run's time is over".to_owned())
+                    (self.now() >= end).then(|| Ending::Over("The run's time is over".to_owned()))
                 }
             };
             self.recorder.note_moves(self.world.experiment());
             let fork = self.world.experiment().conflicting_commits();
             let fork = fork.filter(|_| self.scenario.checks.contains(&Check::Agreement));
-            let ending = fork.map(|fork| format!("A check has failed: {fork}")).or(ending);
+            let ending = fork.map(Ending::Failed).or(ending);
             let verdict = self.oracles.as_mut().and_then(|oracles| match ending {
                 Some(_) => oracles.check(&self.world).err(),
                 None => oracles.check_in_row(&self.world, self.checks).err(),
             });
             self.checks += 1;
-            if let Some(text) =
-                verdict.map(|verdict| format!("A check has failed: {verdict}")).or(ending)
-            {
-                return self.end(&text);
+            self.ending = verdict.map(|verdict| Ending::Failed(verdict.to_string())).or(ending);
+            if self.ending.is_some() {
+                return;
             }
             self.attack =
                 self.attack.take().and_then(|attack| attack.go_on(&mut self.world, &self.recorder));
         }
     }
 
-    /// Ends the run, unless it has ended.
-    pub(super) fn end(&mut self, text: &str) {
-        if !std::mem::replace(&mut self.has_ended, true) {
-            self.recorder.finish(self.now(), text);
+    /// Notes how the run has ended, or ends it with `text`.
+    pub(super) fn end(mut self, text: &str) {
+        let ending = self.ending.take().unwrap_or_else(|| Ending::Over(text.to_owned()));
+        self.note_ending(&ending);
+    }
+
+    fn note_ending(&self, ending: &Ending) {
+        match ending {
+            Ending::Failed(reason) => self.recorder.fail(self.now(), reason),
+            Ending::Over(text) => self.recorder.finish(self.now(), text),
         }
     }
 
@@ -191,7 +217,7 @@ impl Simulation {
             self.note(&Note::Clock { speed });
             return Ok(None);
         }
-        if self.has_ended {
+        if self.ending.is_some() {
             return Err("the run has ended".to_owned());
         }
         let payment = self.act(command)?;
