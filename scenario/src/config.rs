@@ -229,15 +229,15 @@ impl Scenario {
     /// Parses and checks a scenario. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         input::check_nesting(text)?;
-        let mut scenario: Self =
+        let scenario: Self =
             synod_formats::from_toml(text).map_err(|error| ScenarioError::syntax(text, &error))?;
-        scenario.fill_in_signature_times(text);
         scenario.check().map_err(|error| error.located(text))?;
         Ok(scenario)
     }
 
     /// Returns the scenario as TOML. Defaults are included, so that the run stays the same when
-    /// they change.
+    /// they change. Those that follow from other fields are left out, so that they still do after
+    /// an edit.
     pub fn to_toml(&self) -> String {
         synod_formats::to_toml(self).expect("a scenario is a table of values and tables")
     }

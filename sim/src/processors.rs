@@ -76,10 +76,10 @@ impl Work {
     }
 
     fn nanos(&self, processor: &Processor) -> Nanos {
-        let serial = (self.verified + self.unbatched) * processor.verify.nanos()
+        let serial = (self.verified + self.unbatched) * processor.batch_verification().nanos()
             + self.verified_singly * processor.single_verification().nanos()
             + self.aggregates * processor.verify_aggregate.nanos()
-            + self.signed * processor.sign.nanos()
+            + self.signed * processor.signing().nanos()
             + self.executed * processor.execute.nanos()
             + self.bytes * processor.kilobyte.nanos() / 1_000;
         let parallel = self.messages * processor.message.nanos()

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use synod_collections::Collect;
 use synod_records::{RunDefinition, digest};
 use synod_scenario::Scenario;
+use synod_scenario::config::SignatureScheme;
 use synod_scenario::energy::EnergyModel;
 use synod_sim::model::Span;
 
@@ -63,6 +64,12 @@ pub(crate) fn of_run(
             scenario.name.clear();
             scenario.about.clear();
             scenario.seed = 0;
+            // Earlier models ran such a cell with the times of ed25519, and its runs say so.
+            if cell.follows_seed() && manifest.origin.models < 4 {
+                scenario.price_signatures(SignatureScheme::Ed25519);
+            } else {
+                scenario.price_signatures(scenario.chain.signatures);
+            }
             fields.scenario = Some(scenario);
         }
         Workload::Search(search) => fields.search = Some(search.clone()),

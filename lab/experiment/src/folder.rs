@@ -73,7 +73,7 @@ pub struct Origin {
 }
 
 /// Raised when a correction makes records incomparable with earlier ones.
-pub const MODELS: u32 = 3;
+pub const MODELS: u32 = 4;
 
 /// The hardware and operating system of a computer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -78,6 +78,11 @@ impl GridCell {
         }
     }
 
+    /// Whether a field of the scenario stands for the run's seed.
+    pub(crate) const fn follows_seed(&self) -> bool {
+        self.seeded.is_some()
+    }
+
     /// The scenario of a run, in which the fields that follow the seed have their values, and
     /// the load has its ramp.
     pub fn scenario_for(&self, seed: u64) -> Result<Scenario, String> {

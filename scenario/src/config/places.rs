@@ -92,6 +92,9 @@ impl Scenario {
             }
             places.push(place);
         }
+        for processor in places.iter_mut().filter_map(|place| place.processor.as_mut()) {
+            *processor = self.chain.signatures.price(*processor);
+        }
         Ok((graph, links.with_places(places)))
     }
 }

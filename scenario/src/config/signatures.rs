@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use schemars::JsonSchema;
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use synod_consensus::Chain;
 use synod_sim::model::{Processor, Span};
@@ -83,41 +82,22 @@ impl SignatureScheme {
 
     /// The default processor with this scheme's times.
     pub(crate) fn processor(self) -> Processor {
-        let mut processor = Processor::default();
-        self.fill_in(&mut processor, &WrittenTimes::default());
+        self.price(Processor::default())
+    }
+
+    /// The processor with this scheme's times where it has none of its own.
+    pub fn price(self, mut processor: Processor) -> Processor {
+        let costs = self.costs();
+        processor.sign.get_or_insert(costs.sign);
+        let verify = *processor.verify.get_or_insert(costs.verify);
+        // The ratio of ed25519 is the processor's own default.
+        if self != Self::Ed25519 {
+            let single =
+                verify.nanos().saturating_mul(costs.verify_single.nanos()) / costs.verify.nanos();
+            processor.verify_single.get_or_insert(Span::from_nanos(single));
+        }
         processor
     }
-
-    /// Gives a processor the times that its table in the file leaves out.
-    fn fill_in(self, processor: &mut Processor, written: &WrittenTimes) {
-        if self == Self::Ed25519 {
-            return;
-        }
-        let SignatureCosts { sign, verify, verify_single, .. } = self.costs();
-        if written.sign.is_none() {
-            processor.sign = sign;
-        }
-        if written.verify.is_none() {
-            processor.verify = verify;
-        }
-        let single =
-            processor.verify.nanos().saturating_mul(verify_single.nanos()) / verify.nanos();
-        processor.verify_single.get_or_insert(Span::from_nanos(single));
-    }
-}
-
-/// Which times a scenario's file has.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Written {
-    processor: WrittenTimes,
-    places: Vec<Self>,
-}
-
-#[derive(Default, Deserialize)]
-struct WrittenTimes {
-    sign: Option<IgnoredAny>,
-    verify: Option<IgnoredAny>,
 }
 
 impl ChainConfig {
@@ -141,17 +121,11 @@ impl ChainConfig {
 }
 
 impl Scenario {
-    /// Gives the processors the times of the signature scheme, where the scenario's `text` has
-    /// none.
-    pub(super) fn fill_in_signature_times(&mut self, text: &str) {
-        let scheme = self.chain.signatures;
-        if scheme == SignatureScheme::Ed25519 {
-            return;
-        }
-        let written: Written = synod_formats::from_toml(text).unwrap_or_default();
-        let of_places = self.places.iter_mut().map(|it| &mut it.processor).zip(&written.places);
-        for (processor, written) in of_places.chain([(&mut self.processor, &written)]) {
-            processor.iter_mut().for_each(|it| scheme.fill_in(it, &written.processor));
+    /// Gives all processors the times of a scheme where they have none of their own.
+    pub fn price_signatures(&mut self, scheme: SignatureScheme) {
+        let of_places = self.places.iter_mut().map(|place| &mut place.processor);
+        for processor in of_places.chain([&mut self.processor]).flatten() {
+            *processor = scheme.price(*processor);
         }
     }
 

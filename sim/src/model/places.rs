@@ -33,8 +33,9 @@ pub struct Processor {
     /// has its own.
     pub shared: bool,
     /// To check a signature in a large batch. The default is that of `chain.signatures`; for
-    /// ed25519 it is from `synod bench connect`.
-    pub verify: Span,
+    /// ed25519 it is 13 µs, from `synod bench connect`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub verify: Option<Span>,
     /// To check a signature alone, such as a vote. By default, it is `verify` times the ratio that
     /// `chain.signatures` has, which is 3 for ed25519.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -43,8 +44,9 @@ pub struct Processor {
     /// certificates are aggregate ones (`chain.certificates`). The default is what the library blst
     /// takes for BLS12-381 on an Intel Xeon (docs/reference/models.md).
     pub verify_aggregate: Span,
-    /// To make a signature. The default is that of `chain.signatures`.
-    pub sign: Span,
+    /// To make a signature. The default is that of `chain.signatures`, and 15 µs for ed25519.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sign: Option<Span>,
     /// To execute a transaction, once for the mempool and once in its block. The default is from
     /// `synod bench connect`.
     pub execute: Span,
@@ -102,10 +104,10 @@ impl Default for Processor {
         Self {
             cores: 4,
             shared: false,
-            verify: micros(13),
+            verify: None,
             verify_single: None,
             verify_aggregate: micros(1_100),
-            sign: micros(15),
+            sign: None,
             execute: micros(2),
             kilobyte: micros(3),
             message: micros(8),
@@ -119,10 +121,22 @@ impl Default for Processor {
 }
 
 impl Processor {
+    /// The time to make a signature. Times that are not set are those of ed25519.
+    #[inline]
+    pub fn signing(&self) -> Span {
+        self.sign.unwrap_or(Span::from_nanos(15_000))
+    }
+
+    /// The time to check a signature in a large batch.
+    #[inline]
+    pub fn batch_verification(&self) -> Span {
+        self.verify.unwrap_or(Span::from_nanos(13_000))
+    }
+
     /// The time to check a signature alone.
     #[inline]
     pub fn single_verification(&self) -> Span {
-        let of_ed25519 = || Span::from_nanos(self.verify.nanos().saturating_mul(3));
+        let of_ed25519 = || Span::from_nanos(self.batch_verification().nanos().saturating_mul(3));
         self.verify_single.unwrap_or_else(of_ed25519)
     }
 
@@ -131,9 +145,9 @@ impl Processor {
         if !(1..=CORES_MAX).contains(&self.cores) {
             return Err(ModelError::value("cores", format!("from 1 to {CORES_MAX}"), self.cores));
         }
-        let Self {
-            verify, sign, execute, kilobyte, message, record, request, commit, wake, ..
-        } = *self;
+        let Self { execute, kilobyte, message, record, request, commit, wake, .. } = *self;
+        let verify = self.batch_verification();
+        let sign = self.signing();
         let names = [
             "verify", "sign", "execute", "kilobyte", "message", "record", "request", "commit",
             "wake",

@@ -167,6 +167,7 @@ fn of_chain(
         vec![(Topic::Consensus, consensus(scenario)), (Topic::Blocks, blocks(scenario))];
     topics.push((Topic::Topology, topology(&scenario.topology)));
     topics.push((Topic::Links, links(&scenario.links)));
+    let processor = |it: &Processor| processor(&scenario.chain.signatures.price(*it));
     if platform == Platform::Simulated {
         let disk = Some(scenario.disk.sync)
             .filter(|sync| *sync > Span::ZERO)
@@ -253,10 +254,10 @@ fn signatures(scenario: &Scenario) -> Option<String> {
     let costs = scheme.costs();
     let [key, signature] =
         [costs.key_bytes, costs.signature_bytes].map(|it| amount(it.into(), "B"));
-    let times = match scenario.processor {
+    let times = match scenario.processor.map(|it| scheme.price(it)) {
         Some(it) => format!(
             "{} to sign, and {} to check a vote, which validators do one by one on one core",
-            time(it.sign),
+            time(it.signing()),
             time(it.single_verification())
         ),
         None => "its times are counted, but delay nothing without `processor`".to_owned(),
@@ -432,7 +433,7 @@ fn links(links: &Links) -> String {
 fn processor(processor: &Processor) -> String {
     let owner = if processor.shared { "the nodes share" } else { "each node has" };
     let cores = processor.cores;
-    let verify = time(processor.verify);
+    let verify = time(processor.batch_verification());
     let message = time(processor.message);
     let worker = processor.worker.map(|worker| {
         let [transaction, kilobyte] = [worker.transaction, worker.kilobyte].map(time);

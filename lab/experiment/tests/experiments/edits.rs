@@ -166,3 +166,25 @@ fn a_field_that_an_earlier_release_did_not_have_counts_as_its_default() {
     let error = resume(folder.path(), SMALL).expect_err("the digest is damaged");
     assert!(error.contains("its `digest` is wrong"), "{error}");
 }
+
+#[test]
+fn runs_that_earlier_models_priced_as_ed25519_still_open() {
+    let text = SMALL
+        .replace("confirmations = 2", "processor.cores = '= seed'")
+        .replace("maturity = 10", "signatures = 'bls12-381'");
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let (folder, ..) = run(runs.path(), &text, &FakeRunner::new(1.0));
+    let mut manifest = folder.manifest().expect("it was written");
+    manifest.origin.models = 3;
+    folder.write_manifest(&manifest).expect("the file can be written");
+    change_saved_runs(&folder, |saved| {
+        let definition = &mut saved["definition"];
+        definition["models"] = 3.into();
+        let processor = &mut definition["scenario"]["processor"];
+        processor["sign"] = "15 us".into();
+        processor["verify"] = "13 us".into();
+        processor["verify-single"] = Value::Null;
+        saved["digest"] = synod_records::RunDefinition(definition.clone()).digest().into();
+    });
+    assert_eq!(resume(folder.path(), &text).map(|(new_runs, _)| new_runs), Ok(0));
+}

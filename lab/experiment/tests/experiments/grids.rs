@@ -372,3 +372,17 @@ fn a_field_can_stand_for_the_seed_of_each_run_or_for_a_value_that_is_added_to_an
     let search = "name = 'a'\nsearch = { mode = 'chord', peers = 8, queries = '= seed' }";
     assert!(cells(search).is_err_and(|error| error.ends_with("got `= seed`")));
 }
+
+#[test]
+fn a_field_that_follows_the_seed_changes_no_default() {
+    let plan = |cores: &str| {
+        let text = SMALL
+            .replace("confirmations = 2", &format!("processor.cores = {cores}"))
+            .replace("maturity = 10", "signatures = 'bls12-381'");
+        cells(&text).expect("the experiment is valid")[1].plan(3, None).expect("it can be drawn")
+    };
+    let with_formula = plan("'= seed'");
+    assert_eq!(with_formula.links.places(), plan("3").links.places());
+    let processor = with_formula.links.places()[0].processor.expect("the scenario has one");
+    assert_eq!(processor.single_verification(), Span::from_nanos(825_000));
+}

@@ -3,7 +3,6 @@
 use synod_collections::SharedSort;
 use synod_experiment::overrides::{get, put, tagged_table};
 use synod_scenario::Scenario;
-use synod_scenario::config::SignatureScheme;
 use toml::{Table, Value};
 
 use crate::error::CommandError;
@@ -27,8 +26,6 @@ pub(super) fn set(
         .map_err(|error| CommandError::usage(format!("`--set`: {error}")))?;
     let mut written = text.and_then(|text| text.parse().ok()).unwrap_or_else(|| whole.clone());
     let mut notes = Vec::new();
-    let has_scheme = scenario.chain.signatures != SignatureScheme::default()
-        || fields.iter().any(|(field, _)| ["chain", "chain.signatures"].contains(&field.as_str()));
     // A table and its kind are set before the fields in it, which they would otherwise replace.
     let mut fields = Vec::from_iter(fields);
     fields.shared_sort_by_key(|(field, _)| tagged_table(field).unwrap_or(field).split('.').count());
@@ -53,12 +50,6 @@ pub(super) fn set(
         let lost = Vec::from_iter(lost.map(|name| format!("`{table}.{name}`"))).join(", ");
         if !lost.is_empty() {
             notes.push(format!("`--set {field}={text}` leaves out {lost}"));
-        }
-    }
-    // A signature scheme fills in the times that the user has not written.
-    if has_scheme {
-        for section in ["processor", "places"] {
-            whole.extend(written.remove_entry(section));
         }
     }
     Ok(Changed { text: whole.to_string(), notes })

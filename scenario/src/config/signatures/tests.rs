@@ -73,13 +73,16 @@ fn the_default_scheme_weighs_nothing_and_a_chosen_size_of_transactions_wins() {
     assert_eq!((weighed(chosen, &payment(1)), chosen.room_for(&payment(1))), (512, 512));
 }
 
+/// The microseconds to sign, and to verify in a batch and alone, of each processor of a run.
+fn micros(scenario: &Scenario) -> Vec<[u64; 3]> {
+    let plan = scenario.draw_in(1, ".".as_ref()).expect("a valid scenario");
+    let processors = plan.links.places().iter().filter_map(|place| place.processor);
+    let times = |it: Processor| [it.signing(), it.batch_verification(), it.single_verification()];
+    processors.map(|it| times(it).map(|time| time.nanos() / 1_000)).collect()
+}
+
 #[test]
 fn a_written_time_wins_even_if_it_is_that_of_ed25519() {
-    let micros = |processor: Option<Processor>| {
-        let processor = processor.expect("the scenario has one");
-        [processor.sign, processor.verify, processor.single_verification()]
-            .map(|time| time.nanos() / 1_000)
-    };
     for (scheme, fields, expected) in [
         ("ed25519", "", [15, 13, 39]),
         ("bls12-381", "", [286, 390, 825]),
@@ -87,14 +90,20 @@ fn a_written_time_wins_even_if_it_is_that_of_ed25519() {
         ("ml-dsa-44", "verify = '13 us', sign = '15 us'", [15, 13, 13]),
         ("ml-dsa-44", "verify-single = '50 us'", [62, 27, 50]),
     ] {
-        let rest = format!(
-            "processor = {{}}\nplaces = [{{ name = 'one', peers = [0], processor = {{{fields}}} }}]"
-        );
+        let rest = format!("places = [{{ name = 'one', peers = [0], processor = {{{fields}}} }}]");
         let scenario = parse(scheme, &rest).expect("a valid scenario");
-        assert_eq!(micros(scenario.places[0].processor), expected, "{scheme} with {fields}");
-        assert_eq!(scenario.processor, Some(scenario.chain.signatures.processor()));
+        assert_eq!(micros(&scenario), [expected], "{scheme} with {fields}");
         assert_eq!(Scenario::parse(&scenario.to_toml()), Ok(scenario));
     }
+}
+
+#[test]
+fn the_times_follow_a_scheme_that_is_changed_in_a_saved_scenario_or_by_a_program() {
+    let mut scenario = parse("falcon-512", "processor.cores = 2").expect("a valid scenario");
+    let edited = Scenario::parse(&scenario.to_toml().replace("falcon-512", "bls12-381"));
+    assert_eq!(micros(&edited.expect("a valid scenario")), [[286, 390, 825]]);
+    scenario.chain.signatures = SignatureScheme::Ed25519;
+    assert_eq!(micros(&scenario), [[15, 13, 39]]);
 }
 
 #[test]
