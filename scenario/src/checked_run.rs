@@ -14,7 +14,7 @@ use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 use crate::config::Check;
 use crate::oracle::{self, Verdict, VerdictKind};
 use crate::run::observe::FORK;
-use crate::run::{EVENTS_PER_REPORT, progress};
+use crate::run::{EVENTS_PER_REPORT, progress, wait_if_idle};
 use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
 
 /// Options of a run.
@@ -146,7 +146,10 @@ fn examine_plan(
     let (status, is_interrupted, failure) = match driven {
         Ok(End::Interrupted) => (RunStatus::Stopped, true, None),
         Ok(End::Steps) => (RunStatus::Paused, false, None),
-        Ok(End::World(status)) => (status, false, failed_check(&world, &options.checks)),
+        Ok(End::World(status)) => {
+            let status = wait_if_idle(&mut world, status, until);
+            (status, false, failed_check(&world, &options.checks))
+        }
         Err(broken) => (RunStatus::Paused, false, Some(broken.into())),
     };
     let outcome = Outcome::of(&world, status, started_at.elapsed());
@@ -175,7 +178,14 @@ fn run_with_oracles(
         End::World(RunStatus::Stopped) => {
             (RunStatus::Stopped, failed_check(&world, &options.checks))
         }
-        End::World(_) => (RunStatus::Until, failed_check(&world, &options.checks)),
+        End::World(_) => {
+            let stop = world.experiment().scenario_plan().stop;
+            let ends_by_time = world.experiment().observed().height() < stop.blocks;
+            if verdict.is_pass() && ends_by_time && world.net().scheduled() == 0 {
+                world.idle_until(stop.time);
+            }
+            (RunStatus::Until, failed_check(&world, &options.checks))
+        }
     };
     let net = world.net();
     let broken = Broken { step: net.stats().steps, at: net.now(), reason: verdict.to_string() };
@@ -350,6 +360,9 @@ pub fn message_contents(mut text: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Scenario;
+    use crate::measure::Measurement;
+    use crate::metrics::ChainMetric;
     use crate::testing::plan;
 
     fn with_agreement_check() -> RunOptions {
@@ -376,6 +389,24 @@ mod tests {
             "the recording must begin after the peers have started, but began with: {}",
             show(&first)
         );
+    }
+
+    #[test]
+    fn the_rates_of_an_idle_network_are_those_of_the_time_that_was_asked_for() {
+        let text = "name = 'idle'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+                    chain.engine = { kind = 'pbft', validators = 4 }\nstop.time = '1 h'";
+        let plan = Scenario::parse(text).and_then(|it| it.draw_in(1, ".".as_ref()));
+        let plan = plan.expect("a valid scenario");
+        for check in [Check::Agreement, Check::Oracles] {
+            let options = RunOptions { checks: [check].into(), ..RunOptions::default() };
+            let ran = examine(plan.clone(), &options, |_| Watch::GoOn);
+            assert_eq!(ran.broken.map(|broken| broken.reason), None);
+            assert_eq!(ran.outcome.virtual_seconds, 3_600.0, "{check:?}");
+            let bytes: u64 = ran.outcome.messages.iter().map(|kind| kind.bytes).sum();
+            let rate = Measurement::so_far(&ran.world).figures.get(ChainMetric::BytesPerPeerSecond);
+            let expected = bytes as f64 / 4.0 / 3_600.0;
+            assert!((rate.expect("it is measured") - expected).abs() < 1e-6, "{rate:?}");
+        }
     }
 
     #[test]

@@ -55,8 +55,8 @@ pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
 use crate::metrics::{ChainMetric, EraFigures, Figures};
 use crate::overlay::compare::SearchMeter;
-use crate::run::EVENTS_PER_REPORT;
 use crate::run::reach::Reach;
+use crate::run::{EVENTS_PER_REPORT, wait_if_idle};
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
@@ -284,7 +284,7 @@ fn run_until(
         if watch(world.net().now().0 as f64 / end.0.max(1) as f64) == Watch::Stop {
             return Ok(Watch::Stop);
         }
-        match status {
+        match wait_if_idle(world, status, until) {
             RunStatus::Paused => {}
             RunStatus::Idle | RunStatus::Stopped | RunStatus::Until => return Ok(Watch::GoOn),
         }

@@ -123,9 +123,19 @@ pub fn drive(
             return Ok(RunStatus::Stopped);
         }
         if status != RunStatus::Paused {
-            return Ok(status);
+            return Ok(wait_if_idle(world, status, until));
         }
     }
+}
+
+/// Lets an idle network wait until the end of its run or window, as real nodes do. Rates would
+/// otherwise be those of the time until its last event.
+pub(crate) fn wait_if_idle(world: &mut World<Trial>, status: RunStatus, end: Time) -> RunStatus {
+    if status != RunStatus::Idle {
+        return status;
+    }
+    world.idle_until(end);
+    RunStatus::Until
 }
 
 /// Like [`World::run`], but returns a violated invariant as an error instead of panicking.

@@ -133,6 +133,16 @@ impl<E: Experiment> World<E> {
         }
     }
 
+    /// Lets the time pass in a network in which no event is scheduled.
+    ///
+    /// # Panics
+    ///
+    /// If an event is scheduled.
+    pub fn idle_until(&mut self, until: Time) {
+        assert_eq!(self.net.scheduled(), 0, "time must not pass a scheduled event");
+        self.net.now = self.net.now.max(until);
+    }
+
     fn check_advance(&mut self) {
         let events = self.net.stats.events;
         let now = self.net.now;
