@@ -325,6 +325,8 @@ fn ratio(part: f64, whole: f64) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Scenario;
+    use crate::metrics::NEVER_SAFE;
     use crate::testing::{action, plan};
 
     fn params(from: u64, until: u64) -> MeasureParams {
@@ -410,6 +412,30 @@ mod tests {
             !measured.figures.contains_key("recovery_time"),
             "a run without faults must not have this figure"
         );
+    }
+
+    #[test]
+    fn forks_lengthen_the_time_until_safe_until_the_attacker_outruns_the_chain() {
+        let figures = |block_time: &str, seconds: u64| {
+            let scenario = Scenario::parse(&format!(
+                "name = 'forks'\npeers = 16\ntopology.kind = 'complete'\nlinks.delay = '500 ms'\n\
+                 chain.block-time = '{block_time}'\nstop.time = '{} s'",
+                seconds + 5
+            ));
+            let plan = scenario.and_then(|it| it.draw_in(1, ".".as_ref())).expect("it is valid");
+            let params = MeasureParams { attacker_share: 0.25, ..params(2, seconds) };
+            let energy = EnergyModel::default();
+            let run = Measurement::of_window(plan, &params, &energy, &mut |_| Watch::GoOn);
+            run.expect("no invariant is violated").expect("it is not stopped").0.figures
+        };
+        let forked = figures("2 s", 200);
+        let value = |metric: ChainMetric| forked.get(metric).expect("it is measured");
+        // Without forks, 20 confirmations are enough.
+        let blocks = value(ChainMetric::SafetyTime) * value(ChainMetric::BlocksPerSecond);
+        assert!((22.0..35.0).contains(&blocks), "{blocks}");
+        let outrun = figures("50 ms", 10);
+        assert_eq!(outrun.get(ChainMetric::SafetyTime), Err(NEVER_SAFE));
+        assert_eq!(outrun.get(ChainMetric::SafetyTimePreMining), Err(NEVER_SAFE));
     }
 
     #[test]

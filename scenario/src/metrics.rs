@@ -181,6 +181,9 @@ impl From<SearchMetric> for MetricId {
 /// The value of a metric in a run, or the reason why it was not measured.
 pub type Figure = Result<f64, &'static str>;
 
+/// The reason of a run that has no time until safe, because the attacker keeps up with its chain.
+pub const NEVER_SAFE: &str = "no number of confirmations stops the attacker";
+
 /// The figures of a run. In JSON, they are two objects by the names of the metrics: `figures` has
 /// the values, and `unmeasured` the reasons. A run with a switch also has the list `eras`.
 #[derive(Clone, Debug, Default, PartialEq)]

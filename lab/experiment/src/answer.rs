@@ -345,18 +345,23 @@ fn reference(
     best.map(|cell| cell.values.clone()).unwrap_or_default()
 }
 
-/// The confirmations that a merchant needs against each share of the hash rate in the grid.
+/// The confirmations that a merchant needs against each share of the hash rate in the grid, at each
+/// delay.
 fn attack_advice(cells: &[GridCell]) -> Vec<String> {
-    let mut shares = Vec::new();
+    let mut cases = Vec::new();
     for cell in cells {
         if let Workload::Attack(attack) = &cell.workload
             && attack.kind == AttackKind::Majority
-            && !shares.contains(&attack.share)
+            && !cases.contains(&(attack.share, attack.delay))
         {
-            shares.push(attack.share);
+            cases.push((attack.share, attack.delay));
         }
     }
-    shares.into_iter().take(RIVALS_MAX).map(confirmations_needed).collect()
+    cases
+        .into_iter()
+        .take(RIVALS_MAX)
+        .map(|(share, delay)| confirmations_needed(share, delay))
+        .collect()
 }
 
 /// The lowest and the highest value of a metric.

@@ -275,9 +275,12 @@ impl AttackConfig {
             [M::AttackerBlocks, M::AttackerNeeds, M::Culprits, M::ForfeitedBlocks, M::MerchantWait];
         figures.extend(metrics.map(own));
         if matches!(self.kind, AttackKind::Majority | AttackKind::PreMining | AttackKind::Stake) {
-            // The attacker's blocks are missing from the merchant's chain.
-            let block_times = self.confirmations as f64 / (1.0 - self.share);
-            let ahead = theory::pre_mining(self.share, self.confirmations, 1.0, None);
+            let delay = if self.uses("delay") { self.delay } else { 0.0 };
+            // The attacker's blocks and the stale ones are missing from the merchant's chain.
+            let block_times =
+                self.confirmations as f64 / (1.0 - self.share) + self.confirmations as f64 * delay;
+            let share = theory::share_with_delay(self.share, delay);
+            let ahead = theory::pre_mining(share, self.confirmations, 1.0, None);
             figures.extend([
                 (M::AttackerNeeds, Some(0.5)),
                 (M::MerchantWait, Some(block_times * COMPARED_BLOCK_TIME.as_secs_f64())),
@@ -293,8 +296,13 @@ const NONE: &str = "this attack has no such figure";
 const TRIES_MAX: u64 = 1_000_000;
 
 /// How many confirmations keep the success of a double spend with this share of the hash rate below
-/// 1 % and 0.1 %.
-pub fn confirmations_needed(share: f64) -> String {
+/// 1 % and 0.1 %, if honest blocks take `delay` block times to arrive.
+pub fn confirmations_needed(share: f64, delay: f64) -> String {
+    let mut against = format!("Against {} of the hash rate", percent(share));
+    if delay > 0.0 {
+        against += &format!(" and the forks of a delay of {}", counted(delay, "block time"));
+    }
+    let share = theory::share_with_delay(share, delay);
     let needed = |risk: f64| {
         let [rosenfeld, nakamoto] =
             [Wait::Raced, Wait::Held].map(|wait| theory::confirmations(wait, share, risk));
@@ -305,7 +313,6 @@ pub fn confirmations_needed(share: f64) -> String {
             nakamoto?
         ))
     };
-    let against = format!("Against {} of the hash rate", percent(share));
     match [0.01, 0.001].map(needed) {
         [Some(one), Some(other)] => {
             let ahead = [0.01, 0.001].map(|it| theory::confirmations_against_pre_mining(share, it));
@@ -320,6 +327,21 @@ pub fn confirmations_needed(share: f64) -> String {
         }
         [_, None] | [None, _] => {
             format!("{against}, no practical number of confirmations is safe.")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_advice_allows_for_the_forks_of_a_delay() {
+        for (share, delay, expected) in
+            [(0.25, 0.0, "from 20 "), (0.25, 1.0, "from 76 "), (0.4, 1.0, "no practical number")]
+        {
+            let advice = confirmations_needed(share, delay);
+            assert!(advice.contains(expected), "{advice}");
         }
     }
 }

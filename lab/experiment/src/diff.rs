@@ -218,6 +218,9 @@ impl Comparison {
         for metric in metrics {
             let [old, new] =
                 [older, newer].map(|cell| Sample::of(cell.records.iter().copied(), metric));
+            if old.is_empty() {
+                continue;
+            }
             let is_lost = |record: &&RunRecord| old.has(record.seed) && !new.has(record.seed);
             if new.is_empty() || newer.records.iter().any(is_lost) {
                 lost.push(metric.clone());

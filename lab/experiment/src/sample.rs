@@ -4,7 +4,8 @@
 //! The run is the unit, because the events of one run depend on each other. A share of successes
 //! also rests on its counts: its interval is never narrower, and its p-value never smaller, than
 //! if all its trials were independent. A capacity is known only to the step of its search, which
-//! more runs do not narrow. If all seeds give the same run, they count as one.
+//! more runs do not narrow. If all seeds give the same run, they count as one. A cell has a time
+//! until safe only if all its runs have one, because those without it are the worst.
 
 mod contrast;
 mod shares;
@@ -55,7 +56,13 @@ impl Sample {
             let step = high.map_or(0.0, |high| high - value);
             Some((record.seed, Observation { value, step, counts }))
         };
-        let by_seed = records.into_iter().filter_map(observe).collect_map();
+        let mut by_seed = records.iter().copied().filter_map(observe).collect_map();
+        let is_safety = [ChainMetric::SafetyTime, ChainMetric::SafetyTimePreMining]
+            .into_iter()
+            .any(|metric| id == Some(metric.into()));
+        if is_safety && by_seed.len() < records.len() {
+            by_seed.clear();
+        }
         let is_share = id.is_some_and(|id| matches!(id.spec().unit, Unit::Fraction | Unit::Share))
             && by_seed.values().all(|run| (0.0..=1.0).contains(&run.value));
         Self { by_seed, is_share, is_repeated }

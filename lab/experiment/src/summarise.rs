@@ -28,13 +28,14 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
     records.iter().for_each(|record| runs.entry(&record.cell).or_default().push(record));
     let summarise_cell = |cell: &GridCell| {
         let records = runs.get(&cell.values[..]).map_or(&[][..], Vec::as_slice);
+        let figures = estimates(records, results);
         CellSummary {
             values: cell.values.clone(),
             runs: records.len() as u32,
             failed: failures.iter().filter(|failure| failure.cell == cell.values).count() as u32,
-            figures: estimates(records, results),
             simulated: simulated(records, experiment.doubt),
-            unmeasured: unmeasured(records),
+            unmeasured: unmeasured(records, &figures),
+            figures,
             curve: by_rate(records.iter().flat_map(|record| &record.curve), experiment.doubt),
             carried: by_rate(records.iter().flat_map(|record| &record.carried), experiment.doubt),
             explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
@@ -89,14 +90,17 @@ fn estimates(
     let doubt = experiment.doubt;
     let estimate_of = |metric: &String| {
         let sample = Sample::of(records.iter().copied(), metric);
+        if sample.is_empty() {
+            return None;
+        }
         if !staged.contains(metric) {
-            return (metric.clone(), sample.estimate(doubt));
+            return Some((metric.clone(), sample.estimate(doubt)));
         }
         let of_runs =
             two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
-        (metric.clone(), sample.widened(of_runs, doubt))
+        Some((metric.clone(), sample.widened(of_runs, doubt)))
     };
-    metrics.into_iter().map(estimate_of).collect_map()
+    metrics.into_iter().filter_map(estimate_of).collect_map()
 }
 
 /// See [`CellSummary::latencies`]. Transactions that were never confirmed keep the share below 1.
@@ -123,13 +127,16 @@ fn simulated(records: &[&RunRecord], doubt: f64) -> BTreeMap<String, Estimate> {
     values.into_iter().map(|(name, values)| (name.clone(), estimate(&values, doubt))).collect_map()
 }
 
-/// The reasons of the runs for each metric that none of them has.
-fn unmeasured(records: &[&RunRecord]) -> BTreeMap<String, String> {
+/// The reasons of the runs for each metric that is not among the cell's `figures`.
+fn unmeasured(
+    records: &[&RunRecord],
+    figures: &BTreeMap<String, Estimate>,
+) -> BTreeMap<String, String> {
     let mut reasons: BTreeMap<&String, BTreeSet<&str>> = BTreeMap::new();
     for (name, reason) in records.iter().flat_map(|record| &record.unmeasured) {
         reasons.entry(name).or_default().insert(reason);
     }
-    reasons.retain(|name, _| records.iter().all(|record| !record.figures.contains_key(*name)));
+    reasons.retain(|name, _| !figures.contains_key(*name));
     let joined = |reasons: BTreeSet<&str>| Vec::from_iter(reasons).join(", or ");
     reasons.into_iter().map(|(name, reasons)| (name.clone(), joined(reasons))).collect()
 }

@@ -210,12 +210,12 @@ pub struct CellSummary {
     /// The number of failed runs.
     pub failed: u32,
     /// The estimates by the name of the metric. Metrics that none of the cell's runs has are
-    /// missing.
+    /// missing, and so is a time until safe that one of them lacks.
     pub figures: BTreeMap<String, Estimate>,
     /// With real nodes: the same estimates from simulations of the same runs.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub simulated: BTreeMap<String, Estimate>,
-    /// Why no run has measured a metric, by its name. Runs of early releases give no reasons.
+    /// Why a metric has no estimate, by its name. Runs of early releases give no reasons.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unmeasured: BTreeMap<String, String>,
     /// The rates that the searches for the knee have tried, in ascending order, and the clients'

@@ -144,6 +144,23 @@ pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
     })
 }
 
+/// Returns the share that an attacker counts as in a network that loses the share `stale_rate` of
+/// its blocks to forks. The attacker's secret branch loses none.
+///
+/// The honest miners fork as if their blocks had the delay D = s/(1 − s), in block times. Their
+/// chain then grows by one block per D + 1/p block times (Sompolinsky and Zohar 2015), and the
+/// attacker's by one per 1/q. The honest blocks come more regularly than the formulas of a race
+/// assume, so those err on the safe side with this share.
+pub fn share_with_forks(share: f64, stale_rate: f64) -> f64 {
+    let attacker = share * (1.0 - share * stale_rate);
+    attacker / (attacker + (1.0 - share) * (1.0 - stale_rate))
+}
+
+/// Returns [`share_with_forks`] for honest blocks that take `delay` block times to arrive.
+pub fn share_with_delay(share: f64, delay: f64) -> f64 {
+    share_with_forks(share, delay / (1.0 + delay))
+}
+
 /// The fewest confirmations with which an attacker's `success` is at most `risk`.
 fn fewest_confirmations(share: f64, risk: f64, success: impl Fn(u64) -> f64) -> Option<u64> {
     if risk >= 1.0 {

@@ -15,8 +15,8 @@ use super::totals::Totals;
 use super::{
     LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs,
 };
-use crate::attack::theory::{confirmations, confirmations_against_pre_mining};
-use crate::metrics::Figure;
+use crate::attack::theory::{confirmations, confirmations_against_pre_mining, share_with_forks};
+use crate::metrics::{Figure, NEVER_SAFE};
 use crate::private_mining::Wait;
 use crate::run::chain_experiment::FullPeers;
 use crate::run::outcome::{main_chain_blocks, stakes};
@@ -191,23 +191,23 @@ impl<'a> SimulatedRun<'a> {
     }
 
     pub(super) fn safety_time(&self, run: &Run<'_>) -> Figure {
-        let MeasureParams { attacker_share, risk, .. } = self.params;
-        self.time_until_safe(run, confirmations(Wait::Raced, attacker_share, risk))
+        self.time_until_safe(run, |share, risk| confirmations(Wait::Raced, share, risk))
     }
 
     pub(super) fn safety_time_against_pre_mining(&self, run: &Run<'_>) -> Figure {
-        let MeasureParams { attacker_share, risk, .. } = self.params;
-        self.time_until_safe(run, confirmations_against_pre_mining(attacker_share, risk))
+        self.time_until_safe(run, confirmations_against_pre_mining)
     }
 
     /// If blocks become final, a transaction is safe when it is committed, provided that the engine
     /// tolerates the attacker's share of Byzantine validators. Otherwise, it is safe after the
-    /// confirmations that a formula requires. For proof of stake, the formulas assume that the
-    /// attacker produces blocks like all other stakers.
-    fn time_until_safe(&self, run: &Run<'_>, confirmations: Option<u64>) -> Figure {
+    /// confirmations that `formula` requires for a share and a risk, with the share that the run's
+    /// forks give the attacker. For proof of stake, the formulas assume that the attacker produces
+    /// blocks like all other stakers.
+    fn time_until_safe(&self, run: &Run<'_>, formula: fn(f64, f64) -> Option<u64>) -> Figure {
         if !run.plan.chain.has_finality() {
-            let count = confirmations.ok_or("no number of confirmations stops the attacker")?;
-            return Ok(count as f64 * (run.log.seconds() / run.blocks()?));
+            let interval = run.log.seconds() / run.blocks()?;
+            let share = share_with_forks(self.params.attacker_share, run.log.stale_rate()?);
+            return Ok(formula(share, self.params.risk).ok_or(NEVER_SAFE)? as f64 * interval);
         }
         let about = run.plan.chain.about();
         let share = self.params.attacker_share;

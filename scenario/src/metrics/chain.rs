@@ -334,7 +334,7 @@ impl ChainMetric {
                 unit: Unit::Seconds,
                 better: Better::Less,
                 about: "time until the assumed attacker's chance of reverting a transaction is \
-                        down to the accepted risk (Rosenfeld 2014)",
+                        down to the accepted risk (Rosenfeld 2014), allowing for stale blocks",
             },
             Self::RewardDistance => MetricSpec {
                 name: "reward_distance",

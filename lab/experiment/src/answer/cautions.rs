@@ -3,8 +3,9 @@
 
 use synod_collections::Collect;
 use synod_scenario::config::SignatureScheme;
-use synod_scenario::metrics::ChainMetric;
+use synod_scenario::metrics::{ChainMetric, NEVER_SAFE};
 use synod_scenario::real::approximations;
+use synod_text::percent;
 
 use super::{LOSS_MAX, capacity, energy, is_energy, opening, place_of, saturation};
 use crate::folder::{MODELS, Results};
@@ -74,6 +75,7 @@ pub(super) fn of_result(
         let prices = energy::prices(&experiment.energy);
         cautions.push(format!("Energy is assumed, not measured: {prices}."));
     }
+    cautions.extend(never_safe(summary, runs, experiment.attacker.share));
     cautions.extend(of_signatures(cells, headline));
     let is_plugin =
         |at: usize| matches!(&cells[at].workload, Workload::Search(it) if it.is_plugin());
@@ -92,6 +94,20 @@ pub(super) fn of_result(
         cautions.push(caution.to_owned());
     }
     cautions
+}
+
+/// Where an attacker with this share keeps up with the chain of a run.
+fn never_safe(summary: &Summary, runs: &Runs<'_>, share: f64) -> Option<String> {
+    let name = ChainMetric::SafetyTime.spec().name;
+    let place = place_of(summary, &|at| {
+        let mut records = runs.get(&summary.cells[at].values[..]).into_iter().flatten();
+        records.any(|record| record.unmeasured.get(name).is_some_and(|it| it == NEVER_SAFE))
+    })?;
+    Some(format!(
+        "Transactions are never safe{place}: in at least one run, an attacker with {} of the hash \
+         rate or stake would keep up with the honest chain.",
+        percent(share)
+    ))
 }
 
 /// What keeps a signature scheme from having its whole effect.

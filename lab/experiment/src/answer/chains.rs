@@ -2,7 +2,7 @@
 
 use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::attack::theory::rosenfeld;
+use synod_scenario::attack::theory::{rosenfeld, share_with_forks};
 use synod_scenario::metrics::ChainMetric;
 use synod_text::{counted, list, number, percent};
 
@@ -125,11 +125,14 @@ fn notes(experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Vec<String> 
     for chain in
         chains.iter().filter(|it| it.scenario.chain.engine.about().makers() == Makers::Miners)
     {
+        let Some(stale_rate) = chain.results.figure(ChainMetric::StaleRate) else { continue };
+        let counts_as = share_with_forks(share, stale_rate.mean);
         notes.push(format!(
-            "With {} of the hash power, it still undoes {} in {} of its tries (Rosenfeld 2014).",
+            "With {} of the hash power, it still undoes {} in {} of its tries (Rosenfeld 2014, at \
+             the measured stale rate).",
             percent(share),
             counted(chain.scenario.confirmations, "confirmation"),
-            percent(rosenfeld(share, chain.scenario.confirmations)),
+            percent(rosenfeld(counts_as, chain.scenario.confirmations)),
         ));
     }
     for energy in chains.iter().filter_map(|chain| chain.real.energy.as_ref()) {

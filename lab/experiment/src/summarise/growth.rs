@@ -16,7 +16,7 @@ use synod_sim::model::Topology;
 use super::Runs;
 use crate::answer::payment_route;
 use crate::grid::{GridCell, Workload};
-use crate::sample::estimate;
+use crate::sample::{Sample, estimate};
 use crate::summary::{Axis, Estimate, Growth, Metric};
 
 /// The growth of each metric along each numeric axis, for each combination of labels on the other
@@ -133,7 +133,11 @@ fn exponent(
 ) -> Option<Estimate> {
     let mut by_seed: BTreeMap<u64, Vec<(f64, f64)>> = BTreeMap::new();
     for cell in line {
-        for record in &runs[&cell.values[..]] {
+        let records = &runs[&cell.values[..]];
+        if Sample::of(records.iter().copied(), metric).is_empty() {
+            return None;
+        }
+        for record in records {
             let Some(value) = record.figures.get(metric) else { continue };
             by_seed.entry(record.seed).or_default().push(log_point(x(cell), *value)?);
         }

@@ -11,6 +11,7 @@ use synod_experiment::record::{RunCost, RunOutcome, RunRecord, Runner, Simulatio
 use synod_experiment::summary::{Better, Growth, Metric, Platform};
 use synod_experiment::{Experiment, Summary, grid, pool};
 use synod_report::write_results;
+use synod_scenario::metrics::NEVER_SAFE;
 
 use super::SMALL;
 
@@ -125,6 +126,30 @@ fn every_output_says_why_a_metric_was_not_measured() {
         let text = fs::read_to_string(folder.path().join(name)).expect(name);
         assert!(text.contains(&part), "{name} lacks `{part}`");
     }
+}
+
+#[test]
+fn a_cell_is_never_safe_if_one_of_its_runs_is_not() {
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let text = SMALL.replace("values = [4, 8]", "values = [4]");
+    let text = format!("headline = ['safety_time']\n{text}");
+    let (folder, cells, summary) = run(runs.path(), &text, &SimulationRunner);
+    assert!(summary.cells[0].figures.contains_key("safety_time"));
+    let Ok(Some(RunOutcome::Done { mut record, cost })) = folder.load(&cells[0], 2) else {
+        panic!("the run has ended");
+    };
+    record.figures.remove("safety_time");
+    record.unmeasured.insert("safety_time".to_owned(), NEVER_SAFE.to_owned());
+    folder.save(&cells[0], 2, &RunOutcome::Done { record, cost }).expect("it can be saved");
+
+    let summary = write_results(&folder, &cells).expect("there are results");
+    assert!(!summary.cells[0].figures.contains_key("safety_time"));
+    assert_eq!(summary.cells[0].unmeasured["safety_time"], NEVER_SAFE);
+    assert!(summary.cells[1].figures.contains_key("safety_time"));
+    let cautions = &summary.answer.opening.cautions;
+    assert!(cautions.iter().any(|it| it.contains("never safe with pow")), "{cautions:?}");
+    let results = folder.results(&cells).expect("the results can be read");
+    assert!(compare(&results, &results, 0.05).passes());
 }
 
 /// A runner that makes up its measurements: a time that is proportional to the number of nodes,

@@ -439,3 +439,18 @@ fn reorganisation_depths_agree_with_a_manual_calculation() {
         "an attacker without hash power must not revert any block"
     );
 }
+
+#[test]
+fn forks_raise_the_confirmations_until_none_are_enough() {
+    for (stale_rate, counts_as, needed) in [
+        (0.0, 1.0 / 4.0, Some(20)),
+        (0.2, 19.0 / 67.0, Some(27)),
+        (0.5, 7.0 / 19.0, Some(76)),
+        (0.84, 79.0 / 127.0, None),
+    ] {
+        let share = share_with_forks(0.25, stale_rate);
+        assert_close(share, counts_as, 1e-12);
+        assert_eq!(confirmations(Wait::Raced, share, 0.001), needed, "{stale_rate}");
+    }
+    assert_close(share_with_delay(0.25, 1.0), 7.0 / 19.0, 1e-12);
+}

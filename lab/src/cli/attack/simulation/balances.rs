@@ -27,7 +27,9 @@ pub(in crate::cli::attack) const NO_BREAK_EVEN: &str =
 pub(super) fn text(shell: Shell, found: &Findings, pricing: &Pricing<'_>) -> String {
     let Prices { amount, reward, .. } = pricing.prices;
     let mut paragraphs = Vec::new();
-    let answers = attackers(found).into_iter().map(|case| answer(&case, pricing.prices));
+    let has_delays = found.cells.iter().any(|cell| cell.case.delay > 0.0);
+    let setting = if has_delays { " and without a delay" } else { "" };
+    let answers = attackers(found).into_iter().map(|case| answer(&case, setting, pricing.prices));
     let answers: Vec<String> = answers.map(|text| wrap(shell, &text)).collect();
     if !answers.is_empty() {
         paragraphs.push(answers.join("\n"));
@@ -66,8 +68,8 @@ fn attackers(found: &Findings) -> Vec<Case> {
     cases
 }
 
-fn answer(case: &Case, prices: Prices) -> String {
-    let against = format!("Against {} % of the hash rate", percent(case.share));
+fn answer(case: &Case, setting: &str, prices: Prices) -> String {
+    let against = format!("Against {} % of the hash rate{setting}", percent(case.share));
     let payment = format!("a payment of {}", counted(prices.amount, "coin"));
     match prices.safe_confirmations(case) {
         Some(confirmations) => format!(

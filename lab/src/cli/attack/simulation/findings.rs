@@ -60,14 +60,18 @@ pub(super) fn summary(found: &Findings) -> String {
     format!("{} These were {} runs{with}{settings}.", conclusion(found), found.runs())
 }
 
-/// For each share, how many confirmations are safe against it, if theory says.
+/// For each share and delay, how many confirmations are safe against it, if theory says.
 fn safe_confirmations(found: &Findings) -> Vec<String> {
     if !found.study.model.has_safe_confirmations {
         return Vec::new();
     }
-    let mut shares: Vec<f64> = found.cells.iter().map(|cell| cell.case.share).collect();
-    shares.dedup();
-    shares.into_iter().map(confirmations_needed).collect()
+    let mut cases = Vec::new();
+    for Finding { case, .. } in &found.cells {
+        if !cases.contains(&(case.share, case.delay)) {
+            cases.push((case.share, case.delay));
+        }
+    }
+    cases.into_iter().map(|(share, delay)| confirmations_needed(share, delay)).collect()
 }
 
 fn conclusion(found: &Findings) -> &'static str {
