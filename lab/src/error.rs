@@ -161,6 +161,15 @@ impl CommandError {
                     crate::quote::quote_path(file)
                 ));
             }
+            Self::Experiment {
+                source: ExperimentError::OtherBuild { file, is_real, .. }, ..
+            } => {
+                return Some(format!(
+                    "use the build that began the experiment, or begin anew with `synod run {}{}`",
+                    crate::quote::quote_path(file),
+                    if *is_real { " --real" } else { "" }
+                ));
+            }
             Self::Experiment { source: ExperimentError::Empty(_), .. } => return None,
             Self::Experiment { .. } => {
                 "`synod compare consensus --print` prints a valid experiment; \

@@ -310,6 +310,43 @@ fn every_command_refuses_an_edited_experiment_and_accepts_a_larger_one() {
 }
 
 #[test]
+fn another_build_reports_an_experiment_but_adds_nothing_to_it() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let latest = "runs/mine/latest";
+    let experiment = "name = 'mine'\nrepetitions = 1\nattack.tries = 5";
+    fs::write(folder.path().join("mine.toml"), experiment).expect("a writable folder");
+    let output = synod(folder.path(), &["run", "mine.toml"]);
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    let replace = |name: &str, old: &str, new: &str| {
+        let file = folder.path().join(latest).join(name);
+        let before = fs::read_to_string(&file).expect("a readable file");
+        assert!(before.contains(old), "{name} lacks `{old}`");
+        fs::write(file, before.replace(old, new)).expect("a writable folder");
+    };
+    // That build has the same version and commit.
+    replace("manifest.json", r#""program": ""#, r#""program": "0"#);
+    replace("cells/0000-1.json", r#""program":""#, r#""program":"0"#);
+    let commands: [&[&str]; 2] = [&["report", latest], &["run", "--resume", latest]];
+    for arguments in commands {
+        let output = synod(folder.path(), arguments);
+        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", text(&output));
+    }
+    replace("experiment.toml", "repetitions = 1", "repetitions = 2");
+    let commands: [&[&str]; 4] = [
+        &["run", "--resume", latest],
+        &["run", "--resume", latest, "--part", "2/2"],
+        &["run", "--resume", latest, "--on", "slurm"],
+        &["report", latest, "--record-pages"],
+    ];
+    for arguments in commands {
+        let output = synod(folder.path(), arguments);
+        assert_eq!(output.status.code(), Some(3), "{arguments:?}: {}", text(&output));
+        assert!(text(&output).contains("another build"), "{}", text(&output));
+    }
+    assert!(!folder.path().join(latest).join("cells/0000-2.json").exists());
+}
+
+#[test]
 fn errors_name_the_position_or_the_expected_values() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     fs::write(folder.path().join("bad.toml"), "name = \"bad\"\nwarm = 3\n")

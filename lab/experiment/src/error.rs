@@ -50,6 +50,17 @@ pub enum ExperimentError {
         /// The reason.
         reason: String,
     },
+    /// Another build of the program began the experiment, so this one must not add to it.
+    OtherBuild {
+        /// The experiment's file.
+        file: PathBuf,
+        /// The version of that build.
+        version: String,
+        /// Its commit.
+        commit: String,
+        /// Whether the experiment runs real nodes.
+        is_real: bool,
+    },
     /// A Slurm command failed.
     Slurm(String),
     /// The text is not UTF-8 or not valid TOML, or has an unknown field.
@@ -78,6 +89,11 @@ impl fmt::Display for ExperimentError {
                 write!(f, "{field}: expected {expected}, got {got}")
             }
             Self::File { path, doing, reason } => write!(f, "{doing} {}: {reason}", path.display()),
+            Self::OtherBuild { version, commit, .. } => write!(
+                f,
+                "another build of synod began this experiment (version {version}, commit \
+                 {commit}), and its runs may differ from this build's"
+            ),
             Self::Empty(reason) | Self::Slurm(reason) => f.write_str(reason),
             Self::Syntax { message, .. } => f.write_str(message.trim_end()),
         }
@@ -119,7 +135,11 @@ impl ExperimentError {
                 Self::Field { field, expected, got, place: None }
             }
             Self::Syntax { message, .. } => Self::Syntax { message, place: None },
-            Self::Changed { .. } | Self::File { .. } | Self::Empty(_) | Self::Slurm(_) => self,
+            Self::Changed { .. }
+            | Self::File { .. }
+            | Self::Empty(_)
+            | Self::OtherBuild { .. }
+            | Self::Slurm(_) => self,
         }
     }
 
@@ -134,6 +154,7 @@ impl ExperimentError {
             | Self::Changed { .. }
             | Self::File { .. }
             | Self::Empty(_)
+            | Self::OtherBuild { .. }
             | Self::Slurm(_)
             | Self::Syntax { .. } => self,
         }

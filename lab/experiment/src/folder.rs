@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use synod_files::{DEFAULT_MODE, Durability};
 use synod_machine::text;
 use synod_records::digest;
+pub use synod_records::file_digest;
 use sysinfo::{CpuRefreshKind, System};
 
 use crate::grid::GridCell;
@@ -67,6 +68,10 @@ pub struct Origin {
     /// the experiment is edited, `command` and `left_out` no longer describe it.
     #[serde(default)]
     pub digest: Option<String>,
+    /// The [digest](file_digest) of the program's file. Only that build may add runs: a version and
+    /// a commit say nothing of uncommitted changes, or of a user's own engines.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
     /// The protocols of `--protocol` that its cells run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub protocols: Vec<Fingerprint>,

@@ -14,13 +14,14 @@ use std::sync::atomic::AtomicBool;
 use clap::{Args, ValueEnum};
 use synod_experiment::diff;
 use synod_experiment::folder::{
-    ComputerInfo, ExperimentFolder, MODELS, Manifest, Origin, Results, now,
+    ComputerInfo, EXPERIMENT_FILE, ExperimentFolder, MODELS, Manifest, Origin, Results, now,
 };
 use synod_experiment::grid::{GridCell, cells};
 use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::protocols::{self, Fingerprint};
+use synod_experiment::record::RunOutcome;
 use synod_experiment::summary::Platform;
 use synod_experiment::{Experiment, ExperimentError, idle_fields, inputs, memory};
 use synod_localnet::LocalnetError;
@@ -30,7 +31,7 @@ use synod_report::{page, run_label, write_results};
 use synod_scenario::input;
 use synod_text::escape;
 
-use self::execution::{Execution, run_all, run_part};
+use self::execution::{Execution, program_digest, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;
@@ -146,8 +147,9 @@ Example:
   synod run --resume runs/mine/latest
   synod run mine.toml --on slurm --sbatch=--partition=short
 
-Each finished run is saved, so an interrupted experiment can be continued with --resume. If a
-run fails, the reason is saved, the other runs continue, and the exit code is 5.")]
+Each finished run is saved, so an interrupted experiment can be continued with --resume, by the
+same build of synod. If a run fails, the reason is saved, the other runs continue, and the exit
+code is 5.")]
 pub(super) struct RunArgs {
     /// The experiment file
     #[arg(value_name = "FILE", required_unless_present = "resume")]
@@ -500,7 +502,11 @@ fn start(
         machine: ComputerInfo::this(),
         begun: now(),
         ended: None,
-        origin: Origin { protocols: Fingerprint::of_cells(&cells), ..origin },
+        origin: Origin {
+            program: Some(program_digest()?),
+            protocols: Fingerprint::of_cells(&cells),
+            ..origin
+        },
     };
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
     let folder =
@@ -522,7 +528,9 @@ fn resume(
     let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
     let manifest = stored.folder.manifest().map_err(to_error)?;
     check_protocols(&manifest)?;
-    warn_of_other_program(&manifest);
+    if args.record_pages || stored.has_runs_left().map_err(to_error)? {
+        check_build(path, &manifest)?;
+    }
     if part.is_none() {
         warn_once(inputs::check(&stored.cells, stored.experiment.first_seed).map_err(to_error)?);
     }
@@ -552,18 +560,21 @@ fn check_protocols(manifest: &Manifest) -> Result<(), LocalnetError> {
 /// What errors about its protocols call a folder of results.
 const RESULT: &str = "the result";
 
-/// Warns if this program may not do the runs in the way of the one that began the experiment.
-fn warn_of_other_program(manifest: &Manifest) {
-    let Manifest { version, commit, origin, .. } = manifest;
-    let difference = if origin.models != MODELS {
-        "another release began this experiment, with other models of the network".to_owned()
-    } else if version != env!("CARGO_PKG_VERSION") || commit != COMMIT {
-        format!("another build began this experiment (version {version}, commit {commit})")
-    } else {
-        return;
+/// Checks that this build began the experiment in the folder `path`, so that the runs that it adds
+/// or repeats are like the saved ones.
+fn check_build(path: &Path, manifest: &Manifest) -> Result<(), CommandError> {
+    let Manifest { version, commit, origin, place, .. } = manifest;
+    let is_same_source = version == env!("CARGO_PKG_VERSION") && commit == COMMIT;
+    if is_same_source && origin.models == MODELS && origin.program == Some(program_digest()?) {
+        return Ok(());
+    }
+    let source = ExperimentError::OtherBuild {
+        file: path.join(EXPERIMENT_FILE),
+        version: version.clone(),
+        commit: commit.clone(),
+        is_real: *place == Platform::Real,
     };
-    let advice = "for runs that can be compared, run its experiment.toml anew";
-    write_remark("warning", &format!("{difference}; {advice}"));
+    Err(CommandError::Experiment { file: path.to_path_buf(), source })
 }
 
 /// An experiment that has a results folder, with the cells of its grid.
@@ -571,6 +582,22 @@ struct StoredExperiment {
     folder: ExperimentFolder,
     experiment: Experiment,
     cells: Vec<GridCell>,
+}
+
+impl StoredExperiment {
+    /// Whether a run is missing or has failed.
+    fn has_runs_left(&self) -> Result<bool, ExperimentError> {
+        let runs = planned_runs(&self.experiment, &self.cells, &self.folder)?;
+        if !runs.iter().all(|(cell, seed)| self.folder.has_ended(cell, *seed)) {
+            return Ok(true);
+        }
+        for (cell, seed) in runs {
+            if let Some(RunOutcome::Failed(_)) = self.folder.load(cell, seed)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
 }
 
 fn open(path: &Path) -> Result<StoredExperiment, CommandError> {
@@ -597,7 +624,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
             Ok(()) => {}
         }
         if args.record_pages {
-            warn_of_other_program(&manifest);
+            check_build(path, &manifest)?;
             // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
             // all.
             recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))

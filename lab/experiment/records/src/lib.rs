@@ -11,7 +11,7 @@ mod record;
 mod saved;
 pub mod timeline;
 
-pub use definition::{RunDefinition, digest};
+pub use definition::{RunDefinition, digest, file_digest};
 pub use nodes::nodes_csv;
 pub use payments::{ClientRecord, payments_csv};
 pub use record::{RunCost, RunFailure, RunOutcome, RunRecord, SentMessages};

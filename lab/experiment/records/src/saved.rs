@@ -11,6 +11,9 @@ pub struct SavedRun {
     pub digest: Option<String>,
     /// All that determines the run.
     pub definition: Option<RunDefinition>,
+    /// The digest of the program that has made the run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<String>,
     /// Its outcome.
     #[serde(flatten)]
     pub outcome: RunOutcome,
@@ -19,9 +22,14 @@ pub struct SavedRun {
 impl SavedRun {
     /// The content of a run's file. It is one line, because the times of the transactions would
     /// take four lines each.
-    pub fn encode(definition: RunDefinition, outcome: &RunOutcome) -> Vec<u8> {
+    pub fn encode(
+        definition: RunDefinition,
+        program: Option<String>,
+        outcome: &RunOutcome,
+    ) -> Vec<u8> {
         let digest = Some(definition.digest());
-        let saved = Self { digest, definition: Some(definition), outcome: outcome.clone() };
+        let saved =
+            Self { digest, definition: Some(definition), program, outcome: outcome.clone() };
         serde_json::to_vec(&saved).expect("the outcome can be written as JSON")
     }
 

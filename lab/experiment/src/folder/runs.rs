@@ -12,7 +12,7 @@ use synod_collections::Collect;
 use synod_files::{DEFAULT_MODE, Durability};
 use synod_records::{RunDefinition, SavedRun};
 
-use super::{EXPERIMENT_FILE, ExperimentFolder, RUNS_DIR, read};
+use super::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, RUNS_DIR, read};
 use crate::definition::{self, FieldChange, changes};
 use crate::grid::{self, GridCell};
 use crate::record::RunOutcome;
@@ -138,7 +138,7 @@ impl ExperimentFolder {
     }
 
     fn encode(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Vec<u8> {
-        SavedRun::encode(self.definition(cell, seed), outcome)
+        SavedRun::encode(self.definition(cell, seed), self.manifest.origin.program.clone(), outcome)
     }
 
     fn read_run(&self, name: &str) -> Result<SavedRun, ExperimentError> {
@@ -189,6 +189,13 @@ impl ExperimentFolder {
                  folder",
                 saved.seed(),
                 saved.labels().join(" ")
+            ));
+        }
+        // Releases that check no build may have added runs, for example as the tasks of a cluster.
+        if saved.program != self.manifest.origin.program {
+            return foreign(format!(
+                "it is not from the build of synod in {MANIFEST_FILE}; remove the file to repeat \
+                 the run"
             ));
         }
         let definition = self.definition(cell, seed);

@@ -188,3 +188,12 @@ fn runs_that_earlier_models_priced_as_ed25519_still_open() {
     });
     assert_eq!(resume(folder.path(), &text).map(|(new_runs, _)| new_runs), Ok(0));
 }
+
+#[test]
+fn a_run_that_another_build_has_added_is_refused() {
+    let runs = tempfile::tempdir().expect("a temporary directory can be created");
+    let (folder, ..) = run(runs.path(), SMALL, &FakeRunner::new(1.0));
+    change_saved_runs(&folder, |saved| saved["program"] = "another".into());
+    let error = resume(folder.path(), SMALL).expect_err("the manifest names another build");
+    assert!(error.contains("not from the build"), "{error}");
+}

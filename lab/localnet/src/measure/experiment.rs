@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use synod_experiment::Experiment;
+use synod_experiment::folder::file_digest;
 use synod_experiment::grid::{GridCell, Workload};
 use synod_experiment::knee::{Attempt, KneeSearch};
 use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name, simulated_figures};
@@ -27,6 +28,8 @@ use crate::process::machines::Placement;
 pub struct RealPeers {
     /// The `synod` program that runs the nodes.
     pub program: PathBuf,
+    /// The [digest](file_digest) that its file must keep.
+    pub digest: String,
     /// The directory for each run's temporary folder with keys, stores and logs.
     pub dir: PathBuf,
     /// The directory where each run's logs are kept, if any.
@@ -59,6 +62,7 @@ impl Runner for RealPeers {
         seed: u64,
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
+        self.check_program()?;
         // Simulate first, so that an interruption of the simulation loses no finished real run.
         let simulated = simulated_figures(experiment, cell, seed, stop);
         let started_at = Instant::now();
@@ -76,6 +80,7 @@ impl Runner for RealPeers {
         }
         let attempt = knee.as_ref().map(|knee| at_rate(knee.measured_rate));
         let Some(Measured { log, figures }) = measure(attempt)? else { return Ok(None) };
+        self.check_program()?;
         let mut record = RunRecord::new(&figures, &log.sent);
         record.cell.clone_from(&cell.values);
         record.seed = seed;
@@ -105,6 +110,16 @@ impl Runner for RealPeers {
 }
 
 impl RealPeers {
+    /// Nodes start from the program's file, which an upgrade or a build may replace at any time.
+    fn check_program(&self) -> Result<(), String> {
+        let path = self.program.display();
+        match file_digest(&self.program) {
+            Ok(digest) if digest == self.digest => Ok(()),
+            Ok(_) => Err(format!("another build has replaced {path} since the experiment began")),
+            Err(error) => Err(format!("reading {path}: {error}")),
+        }
+    }
+
     /// Starts a network and measures it, with the rate and the window of `attempt` if one is given.
     /// Returns `None` if `stop` is true.
     fn measure(

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_collections::Collect;
-use synod_experiment::folder::{ExperimentFolder, now};
+use synod_experiment::folder::{ExperimentFolder, file_digest, now};
 use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
@@ -103,7 +103,8 @@ impl Execution {
             None => Placement::Here,
         };
         let dir = std::env::temp_dir().join(format!("synod-experiment-{}", std::process::id()));
-        let real = is_real.then_some(RealPeers { program, dir, logs: None, placement });
+        let digest = is_real.then(program_digest).transpose()?;
+        let real = digest.map(|digest| RealPeers { program, digest, dir, logs: None, placement });
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         Ok(Self {
             real,
@@ -114,6 +115,13 @@ impl Execution {
             hosts: args.hosts.clone(),
         })
     }
+}
+
+/// The digest of this program's file, which tells it from every other build.
+pub(super) fn program_digest() -> Result<String, CommandError> {
+    let program =
+        std::env::current_exe().map_err(|error| CommandError::io("synod".as_ref(), error))?;
+    file_digest(&program).map_err(|error| CommandError::io(&program, error))
 }
 
 /// Executes the remaining runs, then writes and prints the results.
