@@ -271,8 +271,9 @@ fn message_id(message: &gossipsub::Message) -> MessageId {
     MessageId::new(&digest.chain_update(&message.data).finalize())
 }
 
-/// The score of a peer depends on its invalid messages and on gossipsub's own penalties. Delivery
-/// rates do not count, because a testbed has no normal traffic.
+/// The score of a peer depends only on its invalid messages. Any score below zero costs the peer its
+/// place in the mesh for a minute, so nothing may count that a fault can make an honest node do.
+/// Delivery rates do not count either, because a testbed has no normal traffic.
 fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
     let topic = TopicScoreParams {
         topic_weight: 1.0,
@@ -292,6 +293,11 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
         // By default, the score falls quadratically with the number of peers that share an IP
         // address. All nodes on one machine or behind one router do.
         ip_colocation_factor_weight: 0.0,
+        // Messages expire in the queue of a link that is slow or cut, or of a paused peer.
+        slow_peer_weight: 0.0,
+        // Over such a link, a requested message comes late or never, and a graft crosses a prune.
+        // A restarted peer also grafts too early, because it has forgotten its back-offs.
+        behaviour_penalty_weight: 0.0,
         ..PeerScoreParams::default()
     }
 }
@@ -365,6 +371,23 @@ mod tests {
     use libp2p::swarm::{ConnectionId, FromSwarm};
 
     use super::*;
+
+    #[test]
+    fn only_invalid_messages_lower_a_score() {
+        let topics = ["blocks", "tx"].map(TopicHash::from_raw);
+        let params = score(topics.clone());
+        let topic = &params.topics[&topics[0]];
+        for (name, weight) in [
+            ("shared address", params.ip_colocation_factor_weight),
+            ("slow peer", params.slow_peer_weight),
+            ("broken promise or early graft", params.behaviour_penalty_weight),
+            ("too few deliveries", topic.mesh_message_deliveries_weight),
+            ("too few deliveries before a prune", topic.mesh_failure_penalty_weight),
+        ] {
+            assert_eq!(weight, 0.0, "{name}");
+        }
+        assert!(topic.invalid_message_deliveries_weight < 0.0);
+    }
 
     #[tokio::test]
     async fn many_peers_behind_one_address_lose_no_score() {
