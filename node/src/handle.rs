@@ -22,6 +22,7 @@ use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot};
 
 use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, Reloaded, WaitingInfo};
+use crate::config::GossipKind;
 use crate::content_requests::ContentRequest;
 use crate::driver::OverlayTraffic;
 use crate::net::{Faults, PeerId};
@@ -345,6 +346,8 @@ pub struct NodeInfo {
     pub clock_wait: Option<ClockWait>,
     /// How far the node's time is ahead of a clock that was set back.
     pub clock_lead_ms: Option<u64>,
+    /// Its gossip protocol.
+    pub gossip: GossipKind,
     /// Whether the API may inject faults.
     pub faults_allowed: bool,
     /// The injected faults of links.

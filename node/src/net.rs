@@ -23,6 +23,7 @@ mod guard;
 mod identity;
 mod kademlia;
 mod lookups;
+mod lossy_gossip;
 mod metrics;
 mod peer_discovery;
 mod peers;

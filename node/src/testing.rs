@@ -80,6 +80,7 @@ pub fn node_info() -> NodeInfo {
         refused: Vec::new(),
         clock_wait: None,
         clock_lead_ms: None,
+        gossip: crate::config::GossipKind::Mesh,
         faults_allowed: true,
         faults: Faults::default(),
         mining_paused: false,

@@ -60,6 +60,12 @@ pub enum Behaviour {
 const REPEATS: usize = 3;
 
 impl Behaviour {
+    /// Whether the peer changes or repeats the gossip that it forwards. It cannot do so if its host
+    /// does the gossip.
+    pub const fn rewrites_gossip(self) -> bool {
+        matches!(self, Self::Corrupt | Self::Repeat)
+    }
+
     /// Whether the peer sends additional, malicious messages once a second.
     pub(crate) const fn has_periodic_attacks(self) -> bool {
         match self {

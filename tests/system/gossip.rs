@@ -1,5 +1,7 @@
 //! Networks that spread blocks and payments with each gossip protocol.
 
+use std::time::Duration;
+
 use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};
 use synod_localnet::description::settings::Gossip;
@@ -112,6 +114,31 @@ async fn gossipsub_messages_are_counted_by_topic() {
         0.0,
         "our own gossip protocols must be off"
     );
+}
+
+/// Only the first node mines. It sends nothing, or the others receive nothing.
+#[tokio::test(flavor = "multi_thread")]
+async fn faults_stop_the_blocks_of_gossipsub_until_they_are_healed() {
+    let net = Net::up(2, |settings| settings.block_time = Duration::from_millis(100)).await;
+    net.synod_json(&["node", "set", "peer2", "--hash-rate", "0"]);
+    for fault in
+        ["fault omit peer1 --sent 1", "fault turn peer1 silent", "fault omit peer2 --received 1"]
+    {
+        net.synod_json(&Vec::from_iter(fault.split(' ')));
+        let last_sent = net.status(0).await.height.0;
+        wait("further blocks", async || net.status(0).await.height.0 >= last_sent + 4).await;
+        assert!(net.status(1).await.height.0 <= last_sent, "blocks have passed `{fault}`");
+        net.synod_json(&["fault", "heal"]);
+        wait("peer2 to catch up", async || net.status(1).await.height.0 >= last_sent + 4).await;
+    }
+    for (behaviour, way) in
+        [("corrupt", "--gossip mesh"), ("repeat", "--gossip mesh"), ("grinder", "switch pos")]
+    {
+        let refused = net.synod(&["fault", "turn", "peer1", behaviour]);
+        assert!(!refused.status.success(), "{behaviour}");
+        assert!(String::from_utf8_lossy(&refused.stderr).contains(way), "{refused:?}");
+    }
+    assert_eq!(net.client(0).faults().await.expect("the node answers").behaviour, None);
 }
 
 /// Peers that start together often dial each other at once. Nobody mines, so only gossip can spread

@@ -6,6 +6,7 @@
 pub mod behaviours;
 mod chain;
 mod check;
+pub mod fault_support;
 mod from_scenario;
 mod node_config;
 mod nodes;

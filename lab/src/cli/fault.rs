@@ -10,8 +10,8 @@ use synod_localnet::control::faults::{self, PeerFaults};
 use synod_localnet::control::restart;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::behaviours::{self, ALL};
+use synod_localnet::description::fault_support::check_behaviour;
 use synod_localnet::description::selection::{indices_in, selection};
-use synod_localnet::description::settings::Gossip;
 use synod_localnet::folder::node_list;
 use synod_localnet::network::Network;
 use synod_localnet::process::PeerState;
@@ -153,7 +153,11 @@ Validators do not mine, so under an engine with validators this changes nothing,
         drift_ppm: i64,
     },
     /// Change the behaviour of nodes until `synod fault heal`
-    #[command(after_help = "Example:\n  synod fault turn peer2 silent")]
+    #[command(after_help = "\
+Example:
+  synod fault turn peer2 silent
+
+`corrupt` and `repeat` need a network without gossipsub, such as one of `synod up --gossip mesh`.")]
     Turn {
         /// A comma-separated list of nodes, or all
         #[arg(value_name = "NODES")]
@@ -265,13 +269,6 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     }
     faults::execute_locked(&mut network, lock, &action).await?;
     warn_of_silent(&network);
-    let has_gossipsub = network.description().deployment.gossip == Gossip::Gossipsub;
-    if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
-        write_remark(
-            "note",
-            "libp2p's gossipsub is not affected; for that, use `synod up --gossip mesh`",
-        );
-    }
     report(context, &network, name, &indices, &message);
     if matches!(action, Action::Clock { .. } | Action::Repair { .. }) {
         warn_of_clock_leads(&network, &indices).await;
@@ -400,7 +397,9 @@ impl FaultCommand {
             Self::Rest { ref peers } => Action::Rest { at, peers: listed(peers)? },
             Self::Resume { ref peers } => Action::Resume { at, peers: listed(peers)? },
             Self::Turn { ref peers, behaviour } => {
-                Action::Turn { at, peers: named(peers)?, behaviour }
+                let peers = named(peers)?;
+                check_behaviour(network.description(), behaviour)?;
+                Action::Turn { at, peers, behaviour }
             }
             Self::Wipe { ref peers } => Action::Wipe { at, peers: listed(peers)? },
             Self::Partition { .. } | Self::Restart { .. } | Self::Show => {

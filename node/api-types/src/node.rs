@@ -393,8 +393,8 @@ pub struct Faults {
     /// three pings are unanswered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub notice_ms: Option<u64>,
-    /// The ids of peers to which all messages are lost, while the connections stay open. Like the
-    /// next three fields, it does not affect gossipsub.
+    /// The ids of peers to which all messages are lost, while the connections stay open. A node
+    /// with gossipsub refuses it; set `lost_from` at those peers instead.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lost_to: Vec<String>,
     /// The ids of peers from which all messages are lost.
@@ -409,7 +409,8 @@ pub struct Faults {
     /// The error of the node's clock.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockError>,
-    /// How the node misbehaves: a behaviour of a scenario's action `turn`, such as `mute`.
+    /// How the node misbehaves: a behaviour of a scenario's action `turn`, such as `mute`. A
+    /// node with gossipsub refuses `corrupt` and `repeat`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<String>,
 }

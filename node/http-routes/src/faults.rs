@@ -10,6 +10,7 @@ use synod_node::api::Api;
 use synod_node::api::error::Failure;
 use synod_node::api::extract::Body;
 use synod_node::api::types::{ClockError, ErrorBody, Faults, Shape};
+use synod_node::config::GossipKind;
 use synod_node::fault_files;
 use synod_node::handle::View;
 use synod_node::net::{self, PeerId};
@@ -45,7 +46,8 @@ pub(crate) async fn faults(State(api): State<Api>) -> Result<Json<Faults>, Failu
         ),
         (
             status = 422,
-            description = "An invalid peer id or value, or link faults without TCP",
+            description = "An invalid peer id or value, or a fault that the node's transport or \
+                           gossip does not support",
             body = ErrorBody
         ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -77,6 +79,11 @@ pub(crate) async fn set_faults(
         )
         .hint("add a TCP address to `listen`; `cut` works with QUIC, too"));
     }
+    let (gossip, present) =
+        api.handle.query(|view| (view.node.gossip, view.node.faults.clone())).await?;
+    if gossip == GossipKind::Gossipsub {
+        check_gossipsub(&faults, &present)?;
+    }
     api.handle.set_faults(faults.clone(), requested.resting).await?;
     if let Some(data) = api.handle.archive().folder()
         && let Err(error) = fault_files::record(&data, &requested)
@@ -84,6 +91,21 @@ pub(crate) async fn set_faults(
         tracing::warn!(%error, "the faults cannot be written down, so a restart will end them");
     }
     Ok(Json(to_api(&faults, requested.resting)))
+}
+
+/// Refuses the faults that gossipsub would bypass. Those that the node has read from its file may
+/// stay, so that they do not stand in the way of other changes.
+fn check_gossipsub(wanted: &net::Faults, present: &net::Faults) -> Result<(), Failure> {
+    let is_new_behaviour = wanted.behaviour != present.behaviour;
+    let message = if !wanted.lost_to.is_subset(&present.lost_to) {
+        "gossipsub cannot lose its messages to single peers, as `lost_to` asks"
+    } else if is_new_behaviour && wanted.behaviour.is_some_and(Behaviour::rewrites_gossip) {
+        "gossipsub forwards each message once and unchanged, so it cannot `corrupt` or `repeat`"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "faults_need_mesh", message)
+        .hint("run `synod down`, then `synod up --gossip mesh`"))
 }
 
 fn has_link_shaping(faults: &net::Faults) -> bool {

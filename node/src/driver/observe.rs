@@ -114,6 +114,7 @@ impl Driver {
                 .map(|peer| peer.to_string())
                 .collect()
         };
+        let sends_gossip = !self.parts.info.faults.withholds_gossip();
         let observation = match effect {
             Effect::Broadcast { to, .. } if to.is_empty() => None,
             Effect::Broadcast { to, message } => {
@@ -122,14 +123,14 @@ impl Driver {
             Effect::Send { to, message } => {
                 return self.observe(|| Detail::sent(names(&[*to]), message).with_search(message));
             }
-            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => Some(Observation::Send {
-                to: Vec::new(),
-                message: MessageFacts::of_item(&item.clone().into()),
-            }),
+            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => {
+                let message = MessageFacts::of_item(&item.clone().into());
+                sends_gossip.then(|| Observation::Send { to: Vec::new(), message })
+            }
             // Gossipsub forwards what the replica accepts.
             Effect::Emit(Event::Replica(ReplicaEvent::Verdict { id, verdict })) => {
-                let message =
-                    self.observed_gossip.remove(id).filter(|_| *verdict == GossipVerdict::Accept);
+                let is_forwarded = sends_gossip && *verdict == GossipVerdict::Accept;
+                let message = self.observed_gossip.remove(id).filter(|_| is_forwarded);
                 message.map(|message| Observation::Send { to: Vec::new(), message })
             }
             _ => stored_block(effect)

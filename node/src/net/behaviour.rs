@@ -20,6 +20,7 @@ use sha2::{Digest as _, Sha256};
 
 use super::guard::Guard;
 use super::kademlia::Kademlia;
+use super::lossy_gossip::LossyGossip;
 use super::provider_store::{ProviderStore, REPLICAS};
 use super::shape::Links;
 use super::{NetConfig, NetError, Topic};
@@ -43,7 +44,7 @@ pub(super) struct Behaviour {
     pub(super) ping: ping::Behaviour,
     pub(super) kad: Kademlia,
     pub(super) kad_public: Toggle<Kademlia>,
-    pub(super) gossipsub: Toggle<Gossipsub>,
+    pub(super) gossipsub: Toggle<LossyGossip>,
     pub(super) streams: libp2p_stream::Behaviour,
 }
 
@@ -137,7 +138,9 @@ impl Behaviour {
         };
         let kad_public = config.kad_public.then(|| new_kad(kad::PROTOCOL_NAME, false));
         let gossipsub = match config.gossip {
-            GossipKind::Gossipsub => Some(gossipsub(config, names, registry)?),
+            GossipKind::Gossipsub => {
+                Some(LossyGossip::new(gossipsub(config, names, registry)?, links.clone()))
+            }
             GossipKind::Chord
             | GossipKind::Flood
             | GossipKind::Kadcast
@@ -271,9 +274,9 @@ fn message_id(message: &gossipsub::Message) -> MessageId {
     MessageId::new(&digest.chain_update(&message.data).finalize())
 }
 
-/// The score of a peer depends only on its invalid messages. Any score below zero costs the peer its
-/// place in the mesh for a minute, so nothing may count that a fault can make an honest node do.
-/// Delivery rates do not count either, because a testbed has no normal traffic.
+/// The score of a peer depends only on its invalid messages. Any score below zero costs the peer
+/// its place in the mesh for a minute, so nothing may count that a fault can make an honest node
+/// do. Delivery rates do not count either, because a testbed has no normal traffic.
 fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
     let topic = TopicScoreParams {
         topic_weight: 1.0,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use libp2p::PeerId;
 use synod_machine::Rng;
+use synod_peer::Behaviour;
 
 use crate::api::types::ClockError;
 
@@ -37,16 +38,16 @@ pub struct Faults {
     pub links: BTreeMap<PeerId, Shape>,
     /// Peers to which all frames are lost.
     pub lost_to: BTreeSet<PeerId>,
-    /// Peers from which all frames are lost.
+    /// Peers from which all frames and gossipsub messages are lost.
     pub lost_from: BTreeSet<PeerId>,
-    /// The share of sent frames that are lost.
+    /// The share of sent frames and gossipsub messages that are lost.
     pub omit_sent: f64,
-    /// The share of received frames that are lost.
+    /// The share of received frames and gossipsub messages that are lost.
     pub omit_received: f64,
     /// The error of the driver's clock.
     pub clock: Option<ClockError>,
     /// The behaviour, in place of the configured one.
-    pub behaviour: Option<synod_peer::Behaviour>,
+    pub behaviour: Option<Behaviour>,
 }
 
 /// The links of a node in an emulated network. The default is loopback as it is.
@@ -58,7 +59,7 @@ pub struct Routes {
     pub jitter: Vec<Duration>,
     /// The limit of all links together, in bytes per second.
     pub upload: Option<u64>,
-    /// The share of frames that are lost.
+    /// The share of frames and gossipsub messages that are lost.
     pub loss: f64,
     /// The share of frames that arrive twice.
     pub duplicate: f64,
@@ -109,6 +110,17 @@ impl Faults {
         self.cut.contains(peer)
     }
 
+    /// Whether the node's behaviour is to pass on no blocks and transactions by gossip. The peer
+    /// sees to that itself, unless the gossip is gossipsub.
+    pub fn withholds_gossip(&self) -> bool {
+        matches!(self.behaviour, Some(Behaviour::Hoard | Behaviour::Mute))
+    }
+
+    /// Whether the node's behaviour is to hand out no provider records of libp2p's Kademlia.
+    pub(super) fn withholds_providers(&self) -> bool {
+        matches!(self.behaviour, Some(Behaviour::Mute | Behaviour::Sabotage))
+    }
+
     pub(super) fn path(&self, routes: &Routes, peer: &PeerId) -> Path {
         let own = self.links.get(peer);
         let shape = own.unwrap_or(&self.default);
@@ -128,13 +140,14 @@ impl Faults {
         }
     }
 
-    /// Whether any frame may be lost, repeated or held back.
-    pub(super) fn harm_frames(&self, routes: &Routes) -> bool {
+    /// Whether any frame or gossipsub message may be lost, repeated or held back.
+    pub(super) fn harm_messages(&self, routes: &Routes) -> bool {
         let shares =
             [self.omit_sent, self.omit_received, routes.loss, routes.duplicate, routes.reorder];
         shares.iter().any(|share| *share > 0.0)
             || !self.lost_to.is_empty()
             || !self.lost_from.is_empty()
+            || self.withholds_gossip()
     }
 
     pub(super) fn draw_fate(&self, routes: &Routes, to: &PeerId, rng: &mut Rng) -> Fate {
@@ -150,6 +163,23 @@ impl Faults {
 
     pub(super) fn draw_loss(&self, from: &PeerId, rng: &mut Rng) -> bool {
         self.lost_from.contains(from) || happens(self.omit_received, rng)
+    }
+
+    /// Draws whether a message is lost that gossipsub would publish or forward. Gossipsub chooses
+    /// the receivers, so one draw holds for all of them.
+    pub(super) fn draw_sent_gossip_loss(&self, rng: &mut Rng) -> bool {
+        self.withholds_gossip() || happens(self.omit_sent, rng)
+    }
+
+    /// Draws whether one copy of a gossipsub message is lost. The receiver also draws for the
+    /// route, because the sender cannot drop single copies.
+    pub(super) fn draw_received_gossip_loss(
+        &self,
+        routes: &Routes,
+        from: &PeerId,
+        rng: &mut Rng,
+    ) -> bool {
+        self.draw_loss(from, rng) || happens(routes.loss, rng)
     }
 }
 
@@ -189,5 +219,18 @@ mod tests {
         assert!((2_800..3_200).contains(&arrivals(peer)), "a quarter arrives, a fifth of it twice");
         assert_eq!(arrivals(lost), 0);
         assert!(!faults.draw_loss(&lost, &mut rng), "the other direction works");
+    }
+
+    #[test]
+    fn gossipsub_messages_are_lost_as_often_as_configured() {
+        let peer = PeerId::random();
+        let routes = Routes { loss: 0.5, ..Routes::default() };
+        let faults = Faults { omit_sent: 0.3, omit_received: 0.5, ..Faults::default() };
+        let mut rng = Rng::new(1, 0, "gossip");
+        let sent = (0..10_000).filter(|_| faults.draw_sent_gossip_loss(&mut rng)).count();
+        assert!((2_800..3_200).contains(&sent), "{sent}");
+        let is_lost = |_: &u32| faults.draw_received_gossip_loss(&routes, &peer, &mut rng);
+        let received = (0..10_000).filter(is_lost).count();
+        assert!((7_300..7_700).contains(&received), "half by the route, half of the rest omitted");
     }
 }

@@ -32,6 +32,8 @@ pub(super) struct ProviderStore {
     /// Where the next answer begins among the providers of a key, so that repeated requests find
     /// all of them.
     cursor: Cell<usize>,
+    /// Whether an injected fault hides all records.
+    pub(super) is_withheld: bool,
 }
 
 /// The value of an entry: the provider's peer id and addresses.
@@ -50,7 +52,12 @@ impl ProviderStore {
     pub(super) fn new(local: &PeerId) -> Self {
         // The replicas of a key begin their answers at different providers.
         let cursor = local.to_bytes().last().map_or(0, |byte| usize::from(*byte));
-        Self { store: Store::default(), started_at: Instant::now(), cursor: Cell::new(cursor) }
+        Self {
+            store: Store::default(),
+            started_at: Instant::now(),
+            cursor: Cell::new(cursor),
+            is_withheld: false,
+        }
     }
 
     /// Removes the records that have expired by this time.
@@ -103,6 +110,9 @@ impl RecordStore for ProviderStore {
     }
 
     fn providers(&self, key: &RecordKey) -> Vec<ProviderRecord> {
+        if self.is_withheld {
+            return Vec::new();
+        }
         let record = |(entry, _): (&Entry, Lease)| {
             let Provider(peer, addresses) = wire::decode(&entry.value).ok()?;
             let addresses =

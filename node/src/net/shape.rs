@@ -28,8 +28,8 @@ use super::faults::{Fate, Faults, Path, Route, Routes};
 pub(super) struct Links {
     inner: Mutex<Inner>,
     line: Arc<Line>,
-    /// Whether frames need no draw, and so no lock.
-    spares_frames: AtomicBool,
+    /// Whether messages need no draw, and so no lock.
+    spares_messages: AtomicBool,
 }
 
 struct Inner {
@@ -91,7 +91,7 @@ impl Links {
     /// `seed` determines jitter and losses.
     pub(super) fn new(seed: u64, routes: Routes, faults: Faults) -> Self {
         Self {
-            spares_frames: AtomicBool::new(!faults.harm_frames(&routes)),
+            spares_messages: AtomicBool::new(!faults.harm_messages(&routes)),
             line: Arc::new(Line { jitter: routes.jitter.clone(), ..Line::default() }),
             inner: Mutex::new(Inner {
                 faults,
@@ -104,7 +104,7 @@ impl Links {
 
     /// Draws what happens to a frame for a peer.
     pub(super) fn draw_fate(&self, to: &PeerId) -> Fate {
-        if self.spares_frames.load(Ordering::Acquire) {
+        if self.spares_messages.load(Ordering::Acquire) {
             return Fate::UNHARMED;
         }
         let Inner { faults, routes, rng, .. } = &mut *self.lock();
@@ -113,11 +113,29 @@ impl Links {
 
     /// Draws whether a frame from a peer is lost.
     pub(super) fn draw_loss(&self, from: &PeerId) -> bool {
-        if self.spares_frames.load(Ordering::Acquire) {
+        if self.spares_messages.load(Ordering::Acquire) {
             return false;
         }
         let Inner { faults, rng, .. } = &mut *self.lock();
         faults.draw_loss(from, rng)
+    }
+
+    /// Draws whether a message is lost that gossipsub would publish or forward.
+    pub(super) fn draw_sent_gossip_loss(&self) -> bool {
+        if self.spares_messages.load(Ordering::Acquire) {
+            return false;
+        }
+        let Inner { faults, rng, .. } = &mut *self.lock();
+        faults.draw_sent_gossip_loss(rng)
+    }
+
+    /// Draws whether a gossipsub message from a peer is lost.
+    pub(super) fn draw_received_gossip_loss(&self, from: &PeerId) -> bool {
+        if self.spares_messages.load(Ordering::Acquire) {
+            return false;
+        }
+        let Inner { faults, routes, rng, .. } = &mut *self.lock();
+        faults.draw_received_gossip_loss(routes, from, rng)
     }
 
     /// Wraps a new socket. If the dialled address names the peer, its faults apply at once,
@@ -176,7 +194,7 @@ impl Links {
     pub(super) fn replace(&self, faults: Faults) -> Faults {
         let mut inner = self.lock();
         inner.streams.iter().for_each(|stream| stream.apply(&faults, &inner.routes));
-        self.spares_frames.store(!faults.harm_frames(&inner.routes), Ordering::Release);
+        self.spares_messages.store(!faults.harm_messages(&inner.routes), Ordering::Release);
         if faults.default.bandwidth_bytes_per_s != inner.faults.default.bandwidth_bytes_per_s {
             // Bytes that were booked at the old rate do not hold up new ones.
             *self.line.free_at.lock().unwrap_or_else(PoisonError::into_inner) = None;

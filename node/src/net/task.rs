@@ -80,6 +80,7 @@ pub(super) struct QueuedGossip {
 impl Task {
     /// Handles events that arrived while listening began, and reports the bootstrap peers.
     pub(super) fn begin(&mut self, events: Vec<Event>) {
+        self.withhold_providers(self.config.faults.withholds_providers());
         for event in events {
             self.on_swarm_event(event);
         }
@@ -226,6 +227,9 @@ impl Task {
                 bytes,
             });
         }
+        if self.links.draw_sent_gossip_loss() {
+            return;
+        }
         match gossipsub.publish(topic_hash, bytes) {
             Ok(_) => _ = self.metrics.gossip_published.inc(),
             // The message is already being gossiped.
@@ -308,6 +312,7 @@ impl Task {
     }
 
     fn on_shape(&mut self, faults: &Faults) {
+        self.withhold_providers(faults.withholds_providers());
         let old_faults = self.links.replace(faults.clone());
         let mut to_close = Vec::new();
         for (id, connection) in &mut self.peers.connections {
@@ -334,12 +339,23 @@ impl Task {
         }
     }
 
+    fn withhold_providers(&mut self, is_withheld: bool) {
+        self.swarm.behaviour_mut().kad.store_mut().is_withheld = is_withheld;
+    }
+
     pub(super) fn on_verdict(
         &mut self,
         id: &MessageId,
         source: &PeerId,
         acceptance: MessageAcceptance,
     ) {
+        let acceptance = match acceptance {
+            // Gossipsub forwards what is accepted.
+            MessageAcceptance::Accept if self.links.draw_sent_gossip_loss() => {
+                MessageAcceptance::Ignore
+            }
+            other => other,
+        };
         let gossipsub = self.swarm.behaviour_mut().gossipsub.as_mut();
         if !gossipsub.is_some_and(|gossipsub| {
             gossipsub.report_message_validation_result(id, source, acceptance)

@@ -590,6 +590,7 @@ fn info(config: &Config, identity: &Identity, signer: &Signer, first: FirstFault
         refused: Vec::new(),
         clock_wait: None,
         clock_lead_ms: None,
+        gossip: config.network.gossip,
         faults_allowed: config.faults,
         faults: first.faults,
         mining_paused: first.is_resting,

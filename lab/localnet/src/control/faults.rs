@@ -18,9 +18,9 @@ use self::effects::Effect;
 pub(crate) use self::effects::apply;
 pub(crate) use self::processes::{pause, resume, wait_paused};
 use crate::control::{change, journal};
-use crate::description::NodeId;
 use crate::description::selection::indices_in;
 use crate::description::settings::Transport;
+use crate::description::{NodeId, fault_support};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::fault_files::{self, read, write};
@@ -60,6 +60,7 @@ pub async fn execute_locked(
     _lock: File,
     action: &Action,
 ) -> Result<(), LocalnetError> {
+    fault_support::check_gossip(network.description(), action)?;
     let time_unix_ms = now_unix_ms();
     apply_everywhere(network, action).await?;
     journal::note(network, time_unix_ms, action)

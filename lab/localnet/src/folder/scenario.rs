@@ -8,6 +8,7 @@ use synod_scenario::input::Choices;
 use synod_scenario::{Scenario, ScenarioPlan, real};
 
 use crate::description::Description;
+use crate::description::fault_support::why_gossipsub_bypasses;
 use crate::description::settings::Gossip;
 use crate::error::LocalnetError;
 use crate::folder::names::{INPUTS, SCENARIO};
@@ -64,8 +65,11 @@ impl RealScenario {
             let reason = "`--gossip` names another; `--set gossip.kind=…` changes both backends";
             return Err(LocalnetError::unreal("gossip", reason));
         }
-        if gossip == Gossip::Gossipsub && self.scenario.chain.relay != Relay::Push {
-            return Err(LocalnetError::unreal("chain.relay", "gossipsub pushes whole blocks"));
+        if gossip == Gossip::Gossipsub {
+            let fields = refused_by_gossipsub(&self.scenario);
+            if !fields.is_empty() {
+                return Err(LocalnetError::Unreal { fields });
+            }
         }
         self.gossip = gossip;
         Ok(self)
@@ -78,7 +82,8 @@ impl RealScenario {
 
     /// The ways in which real nodes only approximate the scenario.
     pub fn approximations(&self) -> Vec<&'static str> {
-        let gossipsub = "gossipsub: none of its messages is lost, and cuts stall its connections";
+        let gossipsub = "gossipsub: a message that a node omits to send is lost for all \
+                         receivers, and cuts stall the connections";
         let mut approximations = real::approximations(&self.scenario);
         approximations.extend((self.gossip == Gossip::Gossipsub).then_some(gossipsub));
         let slow = "slow searches: one that takes more than 25 s has failed";
@@ -108,6 +113,28 @@ impl RealScenario {
         }
         files::write(&dir.join(SCENARIO), self.scenario.to_toml().as_bytes())
     }
+}
+
+/// The fields of a scenario that gossipsub would bypass, each with the reason.
+fn refused_by_gossipsub(scenario: &Scenario) -> Vec<(String, &'static str)> {
+    const BYPASSED: &str =
+        "gossipsub would bypass it; leave out `--gossip`, or use `--gossip mesh`";
+    let mut fields = Vec::new();
+    if scenario.chain.relay != Relay::Push {
+        fields.push(("chain.relay".to_owned(), "gossipsub pushes whole blocks"));
+    }
+    let links = &scenario.links;
+    for (field, share) in [("links.duplicate", links.duplicate), ("links.reorder", links.reorder)] {
+        if share > 0.0 {
+            fields.push((field.to_owned(), BYPASSED));
+        }
+    }
+    for (index, action) in scenario.actions.iter().enumerate() {
+        if why_gossipsub_bypasses(action).is_some() {
+            fields.push((format!("actions[{index}]"), BYPASSED));
+        }
+    }
+    fields
 }
 
 pub(crate) const fn gossip_of(scenario: &Scenario) -> Gossip {
@@ -167,6 +194,30 @@ mod tests {
         chain.engine = { kind = 'pbft', validators = 4, view-timeout = '700 ms' }
         mining.power = { kind = 'listed', shares = [6, 1, 1, 1, 1] }
         stop.time = '1 min'";
+
+    #[test]
+    fn gossipsub_is_refused_for_the_faults_that_it_would_bypass() {
+        let scenario = Scenario::parse(
+            "name = 'faults'
+            peers = 3
+            topology.kind = 'complete'
+            links = { delay = '1 ms', loss = 0.1, duplicate = 0.1 }
+            actions = [
+                { at = '2 s', do = 'turn', peers = [1], behaviour = 'mute' },
+                { at = '3 s', do = 'turn', peers = [1], behaviour = 'repeat' },
+                { at = '4 s', do = 'cut', peers = [1] },
+                { at = '5 s', do = 'cut', peers = [1], direction = 'out' },
+                { at = '6 s', do = 'omit', peers = [1], sent = 0.5 },
+            ]
+            stop.time = '1 min'",
+        );
+        let scenario = scenario.expect("a valid scenario");
+        let real = RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
+        let refusal = real.expect("the mesh can run it").with_gossip(Gossip::Gossipsub);
+        let Err(LocalnetError::Unreal { fields }) = refusal else { panic!("{refusal:?}") };
+        let fields = Vec::from_iter(fields.iter().map(|(field, _)| field.as_str()));
+        assert_eq!(fields, ["links.duplicate", "actions[1]", "actions[3]"]);
+    }
 
     #[test]
     fn nodes_get_the_links_and_parameters_of_their_scenario() {

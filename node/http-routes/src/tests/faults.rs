@@ -82,3 +82,20 @@ async fn a_node_without_tcp_supports_cuts_but_no_other_link_faults() {
         200
     );
 }
+
+#[tokio::test]
+async fn a_node_with_gossipsub_refuses_the_faults_that_gossipsub_would_bypass() {
+    let gossip = synod_node::config::GossipKind::Gossipsub;
+    let node = Node::start_as(NodeInfo { gossip, ..node_info() });
+    for bypassed in [
+        json!({ "lost_to": [NEIGHBOUR] }),
+        json!({ "behaviour": "corrupt" }),
+        json!({ "behaviour": "repeat" }),
+    ] {
+        let (status, body) = node.send("PUT", "/v1/faults", &bypassed).await;
+        assert_eq!((status.as_u16(), code(&body)), (422, "faults_need_mesh"), "{bypassed}");
+        assert!(body["error"]["hint"].to_string().contains("--gossip mesh"), "{body}");
+    }
+    let acting = json!({ "lost_from": [NEIGHBOUR], "omit_sent": 0.5, "behaviour": "hoard" });
+    assert_eq!(node.send("PUT", "/v1/faults", &acting).await.0.as_u16(), 200);
+}

@@ -48,6 +48,22 @@ async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
 }
 
 #[tokio::test]
+async fn a_saboteur_hands_out_no_provider_records_until_it_is_healed() {
+    let mut node = Node::with(NetConfig { kad_providers: true, ..config(&[]) }).await;
+    let key = Bytes([7; 32]);
+    node.command(NetCommand::Provide { key, is_provided: true, is_ledger: false }).await;
+    for (behaviour, expected) in [(Some(synod_peer::Behaviour::Sabotage), 0), (None, 1)] {
+        node.command(NetCommand::Shape(Box::new(Faults { behaviour, ..Faults::default() }))).await;
+        node.command(NetCommand::FindProviders { query: 1, key, is_complete: true }).await;
+        let found = node.wait("providers", |event| match event {
+            NetEvent::Providers { peers, .. } => Some(peers),
+            _ => None,
+        });
+        assert_eq!(found.await.len(), expected, "{behaviour:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_short_cut_only_delays_frames() {
     let (mut first, second) = pair().await;
     for number in 0..10 {

@@ -57,6 +57,66 @@ async fn anonymous_gossip_is_forwarded_only_when_it_is_accepted() {
     gossip_waits_for_the_verdict(false).await;
 }
 
+async fn set_faults(node: &mut Node, faults: Faults) {
+    node.command(NetCommand::Shape(Box::new(faults))).await;
+    node.finish_commands().await;
+}
+
+async fn publish(node: &Node, bytes: &[u8]) {
+    node.command(NetCommand::Publish { topic: Topic::Blocks, bytes: bytes.to_vec() }).await;
+}
+
+#[tokio::test]
+async fn a_node_that_sends_no_gossip_neither_publishes_nor_forwards() {
+    use synod_peer::Behaviour::{Hoard, Mute};
+    let [left, mut middle, mut right] = line(true).await;
+    gossip_until_heard(&middle, &mut right).await;
+    let turned = |behaviour| Faults { behaviour: Some(behaviour), ..Faults::default() };
+    let omitting = Faults { omit_sent: 1.0, ..Faults::default() };
+    for (number, faults) in (0..).zip([omitting, turned(Mute), turned(Hoard)]) {
+        set_faults(&mut middle, faults.clone()).await;
+        publish(&middle, &[number, 0]).await;
+        publish(&left, &[number, 1]).await;
+        let (id, source, _) = middle.wait_gossip().await;
+        let acceptance = MessageAcceptance::Accept;
+        middle.command(NetCommand::Verdict { id, source, acceptance }).await;
+        set_faults(&mut middle, Faults::default()).await;
+        publish(&middle, &[number, 2]).await;
+        assert_eq!(next_block(&mut right).await.1, [number, 2], "{faults:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_message_that_is_lost_from_one_peer_still_arrives_from_another() {
+    let [mut left, mut middle, right] = line(true).await;
+    left.wait_up(middle.peer()).await;
+    gossip_until_heard(&left, &mut middle).await;
+    gossip_until_heard(&right, &mut middle).await;
+    set_faults(&mut middle, Faults { lost_from: [left.peer()].into(), ..Faults::default() }).await;
+    publish(&left, b"block").await;
+    left.finish_commands().await;
+    left.send(&middle, b"after the block").await;
+    // It is the driver that drops frames.
+    middle
+        .wait("the frame", |event| match event {
+            NetEvent::Gossip { topic: Topic::Blocks, .. } => panic!("the block must be lost"),
+            NetEvent::Frame { .. } => Some(()),
+            _ => None,
+        })
+        .await;
+    publish(&right, b"block").await;
+    assert_eq!(next_block(&mut middle).await, (right.peer(), b"block".to_vec()));
+}
+
+/// The source and the content of the next message of [`Topic::Blocks`].
+async fn next_block(node: &mut Node) -> (PeerId, Vec<u8>) {
+    node.wait("a block", |event| match event {
+        NetEvent::Gossip { topic: Topic::Blocks, source, bytes, .. } => Some((source, bytes)),
+        _ => None,
+    })
+    .await
+}
+
 #[tokio::test]
 async fn each_topic_has_an_exact_size_limit() {
     let (first, mut second) = pair().await;

@@ -60,7 +60,7 @@ pub(super) struct Effect<'a> {
     ids: Vec<(NodeId, &'a str)>,
     /// The nodes that the action names.
     named: BTreeSet<NodeId>,
-    /// Whether the network uses gossipsub. Single gossipsub messages cannot be dropped, so a cut
+    /// Whether the network uses gossipsub. It cannot lose its messages to single peers, so a cut
     /// stalls the connections instead.
     has_gossipsub: bool,
     now_unix_ms: u64,

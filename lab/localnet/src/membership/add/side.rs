@@ -21,6 +21,7 @@ use super::{Goal, NewNodes};
 use crate::control::faults;
 use crate::description::NodeId;
 use crate::description::selection::selection;
+use crate::description::settings::Gossip;
 use crate::error::LocalnetError;
 use crate::folder::{self, configs};
 use crate::network::Network;
@@ -122,12 +123,17 @@ async fn cuts_of(network: &Network, index: NodeId) -> Faults {
         Vec::from_iter(ids)
     };
     let own = &all[&index];
-    Faults {
+    let mut cuts = Faults {
         cut: merged(&own.cut, |far| &far.cut),
         lost_to: merged(&own.lost_to, |far| &far.lost_from),
         lost_from: merged(&own.lost_from, |far| &far.lost_to),
         ..Faults::default()
+    };
+    if network.description().deployment.gossip == Gossip::Gossipsub {
+        // Gossipsub cannot lose its messages to single peers.
+        cuts.cut.append(&mut cuts.lost_to);
     }
+    cuts
 }
 
 /// Returns a node's current faults, or the faults in its file if it does not answer.
