@@ -285,11 +285,8 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
         run.is_some_and(|run| succeeds(&format!("block show 1 --peer {}", run.api)))
     })
     .await;
-    let parted = racks.command("fault partition peer1").output().expect("the program starts");
-    assert!(
-        String::from_utf8_lossy(&parted.stderr).contains("can connect the sides"),
-        "{parted:?}"
-    );
+    racks.run("fault partition peer1");
+    assert_eq!(racks.run("fault show")["peers"][0]["faults"]["cut_external"], true);
 
     drop(up);
     racks.wait_empty("").await;

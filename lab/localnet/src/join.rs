@@ -24,7 +24,7 @@ use crate::error::LocalnetError;
 use crate::folder::configs::{read_config, save_config};
 use crate::folder::create::{self, ip_of, load_identity, save_genesis};
 use crate::folder::names::CONFIG;
-use crate::folder::{files, ports, scenario};
+use crate::folder::{fault_files, files, ports, scenario};
 use crate::network::Network;
 use crate::process::machines::own_address_towards;
 
@@ -97,7 +97,9 @@ impl JoinTarget {
         let description = network.description();
         let mut indices = network.indices();
         indices.sort_by_cached_key(|index| {
-            (!network.state(*index).is_active(), network.nodes()[*index].light)
+            // In a partition, only the nodes of the last side accept an external node.
+            let faults = fault_files::read(&network.faults_path(*index)).unwrap_or_default();
+            (!network.state(*index).is_active(), faults.cut_external, network.nodes()[*index].light)
         });
         let bootstrap = (indices.iter().take(BOOTSTRAP_PEERS))
             .flat_map(|index| network.nodes()[*index].addresses(description.deployment.transport));

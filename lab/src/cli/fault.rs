@@ -15,7 +15,7 @@ use synod_localnet::description::selection::{indices_in, selection};
 use synod_localnet::folder::node_list;
 use synod_localnet::network::Network;
 use synod_localnet::process::PeerState;
-use synod_localnet::query::{reach, status};
+use synod_localnet::query::reach;
 use synod_node::api::types::{Faults, Shape, WaitingFor};
 use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
@@ -39,7 +39,9 @@ pub(super) enum FaultCommand {
     #[command(after_help = "\
 Example:
   synod fault partition peer1,peer2           # these two against all others
-  synod fault partition 'peer1,peer2|peer3|rest'")]
+  synod fault partition 'peer1,peer2|peer3|rest'
+
+External nodes, such as those of `synod join`, belong to the last group.")]
     Partition {
         /// The groups: lists of nodes separated by |; `rest` means all nodes not listed
         sides: String,
@@ -438,9 +440,6 @@ async fn partition(
     let sides: Vec<PeerSelection> = members.iter().map(|side| selection(side)).collect();
     faults::execute_locked(network, lock, &Action::Partition { at: Span::ZERO, sides }).await?;
     warn_of_silent(network);
-    if !status::joined(network, &network.ready(&network.indices())).await.is_empty() {
-        write_remark("warning", "a node that has joined is not cut off, and can connect the sides");
-    }
     let name = |index: &NodeId| network.nodes()[*index].name.as_str();
     let sides: Vec<Vec<&str>> =
         members.iter().map(|side| side.iter().map(name).collect()).collect();
@@ -469,7 +468,8 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
         let mut table = context.shell.table(&header);
         for PeerFaults { peer, faults, clock_lead_ms } in &peers {
             let cut = network.nodes().values().filter(|entry| faults.cut.contains(&entry.peer_id));
-            let cut: Vec<&str> = cut.map(|entry| entry.name.as_str()).collect();
+            let mut cut: Vec<&str> = cut.map(|entry| entry.name.as_str()).collect();
+            cut.extend(faults.cut_external.then_some("external"));
             let Shape { delay_ms, jitter_ms, loss, bandwidth_bytes_per_s } = faults.default;
             table.add_row([
                 peer.clone(),

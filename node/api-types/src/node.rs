@@ -383,6 +383,9 @@ pub struct Shape {
 pub struct Faults {
     /// The ids of peers from which this one is cut off.
     pub cut: Vec<String>,
+    /// Whether it is also cut off from every peer that is not a node of its devnet.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cut_external: bool,
     /// Faults of all links that are not in `links`.
     pub default: Shape,
     /// Faults of the links to single peers, by id.
@@ -413,6 +416,29 @@ pub struct Faults {
     /// node with gossipsub refuses `corrupt` and `repeat`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub behaviour: Option<String>,
+}
+
+impl Faults {
+    /// Whether any link is cut, in both directions or in one.
+    pub fn cuts_links(&self) -> bool {
+        self.cut_external || self.cut_count() > 0
+    }
+
+    /// Ends the cuts of the links to the peers whose ids `keep` refuses. External nodes are cut off
+    /// only so that they do not bridge these cuts, so that ends with the last of them.
+    pub fn retain_cuts(&mut self, keep: impl Fn(&String) -> bool) {
+        let had_cuts = self.cut_count() > 0;
+        for list in [&mut self.cut, &mut self.lost_to, &mut self.lost_from] {
+            list.retain(&keep);
+        }
+        if had_cuts && self.cut_count() == 0 {
+            self.cut_external = false;
+        }
+    }
+
+    const fn cut_count(&self) -> usize {
+        self.cut.len() + self.lost_to.len() + self.lost_from.len()
+    }
 }
 
 /// How much a node's clock differs from its machine's.

@@ -125,6 +125,7 @@ pub fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
         .collect();
     Ok(net::Faults {
         cut: ids(&requested.cut)?,
+        cut_external: requested.cut_external,
         notice: requested.notice_ms.map(|ms| Duration::from_millis(ms.min(DELAY_MS_MAX))),
         default: parse_shape(&requested.default)?,
         links: links?,
@@ -200,6 +201,7 @@ fn to_api(faults: &net::Faults, mining_paused: bool) -> Faults {
     let behaviour = BEHAVIOURS.iter().find(|(_, known)| Some(*known) == faults.behaviour);
     Faults {
         cut: ids(&faults.cut),
+        cut_external: faults.cut_external,
         default: to_api_shape(faults.default),
         links: faults
             .links

@@ -126,6 +126,7 @@ fn describe(faults: &Faults, is_resting: bool) -> Vec<String> {
         }
     }
     for (what, is_set) in [
+        ("cut off from external nodes", faults.cut_external),
         ("all links are slow or lossy", faults.default != Shape::default()),
         ("some messages are omitted", faults.omit_sent > 0.0 || faults.omit_received > 0.0),
         ("the clock is wrong", faults.clock.is_some()),

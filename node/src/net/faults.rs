@@ -30,6 +30,8 @@ pub struct Shape {
 pub struct Faults {
     /// Peers that are cut off in both directions.
     pub cut: BTreeSet<PeerId>,
+    /// Whether all peers but [`Routes::members`] are cut off, too.
+    pub cut_external: bool,
     /// The time after which the connections to those are closed.
     pub notice: Option<Duration>,
     /// Faults of all links that are not in `links`. Its bandwidth is that of all links together.
@@ -53,6 +55,8 @@ pub struct Faults {
 /// The links of a node in an emulated network. The default is loopback as it is.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Routes {
+    /// The present and removed nodes of the devnet. All other peers are external.
+    pub members: BTreeSet<PeerId>,
     /// The route to each peer of the network.
     pub to: BTreeMap<PeerId, Route>,
     /// Equally likely delays, one of which is added to each transmission.
@@ -106,8 +110,8 @@ impl Fate {
 
 impl Faults {
     /// Whether the peer is cut off.
-    pub fn is_cut(&self, peer: &PeerId) -> bool {
-        self.cut.contains(peer)
+    pub(super) fn is_cut(&self, routes: &Routes, peer: &PeerId) -> bool {
+        self.cut.contains(peer) || self.cut_external && !routes.members.contains(peer)
     }
 
     /// Whether the node's behaviour is to pass on no blocks and transactions by gossip. The peer

@@ -6,7 +6,7 @@
 //! continues afterwards, unless unanswered pings have closed it. A link without faults costs one
 //! atomic load for each read and write.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -176,13 +176,14 @@ impl Links {
 
     /// Whether a peer is cut off.
     pub(super) fn is_cut(&self, peer: &PeerId) -> bool {
-        self.lock().faults.is_cut(peer)
+        let inner = self.lock();
+        inner.faults.is_cut(&inner.routes, peer)
     }
 
     /// Whether the link to a peer has any faults.
     pub(super) fn is_shaped(&self, peer: &PeerId) -> bool {
-        let inner = self.lock();
-        inner.faults.is_cut(peer) || inner.faults.path(&inner.routes, peer) != Path::default()
+        let Inner { faults, routes, .. } = &*self.lock();
+        faults.is_cut(routes, peer) || faults.path(routes, peer) != Path::default()
     }
 
     /// Whether a connection at this address would bypass the peer's faults, as QUIC does.
@@ -202,9 +203,10 @@ impl Links {
         std::mem::replace(&mut inner.faults, faults)
     }
 
-    /// Replaces the route to each peer, for current and future links.
-    pub(super) fn set_routes(&self, to: BTreeMap<PeerId, Route>) {
+    /// Replaces the devnet's nodes and the route to each, for current and future links.
+    pub(super) fn set_routes(&self, members: BTreeSet<PeerId>, to: BTreeMap<PeerId, Route>) {
         let mut inner = self.lock();
+        inner.routes.members = members;
         inner.routes.to = to;
         inner.streams.iter().for_each(|stream| stream.apply(&inner.faults, &inner.routes));
     }
@@ -251,7 +253,7 @@ impl Link {
 
     /// Applies the faults configured for the peer. A dead link stays dead.
     fn apply(&self, faults: &Faults, routes: &Routes, peer: &PeerId) {
-        let flow = if faults.is_cut(peer) { Flow::Cut } else { Flow::Open };
+        let flow = if faults.is_cut(routes, peer) { Flow::Cut } else { Flow::Open };
         self.set(faults.path(routes, peer), flow);
     }
 

@@ -313,18 +313,21 @@ impl Task {
 
     fn on_shape(&mut self, faults: &Faults) {
         self.withhold_providers(faults.withholds_providers());
+        let was_cut = BTreeSet::from_iter(
+            self.peers.peers.keys().copied().filter(|peer| self.links.is_cut(peer)),
+        );
         let old_faults = self.links.replace(faults.clone());
         let mut to_close = Vec::new();
         for (id, connection) in &mut self.peers.connections {
             if self.links.bypasses_faults(&connection.peer, &connection.address) {
                 to_close.push(*id);
             }
-            if faults.is_cut(&connection.peer) && !old_faults.is_cut(&connection.peer) {
+            let is_cut = self.links.is_cut(&connection.peer);
+            if is_cut && !was_cut.contains(&connection.peer) {
                 let noticed_at = faults.notice.map(|notice| Instant::now() + notice);
                 connection.close_at = connection.close_at.or(noticed_at);
             }
-            let is_repaired =
-                old_faults.is_cut(&connection.peer) && !faults.is_cut(&connection.peer);
+            let is_repaired = was_cut.contains(&connection.peer) && !is_cut;
             if is_repaired && old_faults.notice.is_some() {
                 connection.close_at = None;
             }
@@ -332,9 +335,16 @@ impl Task {
         for id in to_close {
             self.close(id);
         }
-        for peer in old_faults.cut.difference(&faults.cut) {
-            if let Some(addresses) = self.cut_off_peers.remove(peer) {
-                self.dial(*peer, addresses);
+        self.dial_repaired();
+    }
+
+    /// Dials the peers that a cut has kept away, and no longer does.
+    pub(super) fn dial_repaired(&mut self) {
+        for (peer, addresses) in std::mem::take(&mut self.cut_off_peers) {
+            if self.links.is_cut(&peer) {
+                self.cut_off_peers.insert(peer, addresses);
+            } else {
+                self.dial(peer, addresses);
             }
         }
     }

@@ -17,6 +17,8 @@ pub struct NetUpdate {
     pub bootstrap: Vec<Multiaddr>,
     /// The maximum number of connections. Those that are open stay.
     pub connections_max: usize,
+    /// The present and removed nodes of the devnet.
+    pub members: BTreeSet<PeerId>,
     /// The nodes that have left the devnet. They are not dialled, but their connections stay.
     pub removed: BTreeSet<PeerId>,
     /// The route to each peer of an emulated network.
@@ -25,8 +27,8 @@ pub struct NetUpdate {
 
 impl Task {
     pub(super) fn on_update(&mut self, update: NetUpdate) {
-        let NetUpdate { bootstrap, connections_max, removed, routes } = update;
-        self.links.set_routes(routes);
+        let NetUpdate { bootstrap, connections_max, members, removed, routes } = update;
+        self.links.set_routes(members, routes);
         self.config.connections_max = connections_max;
         let behaviour = self.swarm.behaviour_mut();
         *behaviour.limits.limits_mut() = limits(connections_max);
@@ -38,6 +40,8 @@ impl Task {
             }
         }
         behaviour.guard.removed = removed;
+        // A new member has counted as external until now.
+        self.dial_repaired();
         if bootstrap != self.config.bootstrap {
             self.replace_bootstrap(bootstrap);
         }

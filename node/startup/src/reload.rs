@@ -95,6 +95,7 @@ impl Reloader {
         let update = Box::new(NetUpdate {
             bootstrap: config.bootstrap.clone(),
             connections_max: config.network.connections_max,
+            members: emulation.routes.members.clone(),
             removed: emulation.removed.clone(),
             routes: emulation.routes.to.clone(),
         });

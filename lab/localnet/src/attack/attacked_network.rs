@@ -105,7 +105,7 @@ impl AttackedNetwork {
                 .faults()
                 .await
                 .map_err(|error| LocalnetError::api(&peer, error))?;
-            if [&faults.cut, &faults.lost_to, &faults.lost_from].iter().any(|it| !it.is_empty()) {
+            if faults.cuts_links() {
                 let message =
                     format!("{peer} is partitioned from other nodes; run `synod fault heal` first");
                 return Err(LocalnetError::InvalidRequest { message });
@@ -380,7 +380,7 @@ impl AttackedNetwork {
     /// Ends all partitions, including those at the attacker's nodes.
     pub async fn heal(&self) -> Result<(), LocalnetError> {
         let heal = async |number| {
-            let set = set_faults(self.client(number), |faults| faults.cut.clear());
+            let set = set_faults(self.client(number), |faults| set_cut(faults, Vec::new()));
             set.await.map_err(|error| LocalnetError::api(self.name(number), error))
         };
         join_all((0..self.members.len()).map(heal)).await.into_iter().collect()
@@ -395,6 +395,13 @@ impl AttackedNetwork {
 /// The cumulative work of the tip that a status reports.
 pub(super) fn work(status: &Status) -> U256 {
     U256::from_str_radix(&status.work, 16).unwrap_or(U256::ZERO)
+}
+
+/// Cuts a node off from exactly these peers. The attacker's own nodes are external, so a partition
+/// that was injected during the attack must not keep them away.
+pub(super) fn set_cut(faults: &mut Faults, ids: Vec<String>) {
+    faults.cut = ids;
+    faults.cut_external = false;
 }
 
 /// Applies `change` to a node's current faults, so that faults from before the attack are kept.

@@ -22,7 +22,7 @@ use synod_scenario::attack::script::{
 
 pub(super) use self::rewards::Played;
 use crate::attack::attacked_network::{
-    AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, set_faults, wait_until, work,
+    AttackedNetwork, ConflictingPayments, JOIN_TIMEOUT, POLL, set_cut, set_faults, wait_until, work,
 };
 use crate::attack::attacker::{Attacker, AttackerResources};
 use crate::attack::attacker_node::NAME;
@@ -342,7 +342,7 @@ impl<'a> Host<'a> {
             let apart = groups.iter().filter(|group| !group.contains(node)).flatten();
             let apart = apart.filter(|peer| honest.contains(peer));
             let ids = apart.map(|peer| self.network.peer_id(*peer)).collect();
-            let set = set_faults(self.client(*node), |faults| faults.cut = ids);
+            let set = set_faults(self.client(*node), |faults| set_cut(faults, ids));
             set.await.map_err(|error| self.error(*node, error))
         };
         try_join_all(self.attackers().iter().map(&cut)).await?;

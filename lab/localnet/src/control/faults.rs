@@ -134,9 +134,7 @@ pub(crate) async fn forget_links(network: &Network, indices: &[NodeId], gone: &[
     let stays = |id: &String| gone.iter().all(|index| network.nodes()[*index].peer_id != *id);
     let changed = |before: Faults| {
         let mut after = before.clone();
-        for list in [&mut after.cut, &mut after.lost_to, &mut after.lost_from] {
-            list.retain(stays);
-        }
+        after.retain_cuts(stays);
         after.links.retain(|id, _| stays(id));
         (after != before).then_some(after)
     };

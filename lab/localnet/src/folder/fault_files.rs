@@ -31,6 +31,6 @@ pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
 /// Whether a node has faults other than cut links and suspended block production. Such faults may
 /// keep the node from connecting indefinitely.
 pub(crate) fn are_more_than_cuts(faults: &Faults) -> bool {
-    let Faults { cut, notice_ms, resting, .. } = faults.clone();
-    *faults != Faults { cut, notice_ms, resting, ..Faults::default() }
+    let Faults { cut, cut_external, notice_ms, resting, .. } = faults.clone();
+    *faults != Faults { cut, cut_external, notice_ms, resting, ..Faults::default() }
 }

@@ -69,7 +69,8 @@ async fn voter(network: &Network, index: NodeId) -> Option<Voter> {
     let (status, faults) = futures::try_join!(client.status(), client.faults()).ok()?;
     let engine = status.engine?;
     let has_lost_disk = [Role::Recovering, Role::Retired].iter().any(|it| it.name() == engine.role);
-    let only_cuts = Faults { cut: faults.cut.clone(), ..Faults::default() };
+    let only_cuts =
+        Faults { cut: faults.cut.clone(), cut_external: faults.cut_external, ..Faults::default() };
     let is_reliable = status.adversary.is_none()
         && status.violation.is_none()
         && !has_lost_disk

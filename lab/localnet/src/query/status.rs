@@ -138,7 +138,7 @@ pub async fn status(network: &Network) -> NetworkStatus {
         conflict,
         tip,
         height_max: reported(&peers).map(|status| status.height).max(),
-        cut: faults.iter().any(cuts_links),
+        cut: faults.iter().any(Faults::cuts_links),
         has_other_faults: faults.into_iter().any(|it| does_more_than_cut(network, it)),
         joined,
         machines,
@@ -164,6 +164,7 @@ async fn first_faults(network: &Network, asked: &[NodeId]) -> Vec<Faults> {
 fn does_more_than_cut(network: &Network, faults: Faults) -> bool {
     let others = Faults {
         cut: Vec::new(),
+        cut_external: false,
         lost_to: Vec::new(),
         lost_from: Vec::new(),
         notice_ms: None,
@@ -276,10 +277,6 @@ impl SafetyViolation {
             ),
         }
     }
-}
-
-fn cuts_links(faults: &Faults) -> bool {
-    [&faults.cut, &faults.lost_to, &faults.lost_from].iter().any(|ids| !ids.is_empty())
 }
 
 /// The common tip of all nodes that answer; `None` if their tips differ or no node answers.

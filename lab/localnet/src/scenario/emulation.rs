@@ -53,6 +53,8 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         let regions = model.regions_of(nodes.index_end() as u32, 0);
         emulation.routes = routes(nodes, index, &regions, (&links, &model), 0);
     }
+    emulation.routes.members =
+        nodes.ever().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
     Ok(emulation)
 }
 
@@ -84,5 +86,6 @@ fn routes(
         loss: links.loss,
         duplicate: links.duplicate,
         reorder: links.reorder,
+        ..Routes::default()
     }
 }

@@ -48,14 +48,40 @@ async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
 }
 
 #[tokio::test]
+async fn external_nodes_are_cut_off_from_the_first_dial_and_dialled_when_that_ends() {
+    let mut member = Node::new(&[]).await;
+    let mut external = Node::new(&[]).await;
+    let routes = Routes { members: [member.peer()].into(), ..Routes::default() };
+    let faults = Faults { cut_external: true, ..Faults::default() };
+    let mut node = Node::with(NetConfig { routes, faults, ..config(&[&member]) }).await;
+    both_up(&mut node, &mut member).await;
+    let has_failed = |event| match event {
+        NetEvent::DialFailed { .. } => Some(()),
+        NetEvent::Up { peer, .. } => panic!("{peer} has connected across the cut"),
+        _ => None,
+    };
+    external.dial(&node).await;
+    external.wait("a failed dial", has_failed).await;
+    node.dial(&external).await;
+    node.wait("a failed dial", has_failed).await;
+
+    node.command(NetCommand::Shape(Box::default())).await;
+    both_up(&mut node, &mut external).await;
+}
+
+#[tokio::test]
 async fn a_saboteur_hands_out_no_provider_records_until_it_is_healed() {
     let mut node = Node::with(NetConfig { kad_providers: true, ..config(&[]) }).await;
+    // It stores no records itself.
+    let mut searcher = Node::new(&[&node]).await;
+    both_up(&mut node, &mut searcher).await;
     let key = Bytes([7; 32]);
-    node.command(NetCommand::Provide { key, is_provided: true, is_ledger: false }).await;
+    node.command(NetCommand::Provide { key, is_provided: true, is_ledger: true }).await;
     for (behaviour, expected) in [(Some(synod_peer::Behaviour::Sabotage), 0), (None, 1)] {
         node.command(NetCommand::Shape(Box::new(Faults { behaviour, ..Faults::default() }))).await;
-        node.command(NetCommand::FindProviders { query: 1, key, is_complete: true }).await;
-        let found = node.wait("providers", |event| match event {
+        node.finish_commands().await;
+        searcher.command(NetCommand::FindProviders { query: 1, key, is_complete: true }).await;
+        let found = searcher.wait("providers", |event| match event {
             NetEvent::Providers { peers, .. } => Some(peers),
             _ => None,
         });

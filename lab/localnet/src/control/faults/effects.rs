@@ -87,6 +87,8 @@ impl<'a> Effect<'a> {
         match *self.action {
             Action::Cut { direction, notice, .. } => {
                 let others = self.ids_where(|other| self.named.contains(&other) != is_named);
+                // External nodes are among the others.
+                faults.cut_external |= is_named;
                 if notice.is_some() || self.has_gossipsub {
                     faults.notice_ms = notice.map(millis);
                     add(&mut faults.cut, &others);
@@ -107,6 +109,10 @@ impl<'a> Effect<'a> {
                 let own_side = side_of(index);
                 reconnect(&mut faults);
                 add(&mut faults.cut, &self.ids_where(|other| side_of(other) != own_side));
+                // External nodes are on the last side. Unlisted nodes form a side after all others.
+                let has_unlisted = self.ids.iter().any(|(other, _)| side_of(*other).is_none());
+                let last_side = if has_unlisted { None } else { sides.len().checked_sub(1) };
+                faults.cut_external = own_side != last_side;
             }
             Action::Reconnect { .. } => reconnect(&mut faults),
             _ if is_named => self.on_named(index, &mut faults),
@@ -146,11 +152,13 @@ impl<'a> Effect<'a> {
             Action::Link { cut, delay, loss, .. } => {
                 let shape = Shape { delay_ms: millis(delay), loss, ..Shape::default() };
                 for other in self.ids_where(|other| other != index && self.named.contains(&other)) {
-                    for list in [&mut faults.cut, &mut faults.lost_to, &mut faults.lost_from] {
-                        list.retain(|peer| peer != other);
-                    }
+                    let was_cut_external = faults.cut_external;
+                    faults.retain_cuts(|peer| peer != other);
                     faults.notice_ms = None;
-                    faults.cut.extend(cut.then(|| other.to_owned()));
+                    if cut {
+                        faults.cut.push(other.to_owned());
+                        faults.cut_external = was_cut_external;
+                    }
                     faults.links.remove(other);
                     faults
                         .links
@@ -179,6 +187,7 @@ impl<'a> Effect<'a> {
 
 fn reconnect(faults: &mut Faults) {
     faults.cut.clear();
+    faults.cut_external = false;
     faults.lost_to.clear();
     faults.lost_from.clear();
     faults.notice_ms = None;
@@ -231,17 +240,36 @@ mod tests {
         let clock = json!({ "do": "clock", "peers": [2], "ahead": "2 s" });
         let lost = json!({ "lost_from": ["a"] });
         let parted = json!({ "cut": ["b"] });
+        let first_side = json!({ "cut": ["b"], "cut_external": true });
         let table = [
-            (vec![cut.clone()], json!([{ "lost_to": ["b", "c"] }, lost, lost])),
-            (vec![cut.clone(), partition.clone()], json!([parted, { "cut": ["a", "c"] }, parted])),
+            (
+                vec![cut.clone()],
+                json!([{ "lost_to": ["b", "c"], "cut_external": true }, lost, lost]),
+            ),
+            (
+                vec![cut.clone(), partition.clone()],
+                json!([parted, { "cut": ["a", "c"], "cut_external": true }, parted]),
+            ),
+            (
+                vec![json!({ "do": "partition", "sides": [[0, 2], [1]] })],
+                json!([first_side, { "cut": ["a", "c"] }, first_side]),
+            ),
+            (
+                vec![
+                    json!({ "do": "partition", "sides": [[0, 2], [1]] }),
+                    json!({ "do": "link", "peers": [0, 1] }),
+                    json!({ "do": "link", "peers": [1, 2], "cut": true }),
+                ],
+                json!([{}, { "cut": ["c"] }, first_side]),
+            ),
             (
                 vec![cut.clone(), json!({ "do": "link", "peers": [0, 1] })],
-                json!([{ "lost_to": ["c"] }, {}, lost]),
+                json!([{ "lost_to": ["c"], "cut_external": true }, {}, lost]),
             ),
             (vec![cut, json!({ "do": "reconnect" })], json!([{}, {}, {}])),
             (
                 vec![partition.clone(), json!({ "do": "link", "peers": [0, 1] })],
-                json!([{}, { "cut": ["c"] }, parted]),
+                json!([{}, { "cut": ["c"], "cut_external": true }, parted]),
             ),
             (vec![partition, json!({ "do": "repair", "peers": [1, 2] })], json!([parted, {}, {}])),
             (

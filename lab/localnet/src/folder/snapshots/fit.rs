@@ -125,13 +125,13 @@ fn was_down(folder: &Folder, about: &About, index: NodeId) -> bool {
 
 /// Gives the node `index` the same cut links as `model`.
 fn copy_cuts(folder: &Folder, faults: &mut BTreeMap<NodeId, Faults>, model: NodeId, index: NodeId) {
-    let Faults { cut, lost_to, lost_from, .. } = faults[&model].clone();
+    let Faults { cut, cut_external, lost_to, lost_from, .. } = faults[&model].clone();
     for list in faults.values_mut().flat_map(cut_lists) {
         if list.contains(&folder.nodes()[model].peer_id) {
             list.push(folder.nodes()[index].peer_id.clone());
         }
     }
-    faults.insert(index, Faults { cut, lost_to, lost_from, ..Faults::default() });
+    faults.insert(index, Faults { cut, cut_external, lost_to, lost_from, ..Faults::default() });
 }
 
 /// Writes the faults of the current nodes, without the faults of links to removed nodes.
@@ -144,9 +144,7 @@ fn write_present_faults(
     for (index, mut own) in faults {
         let Some(node) = folder.nodes().get(index) else { continue };
         own.links.retain(|id, _| is_present(id));
-        for list in cut_lists(&mut own) {
-            list.retain(is_present);
-        }
+        own.retain_cuts(is_present);
         let path = dir.join(faults_name(node));
         fault_files::write(&path, &own).map_err(|error| LocalnetError::io(&path, error))?;
     }

@@ -125,6 +125,7 @@ async fn cuts_of(network: &Network, index: NodeId) -> Faults {
     let own = &all[&index];
     let mut cuts = Faults {
         cut: merged(&own.cut, |far| &far.cut),
+        cut_external: own.cut_external,
         lost_to: merged(&own.lost_to, |far| &far.lost_from),
         lost_from: merged(&own.lost_from, |far| &far.lost_to),
         ..Faults::default()

@@ -66,6 +66,7 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
         let routes = std::mem::take(&mut emulation.routes.to).into_iter();
         let routes = BTreeMap::from_iter(routes.map(|(id, it)| (index_of(id.to_string()), it)));
         emulation.names.clear();
+        emulation.routes.members.clear();
         emulation.routes.jitter.truncate(10);
         write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
     }
