@@ -31,6 +31,12 @@ pub enum ReplacementError {
         /// That transaction.
         original: TxId,
     },
+    /// It spends an unconfirmed output that no conflicting transaction spends (rule 2 of BIP 125).
+    #[error("a replacement may add only confirmed inputs, but transaction {parent} is pending")]
+    NewUnconfirmedInput {
+        /// The pending transaction that creates the output.
+        parent: TxId,
+    },
     /// The node keeps the transaction that it saw first.
     #[error("this node does not replace by fee")]
     Off,
@@ -121,6 +127,11 @@ impl Mempool {
         let originals = self.with_all_descendants(&direct)?;
         if let Some(input) = tx.inputs.iter().find(|input| originals.contains(&input.coin.tx)) {
             return Err(ReplacementError::SpendsOriginal { original: input.coin.tx });
+        }
+        // A pending parent with a low fee could make the replacement worth less to a miner.
+        let mut added = tx.inputs.iter().map(|it| it.coin).filter(|it| self.spender(it).is_none());
+        if let Some(coin) = added.find(|coin| self.contains(&coin.tx)) {
+            return Err(ReplacementError::NewUnconfirmedInput { parent: coin.tx });
         }
         let fees = originals.iter().map(|id| self.entry(id).rate.fee());
         let expected =

@@ -98,6 +98,28 @@ fn a_replacement_spends_no_output_of_an_original() {
 }
 
 #[test]
+fn a_replacement_adds_no_unconfirmed_input() {
+    let mut bench = Bench::new();
+    let parent = bench.split(3, 2);
+    let [first, second] = [0, 1].map(|index| OutPoint { tx: parent.id(), index });
+    let original = payment(&bench.rules, 1, &[first], &[output(2, 1)]);
+    assert_eq!([bench.add(&parent), bench.add(&original)], [Ok(vec![]), Ok(vec![])]);
+    let replacement = payment(&bench.rules, 1, &[first, second], &[output(2, 1)]);
+    let error = ReplacementError::NewUnconfirmedInput { parent: parent.id() };
+    assert_eq!(bench.add(&replacement), Err(error));
+}
+
+#[test]
+fn a_replacement_may_keep_an_unconfirmed_input() {
+    let mut bench = Bench::new();
+    let parent = bench.pay(2);
+    let change = created_coin(&parent, 1, 1);
+    let [original, replacement] = [2, 4].map(|fee| pay(&bench.rules, 1, change, 5, 1, fee));
+    assert_eq!([bench.add(&parent), bench.add(&original)], [Ok(vec![]), Ok(vec![])]);
+    assert_eq!(bench.add(&replacement), Ok(vec![original.id()]));
+}
+
+#[test]
 fn a_full_mempool_has_room_for_a_replacement_only_if_it_replaces() {
     for (replaces, expected) in [(true, Ok(1)), (false, Err(ReplacementError::Off))] {
         let mut bench = Bench::new();
