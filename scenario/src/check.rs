@@ -13,11 +13,11 @@ use crate::measure::{MeasureParams, measure};
 use crate::oracle::run_to_fork;
 use crate::overlay::Overlay;
 use crate::swarm::validators::with_twins;
-use crate::swarm::{EVENT_BUDGET, Swarm, SwarmTest, plan_of};
+use crate::swarm::{Swarm, SwarmTest, plan_of};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 
-/// Runs the swarm's first seeds within the [`EVENT_BUDGET`], or as many whole seeds as
-/// `SYNOD_SEEDS` says. Returns what happened in at least one run, and in how many.
+/// Runs the swarm's first seeds to their end, or as many as `SYNOD_SEEDS` says. Returns what
+/// happened in at least one run, and in how many.
 ///
 /// These runs never switch the consensus; `synod swarm --switches 2` tests that.
 ///
@@ -25,9 +25,8 @@ use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 ///
 /// If a run fails, with the command that replays it.
 pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, u64> {
-    let budget = if std::env::var_os("SYNOD_SEEDS").is_some() { u64::MAX } else { EVENT_BUDGET };
     let test = SwarmTest::of_engine(Swarm::Other(engine.about().name));
-    assert_passes(test.with_switches(0).with_budget(budget), seeds)
+    assert_passes(test.with_switches(0), seeds)
 }
 
 /// Runs `validators` of equal stake, of which the first `twins` run twice with one key, under

@@ -217,21 +217,26 @@ fn a_redirected_swarm_writes_its_progress_as_lines() {
 }
 
 #[test]
-fn the_swarm_names_the_seeds_that_it_cuts_short() {
-    let args = ["swarm", "--engine", "pbft", "--first-seed", "46", "--seeds", "2", "--json"];
-    let args = [&args[..], &["--switches", "0"]].concat();
-    let report = json(&args, &Command::new(program()).args(&args).output().expect("it runs"));
-    assert_eq!(report["cut_short"], serde_json::json!([47]), "{report}");
-    assert_eq!(report["verdicts"]["pass"], 2, "{report}");
+fn the_swarm_passes_only_the_seeds_that_it_runs_whole() {
+    let swarm = |options: &str| {
+        let line = format!("swarm --consensus pbft --first-seed 46 --seeds 2 --json {options}");
+        let args = Vec::from_iter(line.split(' '));
+        json(&args, &Command::new(program()).args(&args).output().expect("it runs"))
+    };
+    let whole = swarm("--switches 0");
+    assert_eq!(whole["verdicts"], serde_json::json!({"pass": 2}), "{whole}");
+    let quick = swarm("--switches 0 --quick");
+    assert_eq!(quick["verdicts"], serde_json::json!({"cut short": 1, "pass": 1}), "{quick}");
+    assert_eq!(quick["cut_short"], serde_json::json!([47]), "{quick}");
 }
 
 #[test]
 fn the_longest_seeds_of_the_swarm_pass_when_they_run_whole() {
     synod_engines::register_all();
     for engine in synod_lab::engine::all().map(|about| about.name) {
-        let args = ["swarm", "--engine", engine, "--seeds", "60", "--whole", "--json"];
+        let args = ["swarm", "--engine", engine, "--seeds", "60", "--json"];
         let output = Command::new(program()).args(args).output().expect("the program runs");
-        assert_eq!(json(&args, &output)["cut_short"], Value::Array(Vec::new()), "{engine}");
+        assert_eq!(json(&args, &output)["verdicts"]["pass"], 60, "{engine}");
     }
 }
 

@@ -29,7 +29,7 @@ Example:
   synod swarm --consensus pbft --seeds 500
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --consensus pbft --gossip plumtree
-  synod swarm --consensus mysticeti --seeds 50 --whole
+  synod swarm --consensus mysticeti --seeds 50 --quick
   synod swarm --consensus jolteon --twins 1 --seeds 200
   synod swarm --consensus pos --switches 2 --seeds 200
   synod swarm --consensus jolteon --nodes 4,5,6 --param leader_rounds=2
@@ -72,7 +72,10 @@ pub(super) struct SwarmArgs {
     /// back [default: up to three times, in one run of five]
     #[arg(long, value_name = "N", conflicts_with_all = ["overlay", "twins"])]
     switches: Option<u8>,
-    /// Run every seed to its end. Otherwise the few longest runs are cut short
+    /// Cut the few longest runs short. They count as `cut short`, and neither pass nor fail
+    #[arg(long, conflicts_with = "overlay", overrides_with = "whole")]
+    quick: bool,
+    /// Run every seed to its end. This is the default, and overrides an earlier --quick
     #[arg(long, conflicts_with = "overlay")]
     whole: bool,
     /// The number of seeds to run
@@ -203,7 +206,7 @@ impl SwarmArgs {
             twins: self.twins,
         };
         let test = options.test()?;
-        Ok(if self.whole { test } else { test.with_budget(EVENT_BUDGET) })
+        Ok(if self.quick { test.with_budget(EVENT_BUDGET) } else { test })
     }
 
     fn jobs(&self) -> usize {
@@ -306,7 +309,7 @@ impl SwarmReport {
             self.seeds_per_second,
             self.slowest.seed,
         )];
-        lines.extend(self.chains.iter().flat_map(|chains| chains.lines(self.runs)));
+        lines.extend(self.chains.iter().flat_map(ChainTotals::lines));
         lines.join("\n")
     }
 }
@@ -323,13 +326,12 @@ impl ChainTotals {
         self.cut_short.extend(run.is_cut_short().then_some(run.seed));
     }
 
-    /// The lines of a report on this many runs.
-    fn lines(&self, runs: u64) -> Vec<String> {
+    fn lines(&self) -> [String; 2] {
         let formatted = |count: u64| format_count(count as f64);
         let runs_with = self.runs_with.iter().filter(|(_, runs)| **runs > 0);
         let runs_with: Vec<String> =
             runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
-        let mut lines = vec![
+        [
             format!(
                 "{} events, {} blocks, {} transactions, {} forged items refused",
                 formatted(self.events),
@@ -338,16 +340,7 @@ impl ChainTotals {
                 formatted(self.forged_refused),
             ),
             format!("runs by event: {}", runs_with.join(", ")),
-        ];
-        if !self.cut_short.is_empty() {
-            lines.push(format!(
-                "{} of {runs} runs passed until they were cut short after {} events; `--whole` \
-                 runs them to the end",
-                self.cut_short.len(),
-                formatted(EVENT_BUDGET)
-            ));
-        }
-        lines
+        ]
     }
 }
 

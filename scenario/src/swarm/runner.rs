@@ -220,18 +220,19 @@ pub struct SeedRun {
 }
 
 impl SeedRun {
-    /// Whether the run has used up its budget of events. It has then passed all checks so far, but
-    /// perhaps not those of liveness, which come last.
+    /// Whether the run has used up its budget of events. No check has failed then, but its later
+    /// faults and the checks of liveness are missing.
     pub fn is_cut_short(&self) -> bool {
         self.report.met.contains_key(CUT_SHORT)
     }
 
-    /// The verdict as reports count it, such as `pass` or `no progress`. Those of overlays name no
-    /// oracle, and count exceeded bounds as divergence.
+    /// The verdict as reports count it, such as `pass`, `cut short` or `no progress`. Those of
+    /// overlays name no oracle, and count exceeded bounds as divergence.
     pub fn verdict(&self) -> String {
         match (self.test.subject, self.report.verdict.kind()) {
             (Subject::Overlay(_), VerdictKind::OverBounds) => VerdictKind::Diverged.to_string(),
             (Subject::Overlay(_), VerdictKind::Unsafe(_)) => "unsafe".to_owned(),
+            (_, VerdictKind::Pass) if self.is_cut_short() => CUT_SHORT.to_owned(),
             (_, kind) => kind.to_string(),
         }
     }

@@ -175,7 +175,7 @@ fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
     let whole = SwarmTest::of_engine(Swarm::Pow).run(&scenario);
     let within = |budget| SwarmTest::of_engine(Swarm::Pow).with_budget(budget).run(&scenario);
     let short = within(whole.report.events / 4);
-    assert!(short.is_cut_short() && short.report.verdict.is_pass(), "{short:?}");
+    assert_eq!([short.verdict(), whole.verdict()], ["cut short", "pass"]);
     assert!(short.report.events < whole.report.events, "{short:?}");
     let enough = within(whole.report.events + 1);
     assert!(!whole.is_cut_short() && !enough.is_cut_short());

@@ -15,7 +15,7 @@ fn swarm_of(name: &str) -> SwarmTest {
 }
 
 /// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can
-/// take a minute here; `synod swarm --whole` runs these too.
+/// take a minute here; `synod swarm` runs these too.
 fn assert_survives(name: &str) {
     let seeds = std::env::var("SYNOD_SEEDS").map_or(20, |count| count.parse().expect("a number"));
     let swarm = swarm_of(name);
