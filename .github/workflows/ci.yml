@@ -25,3 +25,11 @@ jobs:
           rustup toolchain install 1.95 --profile default
           rustup default 1.95
       - run: ${{ matrix.script }}
+
+  dependencies:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+      - run: cargo install --locked cargo-deny@0.19.0
+      - run: cargo deny --locked check

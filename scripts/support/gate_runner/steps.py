@@ -45,6 +45,7 @@ def all_steps() -> list[Step]:
         Step("shellcheck", "scripts/suites/shellcheck"),
         Step("actionlint", "actionlint"),
         Step("deny", "cargo deny --locked check bans licenses sources"),
+        Step("advisories", "cargo deny --locked check --disable-fetch advisories"),
         Step("gate", "python3 tests/gate.py"),
         Step("ci", ".ci/run"),
         Step("oldest-rust", "scripts/suites/oldest-rust"),
@@ -71,7 +72,7 @@ PROGRAMS = {
     "actionlint": ["actionlint"],
     "aarch64-linux-gnu-strip": ["aarch64"],
     "c++": ["fuzz"],
-    "cargo-deny": ["deny"],
+    "cargo-deny": ["advisories", "deny"],
     "node": ["book", "ci", "gate", "protocols"],
     "npm": ["book", "ci", "libp2p"],
     "qemu-aarch64": ["aarch64"],
@@ -90,6 +91,11 @@ class Need:
 # As root on Debian, the scripts install what they lack.
 CAN_INSTALL = '{ [ "$(id -u)" = 0 ] && grep ^ID=debian /etc/os-release; }'
 NEEDS = [
+    Need(
+        "a copy of RustSec's advisories: cargo deny fetch db",
+        ["advisories"],
+        'ls -d "${CARGO_HOME:-$HOME/.cargo}"/advisory-dbs/*/crates',
+    ),
     Need("Chromium", ["book", "ci", "reports"], f"{CAN_INSTALL} || scripts/support/chromium"),
     Need(
         "Python 3.11",
