@@ -114,7 +114,7 @@ pub enum Event<O: Overlay> {
     Start,
     /// A timer is due.
     Timer(O::Timer),
-    /// The user no longer shares the item with this hash.
+    /// The user no longer shares the content with this hash, under any of its names.
     Unshared(Bytes<32>),
     /// A peer has been removed from the network, and will not return. It is [`Lost`](Self::Lost)
     /// first.

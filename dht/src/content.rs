@@ -6,13 +6,15 @@
 //! after the other, requests the content piece by piece, and checks it against the item's hash.
 //!
 //! The content of a shared item is either on this peer's disk, in pieces that are read on request,
-//! or provided by the host, such as the blocks of a ledger.
+//! or provided by the host, such as the blocks of a ledger. Items with different names may have the
+//! same content, which is stored once.
 
 mod fetch;
 mod message;
 mod serve;
 
 use alloc::vec::Vec;
+use core::ops::Range;
 use core::time::Duration;
 
 use sha2::{Digest, Sha256};
@@ -26,7 +28,7 @@ pub use self::serve::KEYSPACE_ITEM;
 use self::serve::Load;
 pub use crate::compat::content::*;
 use crate::overlay::{Cost, Failure, Node, QueryId};
-use crate::search::{Hit, ITEMS_MAX, Item, Question};
+use crate::search::{Hit, ITEMS_MAX, Item, Question, range_of};
 
 /// The maximum length of an item's content, in bytes. A peer holds the content in memory while it
 /// adds or downloads the item.
@@ -70,7 +72,7 @@ pub enum Command {
     Loaded { ticket: u32, bytes: Option<Vec<u8>> },
     /// Share an item whose content the host provides, with [`Event::Load`].
     Offer(Item),
-    /// Stop sharing the item with this hash, and delete its content from disk.
+    /// Stop sharing the content with this hash under all its names, and delete it from disk.
     Remove(Bytes<32>),
 }
 
@@ -126,7 +128,7 @@ pub enum Timer {
 #[derive(Debug)]
 pub struct ContentExchange {
     own: Node,
-    /// The shared items, sorted by hash.
+    /// The shared items, sorted by hash and name.
     shared: Vec<SharedItem>,
     requests: Vec<Request>,
     loads: Vec<Load>,
@@ -145,19 +147,24 @@ struct SharedItem {
 }
 
 impl ContentExchange {
-    /// Returns the shared items, sorted by hash.
+    /// Returns the shared items, sorted by hash and name.
     pub fn items(&self) -> impl Iterator<Item = &Item> {
         self.shared.iter().map(|shared| &shared.item)
     }
 
-    /// Returns the shared items whose content is on this peer's disk, sorted by hash.
+    /// Returns the shared items whose content is on this peer's disk, sorted by hash and name.
     pub fn stored(&self) -> impl Iterator<Item = &Item> {
         self.shared.iter().filter(|shared| shared.is_on_disk).map(|shared| &shared.item)
     }
 
+    /// Returns the shared items with this content, one for each of its names.
+    pub fn items_of(&self, hash: &Bytes<32>) -> impl Iterator<Item = &Item> + use<'_> {
+        self.shared[self.range(hash)].iter().map(|shared| &shared.item)
+    }
+
     /// Returns where the content of a shared item is: its pieces on disk, in order, or the host.
     pub fn sources(&self, hash: &Bytes<32>) -> Option<Vec<Source>> {
-        let shared = &self.shared[self.position(hash).ok()?];
+        let shared = self.with_content(hash)?;
         if !shared.is_on_disk {
             return Some([Source::Owner(shared.item.clone())].into());
         }
@@ -165,8 +172,17 @@ impl ContentExchange {
         Some(pieces.map(|piece| Source::Disk(serve::piece_key(hash, piece))).collect())
     }
 
-    fn position(&self, hash: &Bytes<32>) -> Result<usize, usize> {
-        self.shared.binary_search_by_key(hash, |shared| shared.item.hash)
+    fn position(&self, item: &Item) -> Result<usize, usize> {
+        self.shared.binary_search_by_key(&item.id(), |shared| shared.item.id())
+    }
+
+    fn range(&self, hash: &Bytes<32>) -> Range<usize> {
+        range_of(&self.shared, hash, |shared| &shared.item.hash)
+    }
+
+    /// An item with this content, preferably one on disk.
+    fn with_content(&self, hash: &Bytes<32>) -> Option<&SharedItem> {
+        self.shared[self.range(hash)].iter().max_by_key(|shared| shared.is_on_disk)
     }
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
@@ -211,13 +227,17 @@ impl Protocol for ContentExchange {
     type Record = Record;
 
     fn restore(own: Node, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let items = disk.filter_map(|(_, record)| match record {
-            Record::Item(item) => Some(SharedItem { item: item.composed(), is_on_disk: true }),
+        let items = disk.filter_map(|(key, record)| match record {
+            Record::Item(item) => Some((key, item.composed())),
             // Pieces are in a cold keyspace, which `restore` does not receive.
             Record::Piece(_) => None,
         });
-        let mut shared: Vec<SharedItem> = items.collect();
-        shared.shared_sort_by_key(|shared| shared.item.hash);
+        let mut items: Vec<(Key, Item)> = items.collect();
+        // Of two records of one item, the one under its bare hash is older.
+        items.shared_sort_by_key(|(key, it)| (it.hash, it.name.clone(), key.name == it.hash));
+        items.dedup_by(|(_, older), (_, newer)| older.id() == newer.id());
+        let shared = items.into_iter().map(|(_, item)| SharedItem { item, is_on_disk: true });
+        let shared = shared.collect();
         Self {
             own,
             shared,

@@ -18,6 +18,7 @@ pub mod superpeer;
 mod text;
 
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Wire, cache_lines};
@@ -50,6 +51,11 @@ impl Item {
     /// any punctuation.
     pub fn new(hash: Bytes<32>, name: &str, keywords: &str, bytes: u64) -> Result<Self, TextError> {
         Ok(Self { hash, name: Name::new(name)?, keywords: Words::of(&[name, keywords])?, bytes })
+    }
+
+    /// What tells a peer's items apart. The same content can be shared under several names.
+    pub const fn id(&self) -> (&Bytes<32>, &Name) {
+        (&self.hash, &self.name)
     }
 
     /// The item as [`new`](Self::new) makes it. Items that earlier releases stored can have
@@ -135,10 +141,10 @@ pub enum Command<O> {
     Find { query: QueryId, question: Question, wanted: u16, options: O },
     /// Add a node to the partial view. Ignored without peer sampling.
     Meet(Node),
-    /// Share an item, or replace the shared item with the same hash. Ignored if [`ITEMS_MAX`] items
-    /// are shared already.
+    /// Share an item, or replace the shared item with the same hash and name. Ignored if
+    /// [`ITEMS_MAX`] items are shared already.
     Share(Item),
-    /// Stop sharing the item with this hash.
+    /// Stop sharing the content with this hash, under all its names.
     Unshare(Bytes<32>),
 }
 
@@ -156,7 +162,7 @@ pub enum Event {
     Hit { query: QueryId, hit: Hit, hops: u16 },
 }
 
-/// The items that this peer shares, sorted by hash.
+/// The items that this peer shares, sorted by hash and name.
 #[derive(Debug, Default)]
 pub(crate) struct SharedItems(Vec<Item>);
 
@@ -170,7 +176,7 @@ impl SharedItems {
 
     /// Adds or replaces an item. Returns `false` if there is no room for it.
     pub(crate) fn insert(&mut self, item: Item) -> bool {
-        match self.0.binary_search_by_key(&item.hash, |other| other.hash) {
+        match self.0.binary_search_by_key(&item.id(), Item::id) {
             Ok(index) => self.0[index] = item,
             Err(_) if self.0.len() >= ITEMS_MAX => return false,
             Err(index) => self.0.insert(index, item),
@@ -178,10 +184,10 @@ impl SharedItems {
         true
     }
 
-    /// Removes an item. Returns `false` if it is not shared.
+    /// Removes the items with this hash. Returns `false` if there are none.
     pub(crate) fn remove(&mut self, hash: &Bytes<32>) -> bool {
-        let index = self.0.binary_search_by_key(hash, |other| other.hash);
-        index.map(|index| self.0.remove(index)).is_ok()
+        let range = range_of(&self.0, hash, |item| &item.hash);
+        self.0.drain(range).count() > 0
     }
 
     /// The hits for a question, [`HITS_MAX`] at most.
@@ -209,10 +215,20 @@ impl SharedItems {
     }
 
     /// A digest of the hashes of all shared items. If a server has the same digest, all items are
-    /// registered there.
+    /// registered there. It is a sum, so that two names of one content do not cancel out.
     fn digest(&self) -> u64 {
-        self.0.iter().fold(0, |digest, item| digest ^ hash_prefix(&item.hash))
+        self.0.iter().fold(0, |digest, item| digest.wrapping_add(hash_prefix(&item.hash)))
     }
+}
+
+/// The positions of the entries with this hash, in a list that is sorted by hash.
+pub(crate) fn range_of<T>(
+    sorted: &[T],
+    hash: &Bytes<32>,
+    hash_of: fn(&T) -> &Bytes<32>,
+) -> Range<usize> {
+    let start = sorted.partition_point(|entry| hash_of(entry) < hash);
+    start..sorted.partition_point(|entry| hash_of(entry) <= hash)
 }
 
 /// The maximum encoded length of a list of hits, if a node takes at most `node_bytes` bytes.

@@ -107,3 +107,30 @@ async fn every_overlay_finds_what_was_shared_during_a_partition() {
     net.run(&format!("put {} --peer peer1", song.display()));
     assert_eq!(net.run("find --name song.txt --no-fetch")["peer"], "peer3");
 }
+
+#[test]
+fn both_names_of_one_content_are_found_at_once_also_after_a_revert() {
+    let net = NetDir::new();
+    net.up("--nodes 3 --seed 7 --mine on-demand --overlay round=200ms \
+         --dht chord,kademlia-lab,kademlia-libp2p --search flood,index,superpeer,pastry");
+    let file = net.path.join("report");
+    fs::write(&file, "the same words").expect("a writable folder");
+    for name in ["report-draft", "report-final"] {
+        net.run(&format!("put {} --name {name} --peer peer2", file.display()));
+    }
+    let assert_found = || {
+        assert_eq!(list(&net.run("files")["files"]).len(), 2);
+        for word in ["draft", "final"] {
+            // A DHT reads the records of the longest word, which both names have.
+            let modes = net.run(&format!("find report-{word} --peer peer3"))["modes"].clone();
+            assert!(is_found(list(&modes)), "{modes:#}");
+        }
+    };
+    assert_found();
+    net.run("snapshot save shared");
+    let hash = net.run("files")["files"][0]["hash"].clone();
+    net.run(&format!("put --remove {}", text(&hash)));
+    assert!(list(&net.run("files")["files"]).is_empty());
+    net.run("snapshot revert shared");
+    assert_found();
+}

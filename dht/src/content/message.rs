@@ -50,7 +50,7 @@ impl Wire for Message {
 /// A record on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Record {
-    /// A shared item, under its hash.
+    /// A shared item, under a digest of its hash and name. Earlier releases used the hash alone.
     Item(Item),
     /// A piece of an item's content, in a cold keyspace ([`Key::COLD`](synod_machine::Key::COLD)).
     Piece(#[serde(with = "serde_bytes")] Vec<u8>),

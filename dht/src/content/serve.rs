@@ -39,6 +39,13 @@ pub(super) fn piece_key(hash: &Bytes<32>, piece: u32) -> Key {
     Key::new(KEYSPACE_PIECE, Bytes(name.finalize().into()))
 }
 
+/// Returns the key of an item on disk.
+fn item_key(item: &Item) -> Key {
+    let mut name = Sha256::new_with_prefix(item.hash);
+    name.update(item.name.as_str());
+    Key::new(KEYSPACE_ITEM, Bytes(name.finalize().into()))
+}
+
 impl ContentExchange {
     pub(super) fn add(
         &mut self,
@@ -55,7 +62,7 @@ impl ContentExchange {
         assert!(bytes.len() as u64 == item.bytes, "an item must have the length of its content");
         let hash = item.hash;
         let shared = SharedItem { item: item.clone(), is_on_disk: true };
-        match self.position(&hash) {
+        match self.position(&item) {
             Ok(index) => self.shared[index] = shared,
             Err(_) if self.shared.len() >= ITEMS_MAX => return Err(AddError::Full),
             Err(index) => self.shared.insert(index, shared),
@@ -64,14 +71,14 @@ impl ContentExchange {
             out.persist(piece_key(&hash, piece), Record::Piece(bytes.to_vec()));
         }
         // The item is written last: if it is on disk, so are all its pieces.
-        out.persist(Key::new(KEYSPACE_ITEM, hash), Record::Item(item));
+        out.persist(item_key(&item), Record::Item(item));
         Ok(())
     }
 
     /// Shares an item whose content the host provides. Does nothing if the item is shared already,
     /// or if this peer already shares [`ITEMS_MAX`] items.
     pub(super) fn offer(&mut self, item: Item) {
-        if let Err(index) = self.position(&item.hash)
+        if let Err(index) = self.position(&item)
             && self.shared.len() < ITEMS_MAX
         {
             self.shared.insert(index, SharedItem { item, is_on_disk: false });
@@ -79,11 +86,16 @@ impl ContentExchange {
     }
 
     pub(super) fn remove(&mut self, hash: &Bytes<32>, out: &mut Out<Self>) {
-        let Ok(index) = self.position(hash) else { return };
-        let SharedItem { item, is_on_disk } = self.shared.remove(index);
-        if is_on_disk {
+        let range = self.range(hash);
+        let mut stored_bytes = None;
+        for SharedItem { item, .. } in self.shared.drain(range).filter(|it| it.is_on_disk) {
+            out.forget(item_key(&item));
+            stored_bytes = Some(item.bytes);
+        }
+        if let Some(bytes) = stored_bytes {
+            // An earlier release may have stored an item under its bare hash.
             out.forget(Key::new(KEYSPACE_ITEM, *hash));
-            (0..piece_count(item.bytes)).for_each(|piece| out.forget(piece_key(hash, piece)));
+            (0..piece_count(bytes)).for_each(|piece| out.forget(piece_key(hash, piece)));
         }
     }
 
@@ -111,8 +123,7 @@ impl ContentExchange {
         piece: u32,
         out: &mut Out<Self>,
     ) {
-        let index = self.position(&hash).ok().filter(|_| self.loads.len() < LOADS_MAX);
-        let Some(shared) = index.map(|index| &self.shared[index]) else {
+        let Some(shared) = self.with_content(&hash).filter(|_| self.loads.len() < LOADS_MAX) else {
             return out.send(from, Message::Piece { request, bytes: Vec::new() });
         };
         if piece >= piece_count(shared.item.bytes) {

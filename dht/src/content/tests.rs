@@ -1,3 +1,4 @@
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -61,6 +62,34 @@ fn added_content_is_written_to_disk_in_pieces_before_its_item() {
     });
     let restarted = ContentExchange::restore(node(0), records.collect::<Vec<_>>().into_iter());
     assert_eq!(restarted.stored().cloned().collect::<Vec<_>>(), [item(&bytes)]);
+}
+
+#[test]
+fn all_names_of_one_content_are_kept_beside_a_record_of_an_earlier_release() {
+    let bytes = content(5);
+    let hash = hash_of(&bytes);
+    let named = |name, keywords| Item::new(hash, name, keywords, 5).expect("the name is valid");
+    let mut disk = BTreeMap::new();
+    disk.insert(Key::new(KEYSPACE_ITEM, hash), Record::Item(named("draft", "")));
+    // Restarts, runs a command, and returns the items that the next restart finds.
+    let mut run = |command| {
+        let mut exchange = ContentExchange::restore(node(0), disk.clone().into_iter());
+        for effect in effects(&mut exchange, NOW, Input::Command(command)) {
+            match effect {
+                Effect::Persist { key, record } => _ = disk.insert(key, record),
+                Effect::Forget(key) => _ = disk.remove(&key),
+                _ => {}
+            }
+        }
+        let restarted = ContentExchange::restore(node(0), disk.clone().into_iter());
+        assert!(restarted.items().eq(exchange.items()));
+        restarted.items().cloned().collect::<Vec<Item>>()
+    };
+    let add = |item| Command::Add { ticket: 1, item, bytes: bytes.clone() };
+    assert_eq!(run(add(named("final", ""))), [named("draft", ""), named("final", "")]);
+    assert_eq!(run(add(named("draft", "old"))), [named("draft", "old"), named("final", "")]);
+    assert_eq!(run(Command::Remove(hash)), []);
+    assert!(disk.is_empty());
 }
 
 #[test]

@@ -47,7 +47,7 @@ pub enum Command {
     Offer(Item),
     /// Answer an [`Event::Providers`].
     Providers { query: QueryId, nodes: Vec<Node> },
-    /// Stop sharing the item with this hash.
+    /// Stop sharing the content with this hash, under all its names.
     Remove(Bytes<32>),
     /// Wait this long for answers from now on, instead of the times in the parameters.
     /// - `hop`: the longest delay from one peer to the next.
@@ -64,7 +64,7 @@ pub enum Command {
     Leave,
     /// The given peer has ended for good.
     Left(Node),
-    /// Publish the records of the shared item with this hash now, because other nodes have become
+    /// Publish the records of the shared items with this hash now, because other nodes have become
     /// responsible for its keys.
     Republish(Bytes<32>),
     /// Use these servers of the index from now on. Only the first

@@ -72,8 +72,8 @@ pub(super) struct Publisher {
     contact: Contact,
     pub(super) rules: ProviderRules,
     quorum: Quorum,
-    /// The keys of each shared item, by its hash.
-    items: BTreeMap<Bytes<32>, Vec<Id>>,
+    /// The shared items by their hash: one for each name of the content.
+    items: BTreeMap<Bytes<32>, Vec<Item>>,
     /// The number of shared items for each key.
     keys: BTreeMap<Id, u32>,
     records: BTreeMap<(Dht, Id), ProviderRecord>,
@@ -154,7 +154,7 @@ impl ContentRouting {
         self.publisher.quorum.replicas()
     }
 
-    /// Makes an item known, in place of one with the same hash.
+    /// Makes an item known, in place of one with the same hash and name.
     pub(super) fn share(&mut self, now: Time, item: Item, out: &mut Out<Self>) {
         for key in provider_keys(&item) {
             let count = self.publisher.keys.entry(key).or_default();
@@ -163,8 +163,14 @@ impl ContentRouting {
                 self.tables().for_each(|table| self.publisher.schedule(table, key, Some(now)));
             }
         }
-        let replaced = self.publisher.items.insert(item.hash, provider_keys(&item).collect());
-        self.release(replaced.unwrap_or_default());
+        let named = self.publisher.items.entry(item.hash).or_insert_with(|| Vec::with_capacity(1));
+        match named.iter_mut().find(|other| other.name == item.name) {
+            Some(other) => {
+                let replaced = core::mem::replace(other, item.clone());
+                self.release(&replaced);
+            }
+            None => named.push(item.clone()),
+        }
         self.step_flood(now, Input::Command(search::Command::Share(item.clone())), out);
         self.step_index(now, Input::Command(search::Command::Share(item.clone())), out);
         self.step_all_added(now, || Input::Command(search::Command::Share(item.clone())), out);
@@ -172,26 +178,26 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
-    /// Writes an item's records again. They count as unpublished until that has succeeded.
+    /// Writes the records of some content again. They count as unpublished until that has
+    /// succeeded.
     pub(super) fn republish(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
-        let Some(item) = self.content.items().find(|item| item.hash == hash).cloned() else {
-            return;
-        };
-        for key in self.publisher.items.get(&hash).cloned().unwrap_or_default() {
-            for table in self.tables() {
-                self.publisher.records.entry((table, key)).or_default().is_written = false;
-                self.publisher.schedule(table, key, Some(now));
+        for item in self.publisher.items.get(&hash).cloned().unwrap_or_default() {
+            for key in provider_keys(&item) {
+                for table in self.tables() {
+                    self.publisher.records.entry((table, key)).or_default().is_written = false;
+                    self.publisher.schedule(table, key, Some(now));
+                }
             }
+            self.step_all_added(now, || Input::Command(search::Command::Share(item.clone())), out);
+            self.publish(now, out);
         }
-        self.step_all_added(now, || Input::Command(search::Command::Share(item.clone())), out);
-        self.publish(now, out);
     }
 
-    /// Stops sharing an item. Its records stay in the DHTs until they expire, and this peer
+    /// Stops sharing some content. Its records stay in the DHTs until they expire, and this peer
     /// denies having it.
     pub(super) fn on_remove(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
-        let Some(keys) = self.publisher.items.remove(&hash) else { return };
-        self.release(keys);
+        let Some(items) = self.publisher.items.remove(&hash) else { return };
+        items.iter().for_each(|item| self.release(item));
         self.step_content(now, Input::Command(content::Command::Remove(hash)), out);
         self.step_flood(now, Input::Command(search::Command::Unshare(hash)), out);
         self.step_index(now, Input::Command(search::Command::Unshare(hash)), out);
@@ -200,8 +206,8 @@ impl ContentRouting {
     }
 
     /// Stops publishing the keys of an item, unless other items have them.
-    fn release(&mut self, keys: Vec<Id>) {
-        for key in keys {
+    fn release(&mut self, item: &Item) {
+        for key in provider_keys(item) {
             let Some(count) = self.publisher.keys.get_mut(&key) else { continue };
             *count -= 1;
             if *count == 0 {

@@ -6,7 +6,7 @@ use synod_machine::{Bytes, Out, PeerId, Protocol, Reject, Rng, Time};
 
 use super::catalogue::hash_prefix;
 use super::{Event, Hit, Question};
-use crate::overlay::{Cost, Failure, Node, QueryId};
+use crate::overlay::{Cost, Failure, Node, QueryId, fnv};
 
 /// The maximum number of the host's searches at one time. Further searches fail with
 /// [`Failure::Busy`].
@@ -126,7 +126,7 @@ impl<S> ActiveSearch<S> {
             }
             let hit_id = HitId {
                 holder: hash_prefix(&Bytes::from(hit.holder.id)),
-                item: hash_prefix(&hit.item.hash),
+                item: fnv(hash_prefix(&hit.item.hash), hit.item.name.as_str().as_bytes()),
             };
             if hit.holder.id == own.id || self.has_enough_hits() || self.reported.contains(&hit_id)
             {

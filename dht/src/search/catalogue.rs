@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use synod_machine::{Bytes, PeerId, Reject, Time};
 
-use super::{HITS_MAX, Hit, ITEMS_MAX, Item, PAGE_MAX, Question};
+use super::{HITS_MAX, Hit, ITEMS_MAX, Item, PAGE_MAX, Question, range_of};
 use crate::overlay::{FNV_BASIS, Node, fnv};
 
 /// Registered items by hash, name, word and holder.
@@ -32,7 +32,7 @@ struct Posting {
 struct Holder {
     node: Node,
     last_heard: Time,
-    /// The exclusive or of the hash prefixes of all items.
+    /// The wrapping sum of the hash prefixes of all items.
     digest: u64,
     /// The hashes and entry numbers of the items, sorted by hash.
     items: Vec<(Bytes<32>, u32)>,
@@ -87,13 +87,11 @@ impl Catalogue {
         Some(holder.digest)
     }
 
-    /// Removes an item of a holder.
+    /// Removes a holder's items with this hash.
     pub(super) fn withdraw(&mut self, peer: PeerId, hash: &Bytes<32>) {
-        let Some(holder) = self.holders.get_mut(&peer) else { return };
-        if let Ok(index) = holder.items.binary_search_by_key(hash, |(hash, _)| *hash) {
-            let (_, number) = holder.items.remove(index);
-            holder.digest ^= hash_prefix(hash);
-            self.remove_entry(number);
+        let Some(holder) = self.holders.get(&peer) else { return };
+        for index in range_of(&holder.items, hash, |(hash, _)| hash).rev() {
+            self.remove_item(peer, index);
         }
     }
 
@@ -154,7 +152,9 @@ impl Catalogue {
     }
 
     fn add_item(&mut self, peer: PeerId, item: Item) -> Result<(), Reject> {
-        self.withdraw(peer, &item.hash);
+        if let Some(index) = self.position(peer, &item) {
+            self.remove_item(peer, index);
+        }
         let holder = self.holders.get_mut(&peer).expect("`register` has added the holder");
         if holder.items.len() >= ITEMS_MAX {
             return Err(Reject::TooMany);
@@ -162,7 +162,7 @@ impl Catalogue {
         let number = self.free.pop().unwrap_or(self.entries.len() as u32);
         let index = holder.items.partition_point(|(hash, _)| *hash < item.hash);
         holder.items.insert(index, (item.hash, number));
-        holder.digest ^= hash_prefix(&item.hash);
+        holder.digest = holder.digest.wrapping_add(hash_prefix(&item.hash));
         for term in terms_of_item(&item) {
             self.terms.insert(Posting { term, number });
         }
@@ -171,6 +171,22 @@ impl Catalogue {
         }
         self.entries[number as usize] = Some(Hit { item, holder: holder.node });
         Ok(())
+    }
+
+    /// The position among a holder's items of the one with the same hash and name.
+    fn position(&self, peer: PeerId, item: &Item) -> Option<usize> {
+        let items = &self.holders.get(&peer)?.items;
+        range_of(items, &item.hash, |(hash, _)| hash).find(|index| {
+            let (_, number) = items[*index];
+            self.entries[number as usize].as_ref().is_some_and(|hit| hit.item.name == item.name)
+        })
+    }
+
+    fn remove_item(&mut self, peer: PeerId, index: usize) {
+        let holder = self.holders.get_mut(&peer).expect("the holder has this item");
+        let (hash, number) = holder.items.remove(index);
+        holder.digest = holder.digest.wrapping_sub(hash_prefix(&hash));
+        self.remove_entry(number);
     }
 
     fn remove_entry(&mut self, number: u32) {
@@ -265,6 +281,19 @@ mod tests {
         assert_eq!(catalogue.record_contact(Time::ZERO, PeerId(1)), Some(shared.digest()));
         assert_eq!(catalogue.item_count(), 3);
         assert_eq!(catalogue.record_contact(Time::ZERO, PeerId(9)), None);
+    }
+
+    #[test]
+    fn each_name_of_one_content_is_found_and_counts_in_the_digest() {
+        let mut catalogue = Catalogue::default();
+        let empty = crate::search::SharedItems::default().digest();
+        let items = [item(1, "red fox"), item(1, "grey fox"), item(1, "red fox")];
+        catalogue.register(Time::ZERO, node(1), true, items.into()).expect("room");
+        assert_eq!(names(&catalogue, "fox"), [(1, "red fox".into()), (1, "grey fox".into())]);
+        assert_ne!(catalogue.record_contact(Time::ZERO, PeerId(1)), Some(empty));
+        catalogue.withdraw(PeerId(1), &Bytes([1; 32]));
+        assert_eq!(catalogue.item_count(), 0);
+        assert_eq!(catalogue.record_contact(Time::ZERO, PeerId(1)), Some(empty));
     }
 
     #[test]

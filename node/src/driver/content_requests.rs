@@ -26,7 +26,7 @@ use crate::net::{NetCommand, PeerId};
 pub(super) enum PendingQuery {
     Add {
         item: Item,
-        /// The item with the same hash that was shared before.
+        /// The item with the same hash and name that was shared before.
         replaced: Option<Item>,
         reply: oneshot::Sender<Result<(), synod_dht::content::AddError>>,
     },
@@ -65,7 +65,9 @@ impl Driver {
         let (pending, command) = match request {
             ContentRequest::Add { item, bytes, reply } => {
                 let command = DiscoveryCommand::Add { ticket: query.0, item: item.clone(), bytes };
-                (PendingQuery::Add { replaced: self.shared_item(item.hash), item, reply }, command)
+                let replaced =
+                    self.shared_items(item.hash).into_iter().find(|it| it.name == item.name);
+                (PendingQuery::Add { replaced, item, reply }, command)
             }
             ContentRequest::Fetch { item, holders, reply } => {
                 let holders = self.nodes(holders);
@@ -133,29 +135,25 @@ impl Driver {
     }
 
     fn on_remove(&mut self, hash: Bytes<32>, reply: oneshot::Sender<bool>) {
-        let discovery = self.host.protocol().content_routing();
-        let is_shared = discovery
-            .is_some_and(|discovery| discovery.content().items().any(|item| item.hash == hash));
         // The caller may be gone, here and below.
-        let _ = reply.send(is_shared);
+        let _ = reply.send(!self.shared_items(hash).is_empty());
         self.remove(hash);
     }
 
-    pub(super) fn shared_item(&self, hash: Bytes<32>) -> Option<Item> {
-        self.host
-            .protocol()
-            .content_routing()?
-            .content()
-            .items()
-            .find(|item| item.hash == hash)
-            .cloned()
+    /// The shared items with this content, one for each of its names.
+    pub(super) fn shared_items(&self, hash: Bytes<32>) -> Vec<Item> {
+        let routing = self.host.protocol().content_routing();
+        routing.map_or_else(Vec::new, |it| it.content().items_of(&hash).cloned().collect())
     }
 
-    /// Stops sharing an item.
+    /// Stops sharing some content, under all its names.
     pub(super) fn remove(&mut self, hash: Bytes<32>) {
-        if let Some(item) = self.shared_item(hash) {
+        let items = self.shared_items(hash);
+        if !items.is_empty() {
             self.follow_up.push_back(Command::Discovery(DiscoveryCommand::Remove(hash)));
-            self.provide(&item, false);
+        }
+        for item in &items {
+            self.provide(item, false);
         }
     }
 

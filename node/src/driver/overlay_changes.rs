@@ -31,9 +31,15 @@ impl Driver {
     }
 
     pub(super) fn on_republish(&mut self, hashes: &[Bytes<32>], reply: oneshot::Sender<Vec<Item>>) {
-        let items: Vec<Item> = hashes.iter().filter_map(|hash| self.shared_item(*hash)).collect();
+        let mut items: Vec<Item> = Vec::new();
+        for &hash in hashes {
+            // A request for several names of one content repeats its hash.
+            if items.iter().all(|item| item.hash != hash) {
+                items.extend(self.shared_items(hash));
+                self.command(Command::Discovery(DiscoveryCommand::Republish(hash)));
+            }
+        }
         for item in &items {
-            self.command(Command::Discovery(DiscoveryCommand::Republish(item.hash)));
             self.provide_now(item);
         }
         // The caller may be gone, here and below.

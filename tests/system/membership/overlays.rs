@@ -39,19 +39,17 @@ fn adding_and_removing_a_node_says_how_many_records_have_moved() {
 }
 
 #[test]
-fn a_node_stays_until_another_can_take_the_name_and_the_keywords_of_its_file() {
+fn a_removed_node_hands_on_the_name_and_the_keywords_of_its_file() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand --search flood");
     put(&net, "map", "peer1");
     let put_again = format!("put {} --peer peer2", net.path.with_file_name("map").display());
     net.run(&format!("{put_again} --name chart"));
-    let refusal = net.refuse("node remove peer1");
-    assert!(refusal.contains("peer2 shares the same content as \"chart\""), "{refusal}");
-    assert_eq!(names(&net), ["peer1", "peer2"]);
     net.run(&format!("{put_again} --keywords coast"));
     change(&net, "node remove peer1");
     let files = get(&api(&net, "peer2"), "/v1/items?files=true");
-    assert_eq!(files[0]["keywords"], "aboutmap coast map", "{files}");
+    assert_eq!(files[0]["name"], "chart", "{files}");
+    assert_eq!(files[1]["keywords"], "aboutmap coast map", "{files}");
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub enum Message<N = Node> {
     Register { node: N, is_first: bool, items: Vec<Item> },
     /// From a server: the digest of the items that the receiver has registered. The answer to
     /// `Ping` and `Register`.
-    /// - `digest`: the exclusive or of the first 8 bytes of all registered hashes, or `None` if the
+    /// - `digest`: the wrapping sum of the first 8 bytes of all registered hashes, or `None` if the
     ///   client is unknown.
     Registered { digest: Option<u64> },
     /// To a server: removes the items with these hashes.

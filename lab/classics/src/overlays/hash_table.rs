@@ -67,6 +67,8 @@ struct RecordId {
     key: Id,
     holder: Id,
     hash: Bytes<32>,
+    /// A holder may share one content under several names.
+    name: String,
 }
 
 #[derive(Debug)]
@@ -208,7 +210,8 @@ impl<R: Routing> HashTable<R> {
         match message {
             Message::Find { search, asker, question, hops } => {
                 let key = search_key(&question);
-                let first = RecordId { key, holder: Id::ZERO, hash: Bytes([0; 32]) };
+                let first =
+                    RecordId { key, holder: Id::ZERO, hash: Bytes([0; 32]), name: String::new() };
                 let records = self.records.range(first..).take_while(|(id, _)| id.key == key);
                 let hits = records
                     .filter(|(_, record)| question.is_answered_by(&record.item))
@@ -235,7 +238,7 @@ impl<R: Routing> HashTable<R> {
                 if (next.is_none() || R::LEAVES_POINTERS) && self.records.len() < RECORDS_MAX {
                     let expires = cx.now + 3 * PUBLISH_INTERVALS[1];
                     self.records.insert(
-                        RecordId { key, holder, hash: item.hash },
+                        RecordId { key, holder, hash: item.hash, name: item.name.as_str().into() },
                         Record { item: item.clone(), expires, is_at_root: next.is_none() },
                     );
                 }

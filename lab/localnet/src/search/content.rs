@@ -47,7 +47,7 @@ pub struct SearchResult {
     pub hits: Vec<HitInfo>,
 }
 
-/// A node and the items that it shares, sorted by hash.
+/// A node and the items that it shares, sorted by hash and name.
 pub(super) struct Holdings {
     pub(super) peer: ReachablePeer,
     pub(super) files: Vec<ItemInfo>,
@@ -63,10 +63,21 @@ impl Holdings {
         Ok(Self { peer: peer.clone(), files, ledger })
     }
 
-    /// The file with this content hash. A node shares the same content under only one name.
-    pub(super) fn file(&self, hash: &Bytes<32>) -> Option<&ItemInfo> {
-        let position = self.files.binary_search_by_key(hash, |file| file.hash).ok()?;
-        Some(&self.files[position])
+    /// The node's own copy of a file. It has the same content and name, but maybe other keywords.
+    pub(super) fn copy_of(&self, file: &ItemInfo) -> Option<&ItemInfo> {
+        Some(&self.files[self.position(file).ok()?])
+    }
+
+    /// Adds a file, or replaces the node's copy of it.
+    pub(super) fn insert(&mut self, file: ItemInfo) {
+        match self.position(&file) {
+            Ok(position) => self.files[position] = file,
+            Err(position) => self.files.insert(position, file),
+        }
+    }
+
+    fn position(&self, file: &ItemInfo) -> Result<usize, usize> {
+        self.files.binary_search_by_key(&(file.hash, &file.name), |own| (own.hash, &own.name))
     }
 }
 

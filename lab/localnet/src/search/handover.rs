@@ -44,7 +44,7 @@ pub async fn hand_on_items(
     for file in &leaving.files {
         if !successors
             .iter()
-            .filter_map(|successor| successor.file(&file.hash))
+            .filter_map(|successor| successor.copy_of(file))
             .any(|it| replaces(it, file))
         {
             let to = hand_on_file(&leaving.peer, file, &mut successors).await;
@@ -160,13 +160,9 @@ async fn store_copy(
     content: &[u8],
 ) -> Result<(), LocalnetError> {
     let peer = &successor.peer;
-    let keywords = match successor.file(&file.hash) {
+    let keywords = match successor.copy_of(file) {
         None => file.keywords.clone(),
-        Some(own) if own.name == file.name => format!("{} {}", own.keywords, file.keywords),
-        Some(own) => {
-            let what = format!("{} shares the same content as {:?}", peer.name, own.name);
-            return Err(LocalnetError::Check { what });
-        }
+        Some(own) => format!("{} {}", own.keywords, file.keywords),
     };
     let new = NewItem { name: file.name.clone(), keywords };
     let copy = peer.client.add_item(&new, content.to_vec()).await.map_err(|it| peer.error(it))?;
@@ -174,10 +170,7 @@ async fn store_copy(
     if !replaces(&copy, file) || hash_of(&stored) != file.hash {
         return Err(LocalnetError::Check { what: format!("the copy on {} differs", peer.name) });
     }
-    match successor.files.binary_search_by_key(&copy.hash, |own| own.hash) {
-        Ok(position) => successor.files[position] = copy,
-        Err(position) => successor.files.insert(position, copy),
-    }
+    successor.insert(copy);
     Ok(())
 }
 
