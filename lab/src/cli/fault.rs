@@ -26,7 +26,7 @@ use super::context::Context;
 use super::machines::warn_of_silent;
 use super::stall;
 use super::status::clock_lead_line;
-use super::up::wait_back;
+use super::up::wait_usable;
 use crate::error::CommandError;
 use crate::hints::LOST_DISK;
 use crate::shell::{render, write_remark};
@@ -422,7 +422,7 @@ async fn restart(
     let indices = node_list::parse_peers(network, peers)?;
     let bar = context.shell.spinner("restarting");
     restart::restart(network, &indices, timeout).await?;
-    wait_back(network, &indices, timeout).await;
+    wait_usable(network, &indices, timeout, &bar).await;
     bar.finish_and_clear();
     report(context, network, "restart", &indices, "restarted");
     warn_of_lost_disks(network, &indices).await;

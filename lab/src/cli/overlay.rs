@@ -4,7 +4,6 @@ mod tables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::time::Duration;
 
 use clap::Args;
 use comfy_table::Cell;
@@ -13,7 +12,7 @@ use serde_json::json;
 use synod_collections::Collect;
 use synod_localnet::network::Network;
 use synod_localnet::query::reach;
-use synod_localnet::search::overlays::{self, OverlayEdge, TableEntry, edges, table_entries};
+use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
 use synod_text::escape;
 
@@ -70,12 +69,6 @@ fn parse_mode(text: &str) -> Result<FindMode, String> {
     let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
     let mode = modes.into_iter().find(|mode| mode.name() == text);
     mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
-}
-
-/// Waits until the overlays of nodes that have just started have formed, or warns that they have
-/// not.
-pub(super) async fn wait_formed(network: &Network, limit: Duration) {
-    warn_unformed(&overlays::wait_formed(network, limit).await);
 }
 
 /// Warns of the overlays that a command has waited for in vain, if there are any.

@@ -25,6 +25,7 @@ use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
 use super::stall;
 use super::tx::show::Subject;
+use super::up::wait_usable;
 use super::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -235,7 +236,10 @@ pub(super) async fn snapshot(
             context.shell.result(&snapshot, || format!("saved {}", describe(&snapshot)));
         }
         SnapshotCommand::Revert { name } => {
+            let spinner = context.shell.spinner("reverting");
             let returned = snapshot::revert(&mut network, &name, RETURN_TIME_MAX).await?;
+            wait_usable(&network, &network.indices(), RETURN_TIME_MAX, &spinner).await;
+            spinner.finish_and_clear();
             context.shell.result(&returned, || returned_text(&network, &returned));
             stall::warn(&network).await;
         }

@@ -116,7 +116,7 @@ async fn start(
     let total = network.nodes().count();
     reset::start_after_reset(network, limit, |now| bar.set_message(up::progress_text(now, total)))
         .await?;
-    up::wait_usable(network, limit, &bar).await;
+    up::wait_usable(network, &network.indices(), limit, &bar).await;
     bar.finish_and_clear();
     Ok(())
 }

@@ -122,7 +122,7 @@ pub(super) async fn execute(
         unless_interrupted(async { Ok(switch::run(&mut network, request, &show).await?) }).await;
     if result.as_ref().is_ok_and(|switched| switched.running) {
         let waiting = async {
-            up::wait_usable(&network, request.limit, &spinner).await;
+            up::wait_usable(&network, &network.indices(), request.limit, &spinner).await;
             Ok(())
         };
         // The era has begun, so a signal only ends the wait.

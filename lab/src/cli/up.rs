@@ -28,7 +28,7 @@ use tokio::runtime::Handle;
 
 pub(super) use self::args::UpArgs;
 use self::start::start;
-pub(super) use self::start::{progress_text, wait_back, wait_for_leader, wait_usable};
+pub(super) use self::start::{progress_text, wait_for_leader, wait_usable};
 use self::watch::watch_status;
 use self::welcome::welcome;
 use super::context::{Context, program};

@@ -30,6 +30,7 @@ use crate::folder::wallets::UnlockedWallet;
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::PeerState;
+use crate::search::overlays;
 
 /// The pause between two polls.
 pub(super) const POLL: Duration = Duration::from_millis(50);
@@ -244,7 +245,9 @@ impl AttackedNetwork {
         let Some(honest) = self.honest.take() else { return Ok(()) };
         reconfigure::reconfigure(&mut self.network, honest)?;
         let indices = self.indices(numbers);
-        restart::restart(&mut self.network, &indices, RESTART_TIMEOUT).await
+        restart::restart(&mut self.network, &indices, RESTART_TIMEOUT).await?;
+        overlays::wait_rejoined(&self.network, &indices, RESTART_TIMEOUT).await;
+        Ok(())
     }
 
     /// The chain's genesis.

@@ -19,6 +19,7 @@ use crate::folder::{configs, files, ports, stores};
 use crate::network::Network;
 use crate::process::standalone::StandaloneNode;
 use crate::process::{PeerState, STOP_GRACE};
+use crate::search::overlays;
 use crate::snapshot;
 
 /// The time limit for the moved nodes to restart on their original ports.
@@ -103,6 +104,7 @@ impl FarSide {
         }
         started?;
         restart::wait_ready(network, &self.moved, RESTART_TIMEOUT, |_| {}).await?;
+        overlays::wait_rejoined(network, &self.moved, RESTART_TIMEOUT).await;
         self.moved.clear();
         Ok(())
     }

@@ -14,7 +14,7 @@ use super::report::{NodeReport, names};
 use crate::cli::context::Context;
 use crate::cli::signals::unless_interrupted;
 use crate::cli::stall;
-use crate::cli::up::wait_back;
+use crate::cli::up::wait_usable;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::warn_once;
@@ -63,7 +63,7 @@ pub(super) async fn run(context: &Context, args: SetArgs) -> Result<(), CommandE
     let changed = unless_interrupted(setting).await?;
     if !changed.restarted.is_empty() {
         let waiting = async {
-            wait_back(&network, &changed.restarted, RESTART_TIMEOUT).await;
+            wait_usable(&network, &changed.restarted, RESTART_TIMEOUT, &spinner).await;
             Ok(())
         };
         // The change is made, so a signal only ends the wait.

@@ -56,7 +56,7 @@ pub(super) async fn start(
     deploy::note_placement(network, placement)?;
     // A scenario's clock runs already, and an overlay may wait for a damaged node in vain.
     if real_scenario.is_none() && damage.is_none() {
-        wait_usable(network, args.timeout, &bar).await;
+        wait_usable(network, &peers, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
     if args.detach {
@@ -81,12 +81,24 @@ pub(in crate::cli) fn progress_text(progress: StartProgress, total: usize) -> St
     }
 }
 
-/// Waits until connected nodes have a leader and their overlays, or warns of what they lack.
-pub(in crate::cli) async fn wait_usable(network: &Network, limit: Duration, bar: &ProgressBar) {
+/// Waits until the nodes that have just `started` have their connections, a leader and their
+/// overlays, or warns of what they lack. Every command that starts a network's nodes ends with it.
+pub(in crate::cli) async fn wait_usable(
+    network: &Network,
+    started: &[NodeId],
+    limit: Duration,
+    bar: &ProgressBar,
+) {
+    bar.set_message("the nodes are connecting");
+    let isolated = connectivity::wait_reconnected(network, started, limit).await;
+    if !isolated.is_empty() {
+        let names = network.nodes().list(&isolated);
+        write_remark("warning", &format!("too few connections yet at {names}; see `synod peers`"));
+    }
     bar.set_message("the validators are electing a leader");
     wait_for_leader(network, limit).await;
     bar.set_message("the overlays are forming");
-    overlay::wait_formed(network, limit).await;
+    overlay::warn_unformed(&overlays::wait_rejoined(network, started, limit).await);
 }
 
 /// Waits until validators that have just started have a leader, or warns that they have none.
@@ -94,16 +106,4 @@ pub(in crate::cli) async fn wait_for_leader(network: &Network, limit: Duration) 
     if let Err(error) = election::wait_for_leader(network, limit).await {
         write_remark("warning", &format!("{error}; transactions stay pending until there is one"));
     }
-}
-
-/// Waits until restarted nodes have their connections, a leader and their overlays, or warns of
-/// what they lack.
-pub(in crate::cli) async fn wait_back(network: &Network, restarted: &[NodeId], limit: Duration) {
-    let isolated = connectivity::wait_reconnected(network, restarted, limit).await;
-    if !isolated.is_empty() {
-        let names = network.nodes().list(&isolated);
-        write_remark("warning", &format!("too few connections yet at {names}; see `synod peers`"));
-    }
-    wait_for_leader(network, limit).await;
-    overlay::warn_unformed(&overlays::wait_rejoined(network, restarted, limit).await);
 }
