@@ -14,7 +14,7 @@ use synod_experiment::protocols::Fingerprint;
 use synod_ledger::Height;
 
 use crate::control::up::{self, StartProgress};
-use crate::control::{change, deploy, down, faults, journal};
+use crate::control::{change, deploy, down, faults, journal, miner};
 use crate::description::{GENESIS, Validators};
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
@@ -46,6 +46,8 @@ pub struct Reset {
     /// The missing or damaged files that were recreated, as paths relative to the network's
     /// directory.
     pub repaired: Vec<String>,
+    /// A warning for each node that cannot keep its miner.
+    pub warnings: Vec<String>,
     /// The network's lock. If this command is killed while the nodes start, the lock file lets the
     /// next `synod up` detect the interrupted start.
     _start: Option<NetworkLock>,
@@ -75,6 +77,10 @@ pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, L
     };
     let mut new = network.description().clone();
     new.chain.resets = new.chain.resets.wrapping_add(1).max(1);
+    let warnings = match old.engine.stake_rules() {
+        Some(_) => miner::drop_unusable_miners(network, &mut new),
+        None => Vec::new(),
+    };
     let genesis = genesis::successor(&old, &new)?;
     new.chain.id = genesis.chain_id().to_string();
     new.chain.era = 1;
@@ -105,7 +111,7 @@ pub async fn run(network: &mut Network, changes: &ChangeLock) -> Result<Reset, L
     synod_crash::point("reset/nodes-killed");
     repairs.iter().try_for_each(|repair| repair.write(network.dir()))?;
     change::commit(network, changes, new).await?;
-    Ok(Reset { was_running, repaired, _start: start })
+    Ok(Reset { was_running, repaired, warnings, _start: start })
 }
 
 /// Starts all nodes on the new chain, and waits until they are connected.

@@ -29,7 +29,7 @@ use super::up::wait_usable;
 use super::violation;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{render, short, write_remark};
+use crate::shell::{render, short, warn_once, write_remark};
 use crate::units;
 
 /// `synod mine`.
@@ -240,6 +240,7 @@ pub(super) async fn snapshot(
             let returned = snapshot::revert(&mut network, &name, RETURN_TIME_MAX).await?;
             wait_usable(&network, &network.indices(), RETURN_TIME_MAX, &spinner).await;
             spinner.finish_and_clear();
+            warn_once(&returned.warnings);
             context.shell.result(&returned, || returned_text(&network, &returned));
             stall::warn(&network).await;
         }

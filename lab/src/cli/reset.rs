@@ -17,7 +17,7 @@ use super::signals::unless_interrupted;
 use super::stall;
 use super::up;
 use crate::error::CommandError;
-use crate::shell::write_remark;
+use crate::shell::{warn_once, write_remark};
 use crate::units;
 
 /// `synod reset`.
@@ -67,6 +67,7 @@ pub(super) async fn run(context: &Context, args: ResetArgs) -> Result<(), Comman
     // A signal lets this finish, so that the command can say which chain the network has.
     let reset = reset::run(&mut network, &lock).await?;
     bar.finish_and_clear();
+    warn_once(&reset.warnings);
     let running = reset.was_running;
     let repaired = reset.repaired.clone();
     if running

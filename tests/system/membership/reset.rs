@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use synod_node::config::stake_key;
 
 use super::{api, assert_whole, names, node, pay_through, spawn};
 use crate::crash::crash_at;
@@ -238,4 +239,35 @@ pub(crate) fn assert_resets(net: &NetDir) {
     assert_ne!(chain_id(net), old);
     assert_eq!(wallets(net), keys);
     pay_through(net, "peer1");
+}
+
+#[test]
+fn a_reset_gives_stakes_only_to_keys_that_nodes_have() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --consensus pos --mine on-demand");
+    let assert_own_stakes = || {
+        for peer in list(&net.run("status")["peers"]) {
+            let own = net.run(&format!("wallet show miner-{}", text(&peer["name"])));
+            assert_eq!(peer["status"]["mints_for"], own["address"], "{peer}");
+            assert_eq!(peer["stake"]["share"], 0.5, "{peer}");
+        }
+        net.run("mine 1");
+    };
+    for command in [
+        "snapshot save staked",
+        "switch pow",
+        "node set all --miner alice",
+        "snapshot revert staked",
+        "reset --yes",
+    ] {
+        net.run(command);
+    }
+    assert_own_stakes();
+
+    net.run("node set peer1 --miner bob");
+    let data = net.path.join("peer1/data");
+    let bob = text(&net.run("wallet show bob")["address"]).parse().expect("an address");
+    fs::remove_file(data.join(stake_key::file_name(&bob))).expect("peer1 has the key");
+    net.run("reset --yes");
+    assert_own_stakes();
 }

@@ -15,14 +15,16 @@ use synod_consensus::engine::Makers;
 use synod_ledger::{Address, Height, SecretKey};
 use synod_node::config::stake_key;
 
-use crate::description::{Description, NodeId};
+use crate::description::{Description, Node, NodeId};
 use crate::error::LocalnetError;
+use crate::folder::create::founder;
 use crate::folder::manifest;
 use crate::folder::wallets::{FOLDER, Named, UnlockedWallet, Wallets, is_test};
 use crate::folder::{files, stores};
 use crate::network::Network;
 use crate::process::machines;
 use crate::query::reach;
+use crate::query::stores::node_states;
 
 /// The receiver of a node's block rewards.
 #[derive(Clone, Debug)]
@@ -230,6 +232,36 @@ pub(crate) fn restore_stake_keys(
         }
     }
     Ok(())
+}
+
+/// Makes each node of `new` mint for its own wallet, unless it has the key of its miner and shares
+/// that miner with no other node. Under proof of work, nodes get miners without either condition.
+/// Returns a warning for each changed node.
+pub(crate) fn drop_unusable_miners(network: &Network, new: &mut Description) -> Vec<String> {
+    let has_other_miner = |node: &Node| node.miner != founder(node).key.address();
+    if !new.nodes.values().any(has_other_miner) {
+        return Vec::new();
+    }
+    let states = node_states(network);
+    let mut warnings = Vec::new();
+    loop {
+        let others = || new.nodes.iter().filter(|(_, node)| has_other_miner(node));
+        let is_shared = |miner| new.nodes.values().filter(|it| it.miner == miner).count() > 1;
+        // A node without the key goes first, because the node that has it may then keep it.
+        let unusable = others()
+            .find(|(index, _)| !states[index].folder.has_stake_key)
+            .or_else(|| others().find(|(_, node)| is_shared(node.miner)));
+        let Some((index, _)) = unusable else { return warnings };
+        warnings.push(mint_with_own_stake(&mut new.nodes[index]));
+    }
+}
+
+/// Makes a node mint for its own wallet. Returns the warning for the user.
+pub(crate) fn mint_with_own_stake(node: &mut Node) -> String {
+    let wallet = node.wallet();
+    node.miner = founder(node).key.address();
+    node.miner_wallet = None;
+    format!("{} now mints with its own stake, and its rewards no longer go to {wallet}", node.name)
 }
 
 /// Checks that the nodes have only keys of test wallets, before the nodes are sent to other

@@ -106,7 +106,7 @@ fn stakes(old: &VersionedGenesis, network: &Description) -> Vec<Balance> {
         let own = old_stakes.get(&miner_wallet(&node.name)).copied();
         own.or(smallest.filter(|_| node.is_added))
     };
-    let has_staker = network.nodes.values().any(|node| usual_stake(node).is_some());
+    let has_staker = network.nodes.values().any(|node| !node.light && usual_stake(node).is_some());
     let balance = |node: &Node| {
         let stake = if has_staker { usual_stake(node) } else { smallest }?;
         let name = miner_wallet(&node.name);
@@ -163,6 +163,16 @@ mod tests {
             let rebuilt = genesis_from_settings(&network).expect("all wallets exist");
             assert_eq!(undated(&rebuilt), undated(&old));
         }
+    }
+
+    #[test]
+    fn the_stake_of_a_light_client_is_never_the_only_one() {
+        let (_base, network) = create(Consensus::Pos, 2);
+        let mut changed = network.description().clone();
+        changed.nodes[NodeId(0)].name = "stakeless".to_owned();
+        changed.nodes[NodeId(1)].light = true;
+        let stakes = stakes(&intact_genesis(&network).expect("a new network"), &changed);
+        assert!(stakes.iter().any(|stake| stake.address == changed.nodes[NodeId(0)].miner));
     }
 
     #[test]

@@ -144,7 +144,8 @@ fn fill_copy(
     copy_tree(state, &own_state)?;
     let mut description = network.description().clone();
     let mut genesis = load_genesis(&network.genesis_path())?;
-    if let Some(era) = era {
+    if let Some(mut era) = era {
+        super::revert::fit_miners(network, &mut era);
         genesis = era.genesis;
         description = era.description;
     }

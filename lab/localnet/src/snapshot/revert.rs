@@ -15,7 +15,7 @@ use synod_node::config::load_genesis;
 
 use crate::control::handover::Mempool;
 use crate::control::restart::{self, start_by_command};
-use crate::control::{change, faults};
+use crate::control::{change, faults, miner};
 use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
@@ -46,6 +46,9 @@ pub struct Returned {
     /// The snapshot's era, if the network was in another.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub entered_era: Option<ReturnedEra>,
+    /// A warning for each node that cannot keep its miner in that era.
+    #[serde(skip)]
+    pub warnings: Vec<String>,
 }
 
 /// An era that a revert has restored.
@@ -76,8 +79,9 @@ pub async fn revert(
     let folder = super::find_snapshot(network, name)?;
     configs::check_files(network, &network.indices())?;
     let draft = snapshots::draft(network)?;
-    let (about, era) = snapshots::copy_checked(network, &folder, draft.path())?;
+    let (about, mut era) = snapshots::copy_checked(network, &folder, draft.path())?;
     synod_crash::point("revert/copied");
+    let warnings = era.as_mut().map_or_else(Vec::new, |era| fit_miners(network, era));
     let pending = pending(network).await;
     let mut running = network.indices();
     running.retain(|index| network.state(*index) != PeerState::Stopped);
@@ -106,6 +110,7 @@ pub async fn revert(
         dropped: dropped.transactions,
         dropped_files: dropped.files,
         entered_era,
+        warnings,
     };
     if running.is_empty() {
         // If the nodes were killed but a `synod up` in the foreground still runs, restart them.
@@ -134,6 +139,14 @@ pub async fn revert(
     returned.snapshot.height = status.height;
     returned.snapshot.tip = status.tip;
     Ok(returned)
+}
+
+/// Keeps the miners that nodes got in another era only if they can mint for them in this one.
+pub(super) fn fit_miners(network: &Network, era: &mut SavedEra) -> Vec<String> {
+    match era.genesis.engine.stake_rules() {
+        Some(_) => miner::drop_unusable_miners(network, &mut era.description),
+        None => Vec::new(),
+    }
 }
 
 /// The transactions in the mempools of the nodes that answer. One whose node has lost its store is

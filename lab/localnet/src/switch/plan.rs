@@ -16,6 +16,7 @@ use synod_scenario::config::{
 };
 use synod_sim::model::Span;
 
+use crate::control::miner::mint_with_own_stake;
 use crate::description::settings::Consensus;
 use crate::description::{
     ChainDescription, Description, MINER_PREFIX, NodeId, STAKES, scenario_lottery,
@@ -253,12 +254,7 @@ impl Plan {
             });
             let has_key = had_stake && self.nodes[&index].folder.has_stake_key;
             if !was_minting && (is_shared || !has_key) {
-                node.miner = own;
-                node.miner_wallet = None;
-                self.warnings.push(format!(
-                    "{} now mints with its own stake, and its rewards no longer go to {wallet}",
-                    node.name
-                ));
+                self.warnings.push(mint_with_own_stake(node));
             } else if created.iter().any(|stake| stake.address == own) {
                 return Err(invalid(format!(
                     "{} mints with the stake of {wallet}; add to that with `synod stake lock`",
