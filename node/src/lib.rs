@@ -37,6 +37,7 @@ pub mod net;
 mod observers;
 pub mod play;
 pub mod reload;
+pub mod stop_report;
 pub mod store;
 #[doc(hidden)]
 pub mod testing;

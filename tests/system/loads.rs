@@ -1,10 +1,14 @@
 //! `synod load` sends the transactions that it says it sends.
 
+use std::fs::{self, File};
+use std::process::Command;
+
 use serde_json::Value;
 use synod_ledger::Amount;
 use synod_localnet::description::settings::Consensus;
 
-use crate::support::{Net, wait};
+use crate::outside::{NetDir, text};
+use crate::support::{Net, program, synod_in, wait};
 
 /// Four validators, and two wallets with this amount each.
 async fn network(amount: Amount) -> Net {
@@ -75,4 +79,30 @@ async fn a_load_without_a_quorum_says_since_when_it_has_stalled() {
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains("stalled since"), "{output:?}");
     assert!(text.contains("5 transactions are pending"), "{text}");
+}
+
+#[test]
+fn a_node_that_cannot_write_its_store_or_its_log_fails_the_load_and_says_why() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --consensus raft");
+    net.run("down");
+    // The limit on the size of files stands in for a full disk. `ulimit` counts 512 or 1,024 bytes.
+    let blocks =
+        1 + fs::metadata(net.path.join("peer1/data/store.redb")).expect("a store").len() / 512;
+    let log = File::options().write(true).open(net.path.join("peer1/node.log")).expect("a log");
+    log.set_len(1_024 * blocks).expect("a writable log");
+    let script = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" up --detach --dir \"$1\"");
+    let up = Command::new("sh").arg("-c").arg(script).arg(program()).arg(&net.path).output();
+    assert!(up.as_ref().is_ok_and(|up| up.status.success()), "{up:?}");
+
+    let line = "load --rate 200 --transaction-bytes 45000 --duration 3s --settle 1s --json";
+    let load = synod_in(&net.path, &Vec::from_iter(line.split(' ')));
+    assert_eq!(load.status.code(), Some(6), "{load:?}");
+    let report: Value = serde_json::from_slice(&load.stdout).expect("a report");
+    let reason = &report["stopped"][0]["error"];
+    assert!(text(reason).contains("File too large"), "{report:#}");
+    assert_eq!(&net.run("status")["peers"][0]["error"], reason);
+    net.up("");
+    net.run("down");
+    assert!(net.run("status")["peers"][0]["error"].is_null());
 }

@@ -4,6 +4,7 @@
 //! the report. The clients themselves are in [`synod_load`].
 
 mod cores;
+mod deaths;
 mod loan;
 mod machines;
 mod prepare;
@@ -26,6 +27,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 pub use self::cores::CoreWatch;
+pub use self::deaths::{StoppedNode, running_nodes, stopped_nodes};
 use self::loan::Loan;
 use self::machines::Worker;
 pub(crate) use self::machines::serve;

@@ -12,12 +12,13 @@ use synod_collections::SharedSort;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
 use synod_localnet::control::journal;
-use synod_localnet::description::Nodes;
+use synod_localnet::description::{NodeId, Nodes};
 use synod_localnet::folder::wallets::UnlockedWallet;
 use synod_localnet::load::{
-    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, Targets,
+    self, CoreWatch, Latencies, LoadLimit, LoadPlan, LoadReport, MachineLoad, StoppedNode, Targets,
 };
 use synod_localnet::network::Network;
+use synod_localnet::query::processes;
 use synod_scenario::measure::Stall;
 use synod_sim::model::ModelError;
 use synod_text::escape;
@@ -31,7 +32,7 @@ use super::timeline::TimelineFiles;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::{format_figure, render, write_remark};
+use crate::shell::{format_figure, render, warn_once, write_remark};
 use crate::units;
 
 /// `synod load`.
@@ -120,8 +121,22 @@ fn transaction_bytes(text: &str) -> Result<u32, String> {
 }
 
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
+    let result = measure(context, &args).await;
+    if result.is_err()
+        && let Ok(Some(network)) = own_network(context, &args.peer)
+    {
+        // The error may say only that a node does not answer.
+        for (index, failure) in processes::failures(&network, &network.indices()) {
+            let name = &network.nodes()[index].name;
+            warn_once([format!("{name} has stopped: {}", failure.into_text())]);
+        }
+    }
+    result
+}
+
+async fn measure(context: &Context, args: &LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &context.by_name(&args.peer))?;
-    let wallets = wallets(context, &args)?;
+    let wallets = wallets(context, args)?;
     // This also warns of a fork. With `--fee`, the load itself reports that no node answers.
     let peer = context.reach(&args.peer).await;
     let fee = match args.fee {
@@ -129,27 +144,11 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         None => peer?.status.chain.fee_min,
     };
     let network = own_network(context, &args.peer)?;
-    if args.payers.is_some() && network.as_ref().is_some_and(mines_on_demand) {
+    let were_running = network.as_ref().map(load::running_nodes).unwrap_or_default();
+    let plan = plan(args, fee, network.as_ref());
+    if plan.payers.is_some() && network.as_ref().is_some_and(mines_on_demand) {
         write_remark("note", "the payers wait for a block with their money; run `synod mine`");
     }
-    let chain = network.as_ref().and_then(|network| network.chain().ok());
-    let plan = LoadPlan {
-        rate: args.rate.0,
-        batch_max: usize::from(args.batch),
-        coins: load::coins_for(args.rate.0),
-        duration: args.duration,
-        clients: usize::from(args.clients),
-        payers: args.payers.map(usize::from),
-        amount: args.amount,
-        fee,
-        transaction_bytes: args.transaction_bytes,
-        settle: args.settle,
-        patience: chain.map(|chain| Stall::patience(&chain, 1)),
-        waits_for_finality: false,
-        has_timeline: args.timeline.is_some(),
-        backlog_max: None,
-        warm_up: Duration::ZERO,
-    };
     let timeline_files = args.timeline.as_deref().map(TimelineFiles::new).transpose()?;
     let mut file = args.out.as_deref().map(create).transpose()?;
     let out = file.as_mut().map(|file| file as &mut (dyn Write + Send));
@@ -182,8 +181,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         && let Ok(network) = context.network()
     {
         measured.compare_nodes(before.nodes(), network.nodes());
+        measured.note_stopped(&network, &were_running);
     }
-    context.shell.result(&measured, || text(context, &report));
+    context.shell.result(&measured, || text(context, &measured));
     if !context.shell.json {
         measured.warn();
     }
@@ -196,12 +196,23 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         files.write(&timeline.with_faults(&faults))?;
         files.announce(context.shell);
     }
-    let has_no_answer = report.accepted == 0 && report.refused.is_empty();
-    Ok(match report.interrupted {
-        true => Exit::Interrupted,
-        false if has_no_answer => Exit::Network,
-        false => Exit::Ok,
-    })
+    Ok(measured.exit())
+}
+
+fn plan(args: &LoadArgs, fee: Amount, network: Option<&Network>) -> LoadPlan {
+    let chain = network.and_then(|network| network.chain().ok());
+    let usual = LoadPlan::new(args.rate.0, args.duration, fee);
+    LoadPlan {
+        batch_max: usize::from(args.batch),
+        clients: usize::from(args.clients),
+        payers: args.payers.map(usize::from),
+        amount: args.amount,
+        transaction_bytes: args.transaction_bytes,
+        settle: args.settle,
+        patience: chain.map(|chain| Stall::patience(&chain, 1)),
+        has_timeline: args.timeline.is_some(),
+        ..usual
+    }
 }
 
 /// Runs a load to its end. A signal tells it to stop.
@@ -228,12 +239,43 @@ struct MeasuredLoad<'a> {
     added: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     removed: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    stopped: Vec<StoppedNode>,
+    /// Whether the stopped nodes make the load fail.
+    #[serde(skip)]
+    has_lost_nodes: bool,
 }
 
 impl<'a> MeasuredLoad<'a> {
     fn new(report: &'a LoadReport, core_wait_share: Option<f64>) -> Self {
         let lacked_cores = core_wait_share.is_some_and(|share| share > CORE_WAIT_SHARE_MAX);
-        Self { report, core_wait_share, lacked_cores, added: Vec::new(), removed: Vec::new() }
+        Self {
+            report,
+            core_wait_share,
+            lacked_cores,
+            added: Vec::new(),
+            removed: Vec::new(),
+            stopped: Vec::new(),
+            has_lost_nodes: false,
+        }
+    }
+
+    /// A killed node is a usual fault to measure, as long as the other nodes go on confirming.
+    fn note_stopped(&mut self, network: &Network, were_running: &[NodeId]) {
+        self.stopped = load::stopped_nodes(network, were_running);
+        let is_halted = self.report.stall.is_some() || network.running_count() == 0;
+        self.has_lost_nodes = self.stopped.iter().any(|node| node.error.is_some() || is_halted);
+    }
+
+    fn exit(&self) -> Exit {
+        let has_no_answer = self.report.accepted == 0 && self.report.refused.is_empty();
+        if self.report.interrupted {
+            Exit::Interrupted
+        } else if has_no_answer || self.has_lost_nodes {
+            Exit::Network
+        } else {
+            Exit::Ok
+        }
     }
 
     fn compare_nodes(&mut self, before: &Nodes, after: &Nodes) {
@@ -311,7 +353,8 @@ fn create(path: &Path) -> Result<File, CommandError> {
     File::create(path).map_err(|error| CommandError::io(path, error))
 }
 
-fn text(context: &Context, report: &LoadReport) -> String {
+fn text(context: &Context, measured: &MeasuredLoad<'_>) -> String {
+    let report = measured.report;
     let refused: u64 = report.refused.values().sum();
     let mut lines = vec![
         format!("scheduled   {}", report.scheduled),
@@ -334,6 +377,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     lines.push(format!("confirmed   {}{of_which}", report.confirmed));
     lines.push(format!("throughput  {:.1} tx/s confirmed while sending", report.confirmed_rate));
     lines.extend(report.machines.iter().map(machine_line));
+    lines.extend(measured.stopped.iter().map(stopped_line));
     lines.extend(report.stall.map(|stall| stall.to_string()));
     lines.extend(report.limit.map(|limit| limit_text(limit).to_owned()));
     lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
@@ -351,6 +395,11 @@ fn text(context: &Context, report: &LoadReport) -> String {
         text += &format!("\n\n{table}");
     }
     text
+}
+
+fn stopped_line(node: &StoppedNode) -> String {
+    let reason = node.error.as_deref().unwrap_or("a command or a signal has ended it");
+    format!("{} has stopped: {}", node.name, escape::line(reason))
 }
 
 fn machine_line(machine: &MachineLoad) -> String {

@@ -111,7 +111,7 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         .chain(network.cut.then(|| CUT.to_owned()))
         .chain(network.has_other_faults.then(|| FAULTS.to_owned()))
         .chain(absent::paused_line(&paused, ""))
-        .chain(damage_lines(network))
+        .chain(failure_lines(network))
         .chain(network.peers.iter().filter_map(|peer| {
             Some(clock_lead_line(&peer.name, peer.status.as_ref()?.clock_lead_ms?))
         }))
@@ -125,13 +125,15 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     violation::append(text.trim_end().to_owned(), fork.as_ref())
 }
 
-/// The damage that has stopped nodes, and what to do about it.
-fn damage_lines(network: &NetworkStatus) -> Vec<String> {
+/// Why nodes have stopped by themselves, and what to do about it.
+fn failure_lines(network: &NetworkStatus) -> Vec<String> {
     let mut names = Vec::new();
     let mut lines = Vec::new();
     for peer in network.peers.iter().filter(|peer| peer.pid.is_none()) {
         let Some(report) = &peer.error else { continue };
-        names.push(peer.name.as_str());
+        if peer.is_damaged {
+            names.push(peer.name.as_str());
+        }
         lines.push(format!("{} has stopped: {}", peer.name, escape::line(report)));
     }
     if !names.is_empty() {
@@ -282,6 +284,7 @@ mod tests {
             stake: None,
             status: None,
             error: None,
+            is_damaged: false,
         };
         let network = NetworkStatus {
             machines: Vec::new(),

@@ -30,6 +30,7 @@ use synod_node::handle::{NodeHandle, NodeInfo};
 use synod_node::metrics::ChainMetrics;
 use synod_node::miner::Miner;
 use synod_node::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
+use synod_node::stop_report::StopReport;
 use synod_node::store::{self, StoppedStore, Store, StoreError};
 use synod_node::{api, damage_report};
 use synod_node_http_routes::routes;
@@ -257,14 +258,21 @@ pub fn run(
     let data = files.config.data.clone();
     let emptied = damage_report::empty(&data);
     emptied.map_err(|source| StartError::Data { path: data.clone(), source })?;
-    match runtime.block_on(serve(files, read, on_ready)) {
-        Err(StartError::Driver(DriverError::Store(source)) | StartError::Store { source, .. })
-            if source.is_damage() =>
-        {
-            Err(report_damage(&data, source))
-        }
-        result => result,
+    // The node runs without a report too, as at a first start that must still create its folder.
+    let report = StopReport::reserve(&data);
+    let result =
+        match runtime.block_on(serve(files, read, on_ready)) {
+            Err(
+                StartError::Driver(DriverError::Store(source)) | StartError::Store { source, .. },
+            ) if source.is_damage() => Err(report_damage(&data, source)),
+            result => result,
+        };
+    let reason = result.as_ref().err().map(|error| format!("{error}; {}", error.hint()));
+    if let Ok(report) = report {
+        // The caller reports the error too.
+        let _ = report.write(&reason.unwrap_or_default());
     }
+    result
 }
 
 fn report_damage(data: &Path, source: StoreError) -> StartError {

@@ -10,10 +10,10 @@ use std::path::Path;
 
 use synod_node::api::{DROPPED, HISTORY_FILE};
 use synod_node::config::RunFile;
-use synod_node::damage_report;
 use synod_node::fault_files::{CHANGES_FILE, FAULTS_FILE, RESTORED_FILE};
 use synod_node::net::Identity;
 use synod_node::store::log_paths;
+use synod_node::{damage_report, stop_report};
 
 use crate::description::NodeId;
 use crate::error::LocalnetError;
@@ -67,6 +67,7 @@ pub(crate) fn clear(data: &Path) -> Result<(), LocalnetError> {
         remove(&data.join(name))?;
     }
     remove(&data.join(damage_report::FILE))?;
+    remove(&data.join(stop_report::FILE))?;
     remove(&RunFile::path(data))?;
     // Otherwise a validator would assume that it has lost its disk, and would not vote.
     mark_key_unused(data)?;

@@ -1,11 +1,13 @@
-//! Reads the logs and resource usage of nodes, on this machine or a remote one.
+//! Reads the logs and resource usage of nodes, and why they have stopped, on this machine or a
+//! remote one.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
 
+use serde::{Deserialize, Serialize};
 use synod_collections::Collect;
-use synod_node::damage_report;
+use synod_node::{damage_report, stop_report};
 
 use crate::description::NodeId;
 use crate::error::{DamagedPeer, LocalnetError};
@@ -66,22 +68,52 @@ pub(crate) fn stopped_error(network: &Network, index: NodeId) -> LocalnetError {
         return error;
     }
     let name = network.nodes()[index].name.clone();
-    match damage_report(network, index) {
-        Some(report) => LocalnetError::StoresDamaged {
-            peers: vec![DamagedPeer { name, report }],
-            running: network.running_count(),
-            timeout: None,
-        },
-        None => LocalnetError::PeerStopped { peer: name, log: log_tail(network, index) },
+    let mut log = log_tail(network, index);
+    match failures(network, &[index]).remove(&index) {
+        Some(Failure::Damage(report)) => {
+            return LocalnetError::StoresDamaged {
+                peers: vec![DamagedPeer { name, report }],
+                running: network.running_count(),
+                timeout: None,
+            };
+        }
+        // On a full disk, the node could not add the reason to its log.
+        Some(Failure::Other(reason)) if log.is_empty() => log.push(reason),
+        Some(Failure::Other(_)) | None => {}
+    }
+    LocalnetError::PeerStopped { peer: name, log }
+}
+
+/// Why a node has stopped by itself, in its own words.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Failure {
+    /// Its store is damaged.
+    Damage(String),
+    /// Any other error, such as a full disk. The text also says what to do.
+    Other(String),
+}
+
+impl Failure {
+    /// The node's report.
+    pub fn into_text(self) -> String {
+        match self {
+            Self::Damage(text) | Self::Other(text) => text,
+        }
     }
 }
 
-/// The report that a node wrote when it found its store damaged.
-pub(crate) fn damage_report(network: &Network, index: NodeId) -> Option<String> {
-    match machines::holder_of(network, index) {
-        Some(machine) => network.machines().ask(machine, &Request::Damage(index)).ok()?,
-        None => damage_report::read(&network.data_path(index)),
-    }
+/// The failure of each node among `indices` that has stopped by itself.
+pub fn failures(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Failure> {
+    let mut stopped = network.within_reach(indices);
+    stopped.retain(|index| network.state(*index) == PeerState::Stopped);
+    let failure = |index| {
+        let data = network.data_path(index);
+        let damage = damage_report::read(&data).map(Failure::Damage);
+        Some((index, damage.or_else(|| stop_report::read(&data).map(Failure::Other))?))
+    };
+    let others = network.ask_each::<BTreeMap<_, _>>(&stopped, Request::Failures);
+    let others = others.unwrap_or_default().into_iter().flatten();
+    network.own(&stopped).into_iter().filter_map(failure).chain(others).collect_map()
 }
 
 /// The size of a node's store.

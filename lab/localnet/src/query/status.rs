@@ -15,6 +15,7 @@ use crate::network::Network;
 use crate::process::PeerState;
 use crate::query::fork::Fork;
 use crate::query::machines::{self, MachineStatus};
+use crate::query::processes::Failure;
 use crate::query::stakes::NodeStake;
 use crate::query::{conflicts, liveness, processes};
 
@@ -102,9 +103,12 @@ pub struct PeerStatus {
     /// The status that the node reported, if it answered.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<Status>,
-    /// Why a running node did not answer, or the damage that has stopped a node.
+    /// Why a running node did not answer, or why a node has stopped by itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
+    /// Whether the node has stopped because its store is damaged.
+    #[serde(skip)]
+    pub is_damaged: bool,
 }
 
 /// Proof that two blocks at the same height were decided. More validators are faulty than the
@@ -121,7 +125,14 @@ pub struct SafetyViolation {
 pub async fn status(network: &Network) -> NetworkStatus {
     let machines = machines::machine_statuses(network);
     let peers = network.indices().into_iter().map(|index| peer_status(network, index, &machines));
-    let peers = join_all(peers).await;
+    let mut peers = join_all(peers).await;
+    let mut failures = processes::failures(network, &network.indices());
+    for (index, peer) in network.indices().into_iter().zip(&mut peers) {
+        if let Some(failure) = failures.remove(&index) {
+            peer.is_damaged = matches!(failure, Failure::Damage(_));
+            peer.error = Some(failure.into_text());
+        }
+    }
     let answering = network.indices().into_iter().zip(&peers).filter(|(_, it)| it.status.is_some());
     let answering = Vec::from_iter(answering.map(|(index, _)| index));
     let (faults, joined) =
@@ -203,10 +214,6 @@ async fn peer_status(network: &Network, index: NodeId, machines: &[MachineStatus
             Ok(status) => (Some(status), None),
             Err(error) => (None, Some(error.to_string())),
         },
-        // A request to a machine for each stopped node would hold up the status.
-        PeerState::Stopped if !network.spans_machines() => {
-            (None, processes::damage_report(network, index))
-        }
         PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => (None, None),
     };
     let machine = machines.iter().find(|it| Some(&*it.name) == network.machine_of(index));
@@ -221,6 +228,7 @@ async fn peer_status(network: &Network, index: NodeId, machines: &[MachineStatus
         stake: None,
         status,
         error,
+        is_damaged: false,
     }
 }
 
@@ -312,6 +320,7 @@ mod tests {
             stake: None,
             status: None,
             error: None,
+            is_damaged: false,
         };
         let value = serde_json::to_value(peer).expect("a status can be serialised");
         let names: Vec<&String> =

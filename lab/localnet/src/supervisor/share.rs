@@ -108,8 +108,8 @@ impl Share {
             Request::Log { peer, lines_max } => channel.answer(
                 self.with(&[peer]).and_then(|it| processes::log_lines(&it, peer, lines_max)),
             ),
-            Request::Damage(peer) => {
-                channel.answer(self.with(&[peer]).map(|it| processes::damage_report(&it, peer)))
+            Request::Failures(peers) => {
+                channel.answer(self.with(&peers).map(|it| processes::failures(&it, &peers)))
             }
             Request::LogTail(peer) => channel.answer(
                 self.change(&[peer], async |network| Ok(processes::log_tail(network, peer))),

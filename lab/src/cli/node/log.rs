@@ -31,6 +31,8 @@ pub(super) fn start(color: bool, names: Names) -> watch::Sender<Names> {
     let lines = tracing_subscriber::fmt::layer()
         .fmt_fields(fields.delimited(" "))
         .with_ansi(color)
+        // Otherwise a line that does not fit on the disk makes its thread panic.
+        .log_internal_errors(false)
         .with_writer(std::io::stderr);
     tracing_subscriber::registry().with(lines).with(log_levels()).init();
     sender

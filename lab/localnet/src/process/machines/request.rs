@@ -23,8 +23,8 @@ use crate::folder::store_task::StoreTask;
 pub(crate) enum Request {
     /// Replace these files, given by their paths relative to the supervisor's folder.
     Configure(BTreeMap<PathBuf, String>),
-    /// A node's report on its damaged store.
-    Damage(NodeId),
+    /// Why these nodes have stopped by themselves.
+    Failures(Vec<NodeId>),
     /// Delete the folders of these nodes, whose files have been collected.
     Discard(Vec<String>),
     /// Execute an action as far as it concerns this machine's nodes.
