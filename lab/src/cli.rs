@@ -32,6 +32,7 @@ mod invite;
 mod layout;
 mod limits;
 mod load;
+mod loans;
 mod logs;
 mod machines;
 #[cfg(test)]
@@ -420,8 +421,28 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
     Ok(Exit::Ok)
 }
 
+impl Command {
+    /// Whether the command shows or spends the coins of a running network. `load` and `up` repay
+    /// loans themselves, once they have their wallets and nodes.
+    const fn needs_repaid_loans(&self) -> bool {
+        matches!(
+            self,
+            Self::Attack(_)
+                | Self::Fund(_)
+                | Self::Mine(_)
+                | Self::Stake(_)
+                | Self::Status(_)
+                | Self::Tx(_)
+                | Self::Wallet(_)
+        )
+    }
+}
+
 async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, CommandError> {
     signals::listen(context.shell);
+    if command.needs_repaid_loans() {
+        loans::repay(context, None, &[]).await?;
+    }
     let result = match command {
         // These commands choose their own exit code.
         Command::Attack(command) => return attack::run(context, command).await,

@@ -6,7 +6,9 @@ use std::process::Command;
 use serde_json::Value;
 use synod_ledger::Amount;
 use synod_localnet::description::settings::Consensus;
+use synod_localnet::folder::loans::Loans;
 
+use crate::crash::{crash_at, stop_at};
 use crate::outside::{NetDir, text};
 use crate::support::{Net, program, synod_in, wait};
 
@@ -106,3 +108,33 @@ fn a_node_that_cannot_write_its_store_or_its_log_fails_the_load_and_says_why() {
     net.run("down");
     assert!(net.run("status")["peers"][0]["error"].is_null());
 }
+
+#[tokio::test]
+async fn the_coins_of_a_killed_load_come_back_by_themselves() {
+    let net = NetDir::new();
+    net.up("--nodes 2 --mine payments");
+    let line = "load --rate 20 --duration 200ms --amount 0.01 --payers 4 --wallets alice,bob";
+    let balance = |name| {
+        let shown = net.run(&format!("wallet balance {name}"));
+        shown["peers"][0]["balance"].as_u64().expect("a balance")
+    };
+    let is_repaid = async || balance("alice") + balance("bob") > 2_000 * Amount::COIN - FEES_MAX;
+    crash_at(&net, line, "load/loan-recorded");
+    crash_at(&net, line, "load/lent");
+    wait("the return of a part of the loan", is_repaid).await;
+
+    let load = stop_at(net.command(line), "load/sent");
+    net.run("snapshot save lent");
+    assert!(!is_repaid().await, "a load that still runs must keep its coins");
+    drop(load);
+    net.run("down");
+    net.up("");
+    wait("the return of the loan", is_repaid).await;
+    let has_open_loan = || !Loans::of(&net.path).abandoned().is_empty();
+    wait("the end of the loan", async || is_repaid().await && !has_open_loan()).await;
+    net.run("snapshot revert lent");
+    wait("the return of the loan in the snapshot", is_repaid).await;
+}
+
+/// More than the fees of three small loads, and less than one borrowed UTXO.
+const FEES_MAX: u64 = Amount::COIN / 100;

@@ -11,6 +11,7 @@ pub mod discard;
 pub mod fault_files;
 pub mod files;
 pub(crate) mod git;
+pub mod loans;
 pub mod lock;
 pub mod manifest;
 pub mod names;

@@ -8,10 +8,12 @@ mod deaths;
 mod loan;
 mod machines;
 mod prepare;
+mod repay;
 mod report;
 mod targets;
 
 use std::io::{self, Write};
+use std::path::Path;
 use std::time::Duration;
 
 use synod_ledger::Amount;
@@ -31,21 +33,23 @@ pub use self::deaths::{StoppedNode, running_nodes, stopped_nodes};
 use self::loan::Loan;
 use self::machines::Worker;
 pub(crate) use self::machines::serve;
+pub use self::repay::{Debt, Repaid, repay};
 pub use self::report::{EraLoad, Latencies, LoadReport, MachineLoad};
 pub use self::targets::Targets;
 use crate::error::LocalnetError;
+use crate::folder::loans::Loans;
 use crate::folder::reservations::Reservations;
 use crate::folder::wallets::UnlockedWallet;
 use crate::query::reach::ReachablePeer;
 
 /// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
 /// immediately, as a line of JSON. The load's UTXOs are reserved meanwhile, so that other
-/// transactions do not spend them. Fails if the network is reset.
+/// transactions of the wallets in `dir` do not spend them. Fails if the network is reset.
 pub async fn run(
     mut plan: LoadPlan,
     targets: Targets,
     wallets: Vec<UnlockedWallet>,
-    reservations: &Reservations,
+    dir: &Path,
     out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
     mut on_progress: impl FnMut(LoadProgress) + Send,
@@ -58,6 +62,7 @@ pub async fn run(
         let message = "the network has no test wallets; name some with `--wallets`".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
+    let reservations = &Reservations::of(dir);
     let reached = unless_stopped(targets.witness(), stop.clone()).await;
     let peer = reached.ok_or(LocalnetError::Interrupted)??;
     let mut keys: Vec<_> = wallets.iter().map(|wallet| &wallet.secret).collect();
@@ -80,7 +85,8 @@ pub async fn run(
         return result
             .map(|(counts, machines)| LoadReport { machines, ..LoadReport::of(counts, &plan) });
     };
-    let loan = Loan::new(&plan, payers, &wallets, &peer, &targets, stop.clone())?;
+    let mut loan =
+        Loan::new(&Loans::of(dir), &plan, payers, &wallets, &peer, &targets, stop.clone())?;
     let groups = loan.pay_out(reservations).await?.into_iter().map(|coin| vec![coin]).collect();
     keys.extend(loan.keys());
     let clients = ClientCoins::new(distribute(groups, plan.clients), &keys);
@@ -91,8 +97,14 @@ pub async fn run(
         loan.recover().await;
     }
     let (counts, machines) = result?;
+    synod_crash::point("load/sent");
     let mut unreturned = loan.pay_back(&counts.spending.left).await;
-    if unreturned > Amount::ZERO || machines.iter().any(|machine| machine.error.is_some()) {
+    let knows_all_coins = counts.unknown == 0
+        && counts.refused.is_empty()
+        && machines.iter().all(|machine| machine.error.is_none());
+    if knows_all_coins && unreturned == Amount::ZERO {
+        loan.close();
+    } else {
         unreturned = loan.recover().await.unwrap_or(unreturned);
     }
     Ok(LoadReport { machines, unreturned: Some(unreturned), ..LoadReport::of(counts, &plan) })

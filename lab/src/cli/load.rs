@@ -25,10 +25,10 @@ use synod_text::escape;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
-use super::era_figures;
 use super::machines::{clock_text, warn_of_silent};
 use super::signals::wait_for_signal;
 use super::timeline::TimelineFiles;
+use super::{era_figures, loans};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
@@ -137,6 +137,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
 async fn measure(context: &Context, args: &LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &context.by_name(&args.peer))?;
     let wallets = wallets(context, args)?;
+    loans::repay(context, context.by_name(&args.peer).address(), &wallets).await?;
     // This also warns of a fork. With `--fee`, the load itself reports that no node answers.
     let peer = context.reach(&args.peer).await;
     let fee = match args.fee {
@@ -172,8 +173,7 @@ async fn measure(context: &Context, args: &LoadArgs) -> Result<Exit, CommandErro
             progress.accepted, progress.confirmed
         ));
     };
-    let reservations = context.reservations();
-    let running = load::run(plan, targets, wallets, &reservations, out, stop, on_progress);
+    let running = load::run(plan, targets, wallets, &context.dir, out, stop, on_progress);
     let report = until_signal(running, &stop_sender).await?;
     bar.finish_and_clear();
     let mut measured = MeasuredLoad::new(&report, cores.and_then(CoreWatch::wait_share));
@@ -310,7 +310,10 @@ impl<'a> MeasuredLoad<'a> {
             write_remark("warning", &text);
         }
         if let Some(amount) = unreturned.filter(|amount| *amount > Amount::ZERO) {
-            let text = format!("no node acknowledged the return of {amount} coins to the wallets");
+            let text = format!(
+                "no node acknowledged the return of {amount} coins to the wallets; `synod status` \
+                 returns them when the nodes answer"
+            );
             write_remark("warning", &text);
         }
     }

@@ -201,6 +201,7 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     tokio::pin!(interrupt);
     let order = args.order.order(&context.wallets())?;
     let wallet = context.unlock(&args.order.from, &args.submit.passphrase)?;
+    super::loans::repay(context, args.submit.peer.address(), std::slice::from_ref(&wallet)).await?;
     let peer = tokio::select! {
         peer = context.reach(&args.submit.peer) => peer?,
         () = &mut interrupt => return Err(LocalnetError::Interrupted.into()),

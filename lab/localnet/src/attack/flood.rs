@@ -18,7 +18,6 @@ use crate::attack::attacker_node::AttackerNode;
 use crate::attack::header_requests::{HeaderRequester, RequestCounts};
 use crate::description::settings::Transport;
 use crate::error::LocalnetError;
-use crate::folder::reservations::Reservations;
 use crate::folder::wallets::UnlockedWallet;
 use crate::load::{self, LoadPlan, LoadReport, Targets};
 
@@ -223,8 +222,7 @@ async fn pay(
         warm_up: Duration::ZERO,
     };
     let peer = Targets::one(&target.network, target.index(target.merchant_peer));
-    let reservations = Reservations::of(target.network.dir());
-    load::run(plan, peer, vec![payer], &reservations, None, stop, |_| {}).await
+    load::run(plan, peer, vec![payer], target.network.dir(), None, stop, |_| {}).await
 }
 
 /// Submits the attacker's transactions to the attacker's own node. Returns the numbers of accepted
@@ -255,8 +253,8 @@ async fn spend(
     };
     let own_node = Targets::at("the attacker's node", node.client().base());
     let wallet = target.attacker_wallet().clone();
-    let reservations = Reservations::of(target.network.dir());
-    let report = load::run(plan, own_node, vec![wallet], &reservations, None, stop, |_| {}).await?;
+    let report =
+        load::run(plan, own_node, vec![wallet], target.network.dir(), None, stop, |_| {}).await?;
     Ok((report.accepted, report.scheduled - report.accepted))
 }
 

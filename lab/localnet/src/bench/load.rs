@@ -12,7 +12,6 @@ use crate::bench::signature_limit::{NODES, SignatureLimit};
 use crate::bench::{BenchReport, Figure, with_network};
 use crate::description::settings::{Consensus, LedgerSettings, Settings};
 use crate::error::LocalnetError;
-use crate::folder::reservations::Reservations;
 use crate::folder::wallets::Wallets;
 use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Targets};
 use crate::network::Network;
@@ -140,8 +139,7 @@ pub(super) async fn send(
     for wallet in &network.description().chain.wallets {
         payers.extend(wallets.unlock_test(&wallet.name)?);
     }
-    let reservations = Reservations::of(network.dir());
     // If the benchmark is interrupted, `_running` is dropped, which ends the load's threads.
     let (_running, stop) = watch::channel(false);
-    load::run(plan, targets, payers, &reservations, None, stop, |_| {}).await
+    load::run(plan, targets, payers, network.dir(), None, stop, |_| {}).await
 }

@@ -35,6 +35,7 @@ use crate::folder::change_lock::ChangeLock;
 use crate::folder::configs::{self, save_config};
 use crate::folder::discard::{clear, stamp};
 use crate::folder::files::{create_dir, remove};
+use crate::folder::loans::Loans;
 use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
 use crate::folder::names::{CONFIG, JOURNAL, PENDING, STAGING, attack_log_path};
@@ -315,6 +316,7 @@ pub(crate) fn discard_chain(network: &mut Network, new_id: &str) -> Result<(), L
     }
     snapshots::discard_snapshots(network)?;
     remove(Reservations::of(network.dir()).path())?;
+    remove(Loans::of(network.dir()).path())?;
     remove(&attack_log_path(network.dir()))?;
     remove(&network.dir().join(JOURNAL))
 }

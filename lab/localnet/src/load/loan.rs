@@ -2,29 +2,32 @@
 //! remainder. The number of payers matters because a batch of signatures is cheaper to check if few
 //! keys have made them.
 //!
-//! The keys get only what the load can spend, because a load that is killed pays nothing back.
+//! Each wallet's share is [recorded](crate::folder::loans) first, so that a later command can
+//! [return](super::repay) it if the load is killed.
 
 use std::pin::pin;
 
-use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, Tx};
-use synod_load::{BATCH_MAX, DEPTH_MAX, LoadPlan, OwnCoin};
-use synod_node::api::types::{AddressQuery, CoinInfo};
+use synod_ledger::{Amount, OutPoint, PaymentBuilder, SecretKey, Tx};
+use synod_load::{DEPTH_MAX, LoadPlan, OwnCoin, unless_stopped};
+use synod_node::api::types::CoinInfo;
 use tokio::sync::watch;
 
 use crate::error::LocalnetError;
+use crate::folder::loans::Loans;
 use crate::folder::reservations::{Reservations, outpoint};
-use crate::folder::wallets::{UnlockedWallet, new_key};
+use crate::folder::wallets::UnlockedWallet;
 use crate::load::prepare::{COINS_PER_CLIENT, await_block, stopped};
+use crate::load::repay::{self, Debt, Repayment};
 use crate::load::targets::Targets;
 use crate::pay::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::pay::spending::{Need, Spender, is_spendable, take_until, to_coin};
 use crate::query::reach::ReachablePeer;
-use crate::query::utxos::COINS_MAX;
 
 /// The temporary keys of a load. In [`OwnCoin::wallet`], they are numbered after the wallets.
 pub(super) struct Loan<'a> {
     plan: &'a LoadPlan,
     keys: Vec<SecretKey>,
+    debts: Vec<Debt>,
     wallets: &'a [UnlockedWallet],
     peer: &'a ReachablePeer,
     targets: &'a Targets,
@@ -32,8 +35,9 @@ pub(super) struct Loan<'a> {
 }
 
 impl<'a> Loan<'a> {
-    /// Makes `payers` keys. The wallets take turns as their lenders.
+    /// Makes `payers` keys, and records the loan. The wallets take turns as their lenders.
     pub(super) fn new(
+        loans: &Loans,
         plan: &'a LoadPlan,
         payers: usize,
         wallets: &'a [UnlockedWallet],
@@ -41,8 +45,18 @@ impl<'a> Loan<'a> {
         targets: &'a Targets,
         stop: watch::Receiver<bool>,
     ) -> Result<Self, LocalnetError> {
-        let keys = (0..payers).map(|_| new_key()).collect::<Result<_, _>>()?;
-        Ok(Self { plan, keys, wallets, peer, targets, stop })
+        let keys_each = u16::try_from(payers.div_ceil(wallets.len())).expect("payers are bounded");
+        let mut debts = Vec::new();
+        let mut shares = Vec::new();
+        for wallet in wallets {
+            let record = loans.open(peer.status.chain.id, wallet, keys_each)?;
+            shares.push(record.keys(&wallet.secret));
+            debts.push(Debt { record, lender: wallet.secret.clone() });
+        }
+        synod_crash::point("load/loan-recorded");
+        let key = |number: usize| shares[number % wallets.len()][number / wallets.len()].clone();
+        let keys = (0..payers).map(key).collect();
+        Ok(Self { plan, keys, debts, wallets, peer, targets, stop })
     }
 
     pub(super) fn keys(&self) -> &[SecretKey] {
@@ -51,7 +65,7 @@ impl<'a> Loan<'a> {
 
     /// Gives the keys confirmed UTXOs. Returns the UTXOs in round-robin order of their keys.
     pub(super) async fn pay_out(
-        &self,
+        &mut self,
         reservations: &Reservations,
     ) -> Result<Vec<OwnCoin>, LocalnetError> {
         let mut numbered = Vec::new();
@@ -69,29 +83,14 @@ impl<'a> Loan<'a> {
     /// Pays these UTXOs back to their lenders. Returns the sum of the repayments that no node has
     /// accepted.
     pub(super) async fn pay_back(&self, coins: &[OwnCoin]) -> Amount {
-        // Each UTXO gets its own transaction, because an unconfirmed UTXO may be known to one node
-        // only.
         let mut owed: Vec<Tx> = coins.iter().filter_map(|coin| self.repayment(coin)).collect();
         let mut last = None;
         // After a reset, the wallets have their money again.
         let Ok(targets) = self.targets.now() else { return Amount::ZERO };
         for target in &targets.present {
-            let mut is_answering = true;
-            for batch in std::mem::take(&mut owed).chunks(BATCH_MAX) {
-                let mut results = Vec::new();
-                if is_answering {
-                    match target.client.submit_batch(batch).await {
-                        Ok(answers) => results = answers,
-                        Err(_) => is_answering = false,
-                    }
-                }
-                for (index, tx) in batch.iter().enumerate() {
-                    match results.get(index) {
-                        Some(Ok(_)) => last = Some(tx.clone()),
-                        Some(Err(_)) | None => owed.push(tx.clone()),
-                    }
-                }
-            }
+            let (mut accepted, others) = repay::submit(&target.client, owed).await;
+            last = accepted.pop().or(last);
+            owed = others;
         }
         if let Some(tx) = last {
             let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
@@ -100,22 +99,23 @@ impl<'a> Loan<'a> {
             // spares the next load the work of confirming them.
             let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_, _| {}).await;
         }
-        Amount(owed.iter().map(|tx| tx.outputs[0].amount.0).sum())
+        repay::sum(&owed)
     }
 
     /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. Asks a node
-    /// about each key, which is slow. Returns `None` if no node answers.
-    pub(super) async fn recover(&self) -> Option<Amount> {
-        let witness = self.targets.witness().await.ok()?;
-        let mut coins = Vec::new();
-        for (wallet, key) in (self.wallets.len()..).zip(&self.keys) {
-            let query = AddressQuery { coins: Some(COINS_MAX) };
-            let listed = witness.client.address(key.address(), query).await.ok()?.coins;
-            let own =
-                |coin: CoinInfo| OwnCoin { point: outpoint(&coin), amount: coin.amount, wallet };
-            coins.extend(listed.into_iter().filter(is_spendable).map(own));
-        }
-        Some(self.pay_back(&coins).await)
+    /// about each key, which is slow. Returns `None` if no node answers, or after a signal; a later
+    /// command then does it.
+    pub(super) async fn recover(&mut self) -> Option<Amount> {
+        let recovering = async {
+            let witness = self.targets.witness().await.ok()?;
+            repay::repay(&mut self.debts, &witness, self.targets, self.plan.settle).await.ok()
+        };
+        Some(unless_stopped(recovering, self.stop.clone()).await??.unreturned)
+    }
+
+    /// Records that nodes have accepted the return of all UTXOs.
+    pub(super) fn close(mut self) {
+        self.debts.iter_mut().for_each(|debt| debt.record.close());
     }
 
     /// Creates all UTXOs of the loan and adds them to `lent`. UTXO number `n` belongs to key `n`,
@@ -143,6 +143,7 @@ impl<'a> Loan<'a> {
                     lent.push((number, coin));
                 }
                 sent.push(tx);
+                synod_crash::point("load/lent");
             }
         }
         for tx in &sent {
@@ -190,17 +191,10 @@ impl<'a> Loan<'a> {
 
     /// The transaction that pays a UTXO back to its lender; `None` if the fee would take all of it.
     fn repayment(&self, coin: &OwnCoin) -> Option<Tx> {
-        if coin.amount <= self.plan.fee {
-            return None;
-        }
         let number = coin.wallet.checked_sub(self.wallets.len())?;
-        let key = self.keys.get(number)?;
-        let output = Output::plain(coin.amount, key.address());
-        PaymentBuilder::new(self.peer.status.chain.id)
-            .fee(self.plan.fee)
-            .spend(coin.point, Coin { output, height: Height::default(), coinbase: false }, key)
-            .build(self.wallets[number % self.wallets.len()].secret.address())
-            .ok()
+        let lender = self.debts[number % self.wallets.len()].record.lender();
+        let terms = Repayment { chain: self.peer.status.chain.id, fee: self.plan.fee, lender };
+        terms.of(self.keys.get(number)?, coin.point, coin.amount)
     }
 
     fn coin_count(&self) -> usize {

@@ -14,6 +14,7 @@ use crate::error::LocalnetError;
 use crate::folder::configs::{self, save_config};
 use crate::folder::create::{self, save_genesis};
 use crate::folder::files::{self, remove, sync};
+use crate::folder::loans::Loans;
 use crate::folder::lock::NetworkLock;
 use crate::folder::manifest;
 use crate::folder::manifest::MANIFEST;
@@ -124,6 +125,7 @@ fn copy_common_files(network: &Network, draft: &Path) -> Result<(), LocalnetErro
         &draft.join(crate::folder::wallets::FOLDER),
     )?;
     remove(Reservations::of(draft).path())?;
+    Loans::of(draft).reopen()?;
     for name in [SCENARIO, INPUTS].into_iter().filter(|name| network.dir().join(name).exists()) {
         copy_tree(&network.dir().join(name), &draft.join(name))?;
     }

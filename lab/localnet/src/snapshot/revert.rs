@@ -20,6 +20,7 @@ use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::folder::change_lock::ChangeLock;
 use crate::folder::create::save_genesis;
+use crate::folder::loans::Loans;
 use crate::folder::snapshots::{self, Draft, REVERTING, SavedEra, Snapshot, complete_revert};
 use crate::folder::{configs, lock, stores};
 use crate::network::Network;
@@ -89,14 +90,16 @@ pub async fn revert(
         network.kill(index).await?;
     }
     synod_crash::point("revert/nodes-killed");
-    let dropped = match stores::record_dropped(network, draft.path(), pending) {
-        Ok(dropped) => dropped,
-        Err(error) => {
-            // Restart the nodes unchanged. The first error is the one to report.
-            let _ = start_again(network, &running, &[], limit).await;
-            return Err(error);
-        }
-    };
+    let reopened = Loans::of(network.dir()).reopen();
+    let dropped =
+        match reopened.and_then(|()| stores::record_dropped(network, draft.path(), pending)) {
+            Ok(dropped) => dropped,
+            Err(error) => {
+                // Restart the nodes unchanged. The first error is the one to report.
+                let _ = start_again(network, &running, &[], limit).await;
+                return Err(error);
+            }
+        };
     let entered_era = commit(network, &lock, era, draft).await?;
     synod_crash::point("revert/committed");
     complete_revert(network)?;

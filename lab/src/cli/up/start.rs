@@ -17,7 +17,7 @@ use synod_localnet::search::overlays;
 use super::UpArgs;
 use crate::cli::context::Context;
 use crate::cli::signals::stop_flag;
-use crate::cli::{machines, overlay};
+use crate::cli::{loans, machines, overlay};
 use crate::shell::{warn_once, write_remark};
 
 /// Starts the nodes. If only those with damaged stores fail, returns the error that names them.
@@ -59,6 +59,7 @@ pub(super) async fn start(
         wait_usable(network, &peers, args.timeout, &bar).await;
     }
     bar.finish_and_clear();
+    loans::repay(context, None, &[]).await.map_err(|_| LocalnetError::Interrupted)?;
     if args.detach {
         network.detach()?;
     }
