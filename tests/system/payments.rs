@@ -210,6 +210,8 @@ async fn check_batches(consensus: Consensus) {
     let report = net.synod_json(&load);
     let accepted = report["accepted"].as_f64().expect("a count");
     assert!(accepted > 0.0 && report["rate"].is_null(), "{report:#}");
+    assert!(report["payers"].as_u64() > Some(2), "temporary keys must pay: {report:#}");
+    assert_eq!(report["unreturned"], 0, "{report:#}");
     assert_eq!(report["confirmed"], report["accepted"], "{report:#}");
     let url = format!("http://{}", net.api_address(0));
     let batches = metric(&url, "synod_messages_received_total", "kind=\"batch\"").await;

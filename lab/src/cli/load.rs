@@ -40,7 +40,7 @@ use crate::units;
 #[command(after_help = "\
 Example:
   synod load --rate 50 --duration 60s
-  synod load --rate max --duration 60s --payers 1000
+  synod load --rate max --duration 60s
   synod load --rate 50 --duration 60s --timeline load
   synod load --rate 100 --duration 60s --transaction-bytes 512
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
@@ -73,9 +73,9 @@ pub(super) struct LoadArgs {
     #[arg(help_heading = "Transactions")]
     wallets: Vec<String>,
     /// Pay from this many temporary keys, which borrow from the wallets; the signatures of many
-    /// keys cost more to check [default: the wallets pay]
+    /// keys cost more to check. With 0, the wallets pay [default: 1000 with `--rate max`, else 0]
     #[arg(long, value_name = "N", help_heading = "Transactions")]
-    #[arg(value_parser = clap::value_parser!(u16).range(1..=i64::from(load::PAYERS_MAX)))]
+    #[arg(value_parser = clap::value_parser!(u16).range(0..=i64::from(load::PAYERS_MAX)))]
     payers: Option<u16>,
     /// The amount of each transaction, in coins
     #[arg(long, default_value_t = load::AMOUNT_DEFAULT, allow_negative_numbers = true)]
@@ -205,7 +205,7 @@ fn plan(args: &LoadArgs, fee: Amount, network: Option<&Network>) -> LoadPlan {
     LoadPlan {
         batch_max: usize::from(args.batch),
         clients: usize::from(args.clients),
-        payers: args.payers.map(usize::from),
+        payers: args.payers.map(usize::from).or(usual.payers).filter(|count| *count > 0),
         amount: args.amount,
         transaction_bytes: args.transaction_bytes,
         settle: args.settle,

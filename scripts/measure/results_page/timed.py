@@ -33,7 +33,7 @@ ENGINES = [
 UP = "up --consensus {engine} --nodes 4"
 LIGHT_LOAD = "load --rate 500 --duration 2s"
 FULL_LOAD = "load --rate max --duration 8s"
-MANY_PAYERS = f"{FULL_LOAD} --payers 1000"
+FIVE_PAYERS = f"{FULL_LOAD} --payers 0"
 LOTTERIES = {engine: f"bench load --consensus {engine}" for engine in ("pow", "pos")}
 NODE_BENCHMARKS = [
     "bench grind --duration 1s",
@@ -121,11 +121,11 @@ def measure_loads(program: Program) -> Json:
         with devnet(program, engine) as (directory, pids):
             measured[engine] = {
                 "light": program.run(f"{LIGHT_LOAD} --dir {directory}"),
-                "full": program.run(f"{MANY_PAYERS} --dir {directory}"),
+                "full": program.run(f"{FULL_LOAD} --dir {directory}"),
                 "memory_bytes": max(map(peak_memory_bytes, pids)),
             }
         with devnet(program, engine) as (directory, _):
-            measured[engine]["five"] = program.run(f"{FULL_LOAD} --dir {directory}")
+            measured[engine]["five"] = program.run(f"{FIVE_PAYERS} --dir {directory}")
     return measured
 
 
@@ -165,11 +165,11 @@ def load_blocks(measured: Json) -> list[str]:
     method = """Four node processes on loopback share the machine with the load. Each of them
         checks, executes and stores every transaction, which has about 200 bytes. The latency is the
         median time to a confirmation under the first load, and the throughput is that of the
-        second. Without `--payers`, five wallets pay, whose signatures are cheaper to check in
+        second. With `--payers 0`, five wallets pay, whose signatures are cheaper to check in
         batches. Each throughput is measured once, on a new network."""
     head = ["Engine", "Throughput", "With five payers", "Latency at a light load", "Largest node"]
     return [
-        commands(*(f"synod {line}" for line in (up, LIGHT_LOAD, MANY_PAYERS, "down"))),
+        commands(*(f"synod {line}" for line in (up, LIGHT_LOAD, FULL_LOAD, "down"))),
         paragraph(method),
         table(head, rows),
     ]
@@ -205,8 +205,8 @@ def lottery_blocks(measured: Json) -> list[str]:
         ]
         for engine, reports in measured.items()
     ]
-    method = """Four nodes share the machine with a load of 60 s from five payers, which runs once.
-        Blocks have up to 4 MiB, and come every second, or every two with stake."""
+    method = """Four nodes share the machine with a load of 60 s from 1,000 payers, which runs
+        once. Blocks have up to 4 MiB, and come every second, or every two with stake."""
     header = ["Engine", "Throughput", "With a request for each transaction", "Largest node"]
     return [
         commands(*(f"synod {line}" for line in LOTTERIES.values())),

@@ -62,6 +62,9 @@ pub struct LoadPlan {
 pub const AMOUNT_DEFAULT: Amount = Amount(1);
 /// The maximum of [`LoadPlan::payers`].
 pub const PAYERS_MAX: u16 = 10_000;
+/// The default number of payers of a load without a rate. The signatures of a few wallets are
+/// cheaper to check in batches, which would overstate the throughput.
+const SATURATION_PAYERS: usize = 1_000;
 
 impl LoadPlan {
     /// A load with the defaults of `synod load`.
@@ -74,7 +77,7 @@ impl LoadPlan {
             duration,
             warm_up: Duration::ZERO,
             clients: 8,
-            payers: None,
+            payers: rate.is_none().then_some(SATURATION_PAYERS),
             amount: AMOUNT_DEFAULT,
             fee,
             transaction_bytes: None,

@@ -28,8 +28,6 @@ const PACED_SHARE_MIN: f64 = 0.04;
 const SINGLES_SHARE_MIN: f64 = 0.02;
 /// The minimum share of its signature limit for a single node.
 const LONE_SHARE_MIN: f64 = 0.1;
-/// The keys that pay a single node.
-const LONE_PAYERS: usize = 1_000;
 /// The ceiling of the median latency, in milliseconds. The capacity was measured minutes earlier,
 /// so on a machine that has slowed down since, the nodes are close to saturation.
 const LATENCY_MS_MAX: f64 = 2_000.0;
@@ -74,8 +72,7 @@ pub async fn load(
     let lone = Settings { nodes: 1, ..settings };
     // Some engines need several validators.
     if is_final && lone.describe().is_ok() {
-        let plan = LoadPlan { payers: Some(LONE_PAYERS), ..plan(None, BATCH_MAX) };
-        let (report, _) = run(&lone, plan, program).await?;
+        let (report, _) = run(&lone, plan(None, BATCH_MAX), program).await?;
         reports.push(limit.report_of_one_node(
             "load-one-node",
             report.confirmed_rate,

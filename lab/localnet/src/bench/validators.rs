@@ -115,6 +115,8 @@ async fn throughput(network: &Network, duration: Duration) -> Result<f64, Localn
     let plan = LoadPlan {
         backlog_max: Some(OUTSTANDING_MAX),
         warm_up: WARM_UP,
+        // Only ratios are reported, and a faulty primary would hold up a loan.
+        payers: None,
         ..LoadPlan::new(None, WARM_UP + duration, FEE)
     };
     Ok(send_to_primary(network, plan).await?.confirmed_rate)
