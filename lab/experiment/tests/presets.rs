@@ -45,6 +45,16 @@ fn the_presets_of_papers_have_valid_cells_and_name_metrics_that_are_measured() {
 }
 
 #[test]
+fn the_presets_of_real_networks_name_their_transport() {
+    for preset in [presets::BITCOIN, presets::CHAINS] {
+        for cell in chosen(preset, "").1 {
+            let scenario = cell.scenario().expect("the cell has a scenario");
+            assert!(scenario.links.transport.is_some(), "{} {:?}", preset.name, cell.values);
+        }
+    }
+}
+
+#[test]
 fn they_take_values_that_nobody_has_published() {
     for preset in [presets::BULLSHARK_AWS, presets::JOLTEON_AWS, presets::MYSTICETI_AWS] {
         let (experiment, cells) = chosen(preset, "peers=20 crashed=3 rate=25000");

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 use synod_consensus::engine::SwarmSetting;
 use synod_ledger::Amount;
 use synod_machine::{PeerId, Rng};
-use synod_sim::model::{Distribution, Links, Rate, Span, Topology};
+use synod_sim::model::{Distribution, Links, Rate, Span, Topology, Transport};
 
 use super::faults::{FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults};
 use crate::config::{
@@ -253,7 +253,9 @@ pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
     let jitter = sampler
         .one_in(2)
         .then(|| Distribution::Exponential { mean: Span::from_nanos(typical.nanos() / 4) });
-    Links { delay: Some(delay), jitter, loss, duplicate, reorder, ..Links::default() }
+    // A queue is faster to simulate. `trees::vary` gives some seeds `tcp` instead.
+    let transport = Some(Transport::Queue {});
+    Links { delay: Some(delay), jitter, transport, loss, duplicate, reorder, ..Links::default() }
 }
 
 /// A limited upload rate, or `None`. Rumour gossip that is not lazy sends the same messages in full
