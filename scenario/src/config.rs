@@ -30,6 +30,7 @@ mod signatures;
 mod size;
 mod stakes;
 mod switch;
+mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -41,7 +42,7 @@ use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Rng, Time};
-use synod_sim::model::{Links, Processor, Regions, Span, Topology};
+use synod_sim::model::{Links, Processor, Regions, Span, Topology, Transport};
 
 use crate::overlay::OverlayPlan;
 use crate::plan::twins;
@@ -239,7 +240,9 @@ impl Scenario {
     /// they change. Those that follow from other fields are left out, so that they still do after
     /// an edit.
     pub fn to_toml(&self) -> String {
-        synod_formats::to_toml(self).expect("a scenario is a table of values and tables")
+        let mut named = self.clone();
+        named.name_transport(Transport::default());
+        synod_formats::to_toml(&named).expect("a scenario is a table of values and tables")
     }
 
     /// Checks everything that depends neither on the seed nor on other files.
@@ -311,6 +314,7 @@ impl Scenario {
     ) -> Result<PlanDraft, ScenarioError> {
         self.check()?;
         let mut with_stakes = self.clone();
+        with_stakes.name_transport(Transport::default());
         let stake_warnings = with_stakes.read_stakes(read)?;
         let mut drawn = with_stakes.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");

@@ -173,7 +173,7 @@ impl<P: Protocol, A> Net<P, A> {
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
         let processors =
             has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
-        let tcp = links.tcp.clone().map(|it| Box::new(Connections::new(it, regions.len(), &lines)));
+        let tcp = links.tcp(&lines).map(|it| Box::new(Connections::new(it, regions.len(), &lines)));
         let duplicates =
             Duplicates::new(lines.is_empty() && tcp.is_none() && !has_processors && !codec);
         let line_meters = vec![LineMeters::default(); if tcp.is_some() { 0 } else { lines.len() }];

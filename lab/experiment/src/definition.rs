@@ -120,7 +120,10 @@ struct Fields {
 }
 
 impl From<Fields> for RunDefinition {
-    fn from(fields: Fields) -> Self {
+    fn from(mut fields: Fields) -> Self {
+        if let Some(scenario) = &mut fields.scenario {
+            scenario.name_transport(crate::transport::default_of(fields.models));
+        }
         Self(synod_formats::to_json_value(&fields).expect("all keys are strings"))
     }
 }

@@ -33,7 +33,7 @@ pub struct GridCell {
     /// The fields of the workload that the file sets for this cell.
     pub(crate) given: Table,
     /// The fields of the scenario, if some of them stand for the run's seed.
-    seeded: Option<Table>,
+    pub(crate) seeded: Option<Table>,
     /// Whether the load of a run rises during the warm-up.
     has_ramp: bool,
 }

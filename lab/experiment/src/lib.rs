@@ -32,6 +32,7 @@ pub mod search;
 pub mod slurm;
 mod summarise;
 pub mod summary;
+mod transport;
 mod window;
 pub mod words;
 

@@ -475,6 +475,7 @@ fn start(
     let mut experiment = Experiment::parse(&text).map_err(to_error)?;
     let origin = choose_grid(&mut experiment, preset, &args).map_err(to_error)?;
     let mut cells = cells(&experiment, &text).map_err(to_error)?;
+    experiment.name_transport(&cells);
     if args.print {
         shell.result(&experiment, || experiment.to_toml().trim_end().to_owned());
         return Ok(Exit::Ok);

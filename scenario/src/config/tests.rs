@@ -132,6 +132,7 @@ kind = 'ring'
 neighbours = 2
 [links]
 regions = 'bitcoin'
+transport.kind = 'tcp'
 [disk]
 sync = '5 ms'
 [churn]

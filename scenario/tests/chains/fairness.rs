@@ -31,7 +31,8 @@ fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
     let gossip = ["flood", "mesh"][case as usize % 2];
     let relay = rng.pick(&["push", "announce", "headers"]).expect("there are modes");
     let (relay, limit) = match case / 2 % 3 {
-        0 => (&"push", "upload = '2 Mbit/s'"),
+        0 if gossip == "flood" => (&"push", "upload = '2 Mbit/s'\ntransport.kind = 'queue'"),
+        0 => (&"push", "upload = '2 Mbit/s'\ntransport.kind = 'tcp'"),
         1 => (relay, "[processor]\ncores = 1\nshared = true\nkilobyte = '300 us'"),
         _ => (relay, ""),
     };
@@ -183,7 +184,7 @@ fn a_place_has_its_own_region_line_and_processor() {
         spreading_time(&format!("links = {{ {links} }}\n[[places]]\nname = 'it'\n{fields}"))
     };
     // 100 kB take 0.8 s on the slow line, and the miner serves everybody.
-    let slow = "delay = '10 ms', upload = '1 Mbit/s'";
+    let slow = "delay = '10 ms', upload = '1 Mbit/s', transport.kind = 'queue'";
     assert!(
         place(slow, "peers = [0]") > 2.0 && place(slow, "peers = [0]\nupload = '1 Gbit/s'") < 0.1
     );

@@ -12,6 +12,7 @@ use std::io;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
+use synod_tables::Choices;
 
 use super::quantiles::{NANOS_MAX, to_nanos};
 use super::regions::Atlas;
@@ -62,7 +63,8 @@ pub struct Links {
     /// The download bandwidth of each node. Default: as for `upload`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
-    /// How messages share these. Default: `queue`.
+    /// How messages share these. Default: `tcp` if any node has a limited bandwidth, which may also
+    /// be that of its region or place; otherwise `queue`, so that a message only takes its delay.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transport: Option<Transport>,
     /// The probability that a message is lost, from 0 to 1. Real nodes use TCP or QUIC, which send
@@ -122,7 +124,14 @@ impl Links {
         Ok(())
     }
 
-    /// The parameters of its connections, if they behave like TCP.
+    /// Whether these fields limit a bandwidth. Regions in TOML do, and bare latencies do not.
+    pub fn has_bandwidth(&self) -> bool {
+        let source = self.regions.as_deref().map(|source| Choices::split(source).0);
+        let is_toml = |name: &str| Regions::builtin_text(name).is_some() || name.ends_with(".toml");
+        self.upload.is_some() || self.download.is_some() || source.is_some_and(is_toml)
+    }
+
+    /// The parameters of its connections, if `transport` names `tcp`.
     pub const fn tcp(&self) -> Option<&Tcp> {
         match &self.transport {
             Some(Transport::Tcp(tcp)) => Some(tcp),
@@ -166,7 +175,7 @@ impl Links {
             loss: Chance::new(self.loss),
             duplicate: Chance::new(self.duplicate),
             reorder: Chance::new(self.reorder),
-            tcp: self.tcp().cloned(),
+            transport: self.transport.clone(),
             atlas,
             places: Vec::new(),
         })
@@ -230,7 +239,7 @@ pub struct LinkModel {
     loss: Chance,
     duplicate: Chance,
     reorder: Chance,
-    pub(crate) tcp: Option<Tcp>,
+    transport: Option<Transport>,
     atlas: Option<Atlas>,
     places: Vec<Place>,
 }
@@ -312,6 +321,16 @@ impl LinkModel {
             lines
         } else {
             Vec::new()
+        }
+    }
+
+    /// The parameters of the connections between nodes with these [`lines`](Self::lines), if they
+    /// behave like TCP.
+    pub(crate) fn tcp(&self, lines: &[Line]) -> Option<Tcp> {
+        let default = || (!lines.is_empty()).then(Transport::default);
+        match self.transport.clone().or_else(default)? {
+            Transport::Queue {} => None,
+            Transport::Tcp(tcp) => Some(tcp),
         }
     }
 

@@ -72,7 +72,7 @@ impl Regions {
         BUILTIN.iter().map(|(name, _)| *name).chain([atlas::AWS])
     }
 
-    fn builtin_text(name: &str) -> Option<&'static str> {
+    pub(super) fn builtin_text(name: &str) -> Option<&'static str> {
         BUILTIN.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
     }
 

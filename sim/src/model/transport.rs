@@ -18,6 +18,13 @@ pub enum Transport {
     Tcp(Tcp),
 }
 
+impl Default for Transport {
+    /// The transport of links with a bandwidth: `tcp`, which agrees with Linux.
+    fn default() -> Self {
+        Self::Tcp(Tcp::default())
+    }
+}
+
 /// Connections that behave like those of TCP. Only the fault `loss` loses their packets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]

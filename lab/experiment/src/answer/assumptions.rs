@@ -10,7 +10,7 @@ use synod_scenario::config::{
 };
 use synod_scenario::metrics::{ChainMetric, SearchMetric};
 use synod_scenario::{Scenario, padding};
-use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
+use synod_sim::model::{Distribution, Processor, Rate, Span, Topology, Transport};
 use synod_text::{capitalised, number, percent};
 
 use super::{conditions, engines, leaders};
@@ -166,7 +166,7 @@ fn of_chain(
     let mut topics =
         vec![(Topic::Consensus, consensus(scenario)), (Topic::Blocks, blocks(scenario))];
     topics.push((Topic::Topology, topology(&scenario.topology)));
-    topics.push((Topic::Links, links(&scenario.links)));
+    topics.push((Topic::Links, links(scenario)));
     let processor = |it: &Processor| processor(&scenario.chain.signatures.price(*it));
     if platform == Platform::Simulated {
         let disk = Some(scenario.disk.sync)
@@ -401,7 +401,10 @@ fn topology(topology: &Topology) -> String {
     }
 }
 
-fn links(links: &Links) -> String {
+fn links(scenario: &Scenario) -> String {
+    let mut scenario = scenario.clone();
+    scenario.name_transport(Transport::default());
+    let links = &scenario.links;
     let mut parts = Vec::from_iter(
         links.delay.as_ref().map(|delay| format!("a delay of {} one way", spread(delay))),
     );

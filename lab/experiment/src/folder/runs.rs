@@ -25,6 +25,7 @@ impl ExperimentFolder {
     /// Names the field, if the experiment was edited by more than added repetitions and cells.
     pub fn cells(&self) -> Result<Vec<GridCell>, ExperimentError> {
         let mut cells = grid::cells(&self.experiment, &self.text)?;
+        crate::transport::migrate(&mut cells, self.manifest.origin.models);
         inputs::load(&mut cells, &self.path)?;
         let by_labels: BTreeMap<&[String], usize> =
             cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect_map();

@@ -10,6 +10,7 @@ mod openings;
 mod published;
 mod runs;
 mod saturation;
+mod transport;
 mod verdicts;
 
 /// Two consensus engines on four and eight nodes, for a minute.

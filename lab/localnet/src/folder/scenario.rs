@@ -6,6 +6,7 @@ use std::path::Path;
 use synod_scenario::config::{GossipConfig, Relay};
 use synod_scenario::input::Choices;
 use synod_scenario::{Scenario, ScenarioPlan, real};
+use synod_sim::model::Transport;
 
 use crate::description::Description;
 use crate::description::fault_support::why_gossipsub_bypasses;
@@ -44,6 +45,7 @@ impl RealScenario {
             return Err(LocalnetError::Unreal { fields });
         }
         let mut scenario = Scenario { seed, ..scenario.clone() };
+        scenario.name_transport(Transport::default());
         scenario.read_stakes(&read).map_err(invalid)?;
         let mut inputs = Vec::new();
         for (number, name) in scenario.files_mut().enumerate() {
@@ -154,6 +156,8 @@ pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
     let scenario = Scenario::parse(&files::read(&path)?);
     let mut scenario =
         scenario.map_err(|it| LocalnetError::Toml { path, reason: it.to_string() })?;
+    // Only a release whose default was `queue` stored a bandwidth without a transport.
+    scenario.name_transport(Transport::Queue {});
     scenario.files_mut().for_each(|name| *name = dir.join(&name).display().to_string());
     Ok(scenario)
 }
@@ -217,6 +221,25 @@ mod tests {
         let Err(LocalnetError::Unreal { fields }) = refusal else { panic!("{refusal:?}") };
         let fields = Vec::from_iter(fields.iter().map(|(field, _)| field.as_str()));
         assert_eq!(fields, ["links.duplicate", "actions[1]", "actions[3]"]);
+    }
+
+    #[test]
+    fn a_stored_scenario_keeps_the_transport_of_the_release_that_stored_it() {
+        let text = "
+            name = 'slow'
+            peers = 2
+            topology.kind = 'complete'
+            links = { delay = '1 ms', upload = '8 Mbit/s' }
+            stop.time = '1 min'";
+        let dir = tempfile::tempdir().expect("a directory");
+        let transport = || stored(dir.path()).expect("a valid scenario").links.transport;
+        files::write(&dir.path().join(super::SCENARIO), text.as_bytes()).expect("a new file");
+        assert_eq!(transport(), Some(Transport::Queue {}));
+
+        let scenario = Scenario::parse(text).expect("a valid scenario");
+        let real = RealScenario::new(&scenario, 1, |_| unreachable!("there are no files"));
+        real.expect("real nodes can run it").save(dir.path()).expect("the directory is writable");
+        assert_eq!(transport(), Some(Transport::default()));
     }
 
     #[test]

@@ -38,7 +38,7 @@ fn assert_begins(saturation: &Saturation, words: &str) {
 #[test]
 fn the_leader_of_pbft_sends_each_transaction_to_all_others() {
     // It sends 3 × 100 × 199 bytes a second, and votes.
-    for transport in ["", "links.transport.kind = 'tcp'"] {
+    for transport in ["links.transport.kind = 'queue'", "links.transport.kind = 'tcp'"] {
         let with = |upload| saturation(&format!("{PBFT}\nlinks.upload = '{upload}'\n{transport}"));
         assert_begins(&with("50 kB/s"), "the leader's uplink, ");
         let spare = with("150 kB/s");

@@ -17,7 +17,7 @@ const fn data(to: u32, size: u32) -> Request {
     Request::Send(to, Message { number: 0, hops: 0, size })
 }
 
-const TRANSPORTS: [&str; 2] = ["", "transport.kind = 'tcp'"];
+const TRANSPORTS: [&str; 2] = ["transport.kind = 'queue'", "transport.kind = 'tcp'"];
 
 #[test]
 fn a_network_without_limits_has_no_shares() {

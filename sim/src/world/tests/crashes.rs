@@ -78,7 +78,7 @@ fn messages_waiting_for_bandwidth_are_lost_in_a_crash() {
     let mut world = world(setup(
         1,
         complete_graph(2),
-        "delay = '50 ms'\nupload = '8 Mbit/s'\ndownload = '4 Mbit/s'",
+        "delay = '50 ms'\nupload = '8 Mbit/s'\ndownload = '4 Mbit/s'\ntransport.kind = 'queue'",
     ));
     command(&mut world, 0, &[Request::Send(1, Message { number: 1, hops: 0, size: 60_000_000 })]);
     command(&mut world, 1, &[Request::Send(0, Message { number: 2, hops: 0, size: 1_000_000 })]);

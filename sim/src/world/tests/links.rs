@@ -1,6 +1,7 @@
 //! Latency, bandwidth, order, losses and duplicates of messages.
 
 use super::*;
+use crate::model::Place;
 
 /// The arrival times of a node's messages, in nanoseconds after [`STARTED`].
 fn arrivals(world: &World<TestExperiment>, peer: u32) -> Vec<u64> {
@@ -139,7 +140,8 @@ fn losses_of_a_broadcast_are_independent_for_each_receiver() {
 
 #[test]
 fn messages_share_the_bandwidth_of_the_senders_uplink() {
-    let mut world = world(setup(1, complete_graph(3), "delay = '100 ms'\nupload = '8 Mbit/s'"));
+    let links = "delay = '100 ms'\nupload = '8 Mbit/s'\ntransport.kind = 'queue'";
+    let mut world = world(setup(1, complete_graph(3), links));
     // At 8 Mbit/s, a large message takes 1 s, and a message of 100 bytes takes 0.1 ms.
     let large = |number| Message { number, hops: 0, size: 1_000_000 };
     command(
@@ -154,7 +156,8 @@ fn messages_share_the_bandwidth_of_the_senders_uplink() {
 
 #[test]
 fn messages_share_the_bandwidth_of_the_receivers_downlink() {
-    let mut world = world(setup(1, complete_graph(3), "delay = '100 ms'\ndownload = '8 Mbit/s'"));
+    let links = "delay = '100 ms'\ndownload = '8 Mbit/s'\ntransport.kind = 'queue'";
+    let mut world = world(setup(1, complete_graph(3), links));
     let large = |number| Message { number, hops: 0, size: 1_000_000 };
     command(&mut world, 1, &[Request::Send(0, large(1)), Request::Send(2, large(2))]);
     command(&mut world, 2, &[Request::Send(0, large(3))]);
@@ -162,6 +165,25 @@ fn messages_share_the_bandwidth_of_the_receivers_downlink() {
     assert_eq!(arrivals(&world, 0), [1_100_000_000, 2_100_000_000]);
     assert_eq!(received(&world, 0), [1, 3]);
     assert_eq!(arrivals(&world, 2), [1_100_000_000]);
+}
+
+#[test]
+fn links_with_a_bandwidth_are_tcp_by_default_and_others_have_no_window() {
+    let place = Place { peers: vec![0], upload: "1 Gbit/s".parse().ok(), ..Place::default() };
+    // A new connection needs three more round trips for 200 kB.
+    for (fields, places, millis) in [
+        ("", vec![], 50),
+        ("upload = '1 Gbit/s'", vec![], 350),
+        ("download = '1 Gbit/s'", vec![], 350),
+        ("", vec![place], 350),
+        ("upload = '1 Gbit/s'\ntransport.kind = 'queue'", vec![], 51),
+    ] {
+        let setup = setup(1, complete_graph(2), &format!("delay = '50 ms'\n{fields}"));
+        let mut world = world(crate::Setup { links: setup.links.with_places(places), ..setup });
+        command(&mut world, 0, &[Request::Send(1, Message { number: 1, hops: 0, size: 200_000 })]);
+        advance(&mut world, SECOND);
+        assert_eq!(arrivals(&world, 1)[0] / 1_000_000, millis, "{fields}");
+    }
 }
 
 #[test]

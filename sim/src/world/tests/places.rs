@@ -23,7 +23,8 @@ fn times(world: &World<TestExperiment>, peer: u32) -> Vec<u64> {
 
 #[test]
 fn every_receiver_of_a_broadcast_is_served_first_equally_often() {
-    let mut world = world(setup(3, complete_graph(5), "delay = '50 ms'\nupload = '10 kB/s'"));
+    let links = "delay = '50 ms'\nupload = '10 kB/s'\ntransport.kind = 'queue'";
+    let mut world = world(setup(3, complete_graph(5), links));
     for number in 0..400 {
         command(&mut world, 0, &[Request::Broadcast(vec![1, 2, 3, 4], message(number))]);
         advance(&mut world, SECOND);
