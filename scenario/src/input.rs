@@ -37,9 +37,8 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     if bytes.len() as u64 == bytes_max && (&file).read(&mut [0])? > 0 {
         return Err(too_large());
     }
-    // Decoding makes a copy, which is half as large again for UTF-16.
-    let is_utf16 = matches!(bytes.first(), Some(0xfe | 0xff));
-    if !synod_tables::has_memory_for(bytes.len() + if is_utf16 { bytes.len() / 2 } else { 0 }) {
+    // Decoding makes a copy, with room for what UTF-16 would need.
+    if !synod_tables::has_memory_for(bytes.len() + bytes.len() / 2) {
         return Err(io::ErrorKind::OutOfMemory.into());
     }
     Ok(bytes)

@@ -130,7 +130,7 @@ fn files_in_windows_1252_are_refused_with_the_encoding_and_the_promised_exit_cod
         let value: Value =
             serde_json::from_slice(&output.stdout).expect("an error is a JSON value");
         let message = value["error"]["message"].as_str().expect("an error has a message");
-        assert!(message.contains("probably Windows-1252; save it as UTF-8"), "{args:?}: {message}");
+        assert!(message.contains("not UTF-8; save it as UTF-8"), "{args:?}: {message}");
     }
 }
 
