@@ -72,6 +72,8 @@ fn a_table_is_paid_by_a_transaction_that_travels_as_bare_hexadecimal() {
         format!("tx sign --from alice --outputs {} --out {}", table.display(), file.display());
     fs::write(&table, "name;amount\r\nbob;2\r\nnobody;3\r\n").expect("it can be written");
     assert!(net.refuse(&sign).contains("line 3"));
+    fs::write(&table, "to,amount\nbob,1\ncarol,21000001\n").expect("it can be written");
+    assert!(net.refuse(&sign).contains("line 3: expected at most"));
     fs::write(&table, "\u{feff}name;amount\r\nbob;2\r\ncarol;3,25\r\n").expect("it can be written");
     let signed = net.run(&sign);
     let body: Value = serde_json::from_slice(&fs::read(&file).expect("it exists")).expect("JSON");

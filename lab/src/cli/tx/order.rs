@@ -90,9 +90,14 @@ fn read_table(name: &Path, wallets: &Wallets) -> Result<Vec<Recipient>, CommandE
     let table = synod_tables::recipients::read(&text, choices, RECIPIENTS_MAX)
         .map_err(|error| refuse(error.to_string()))?;
     warn_once(table.warnings.iter().map(|warning| format!("{}: {warning}", path.display())));
-    let recipient = |row: synod_tables::recipients::Recipient| match wallets.resolve(&row.to) {
-        Ok(named) => Ok(Recipient { to: named.address, amount: Amount(row.units) }),
-        Err(error) => Err(refuse(format!("line {}: {error}", row.line))),
+    let recipient = |row: synod_tables::recipients::Recipient| {
+        let in_line = |reason: String| refuse(format!("line {}: {reason}", row.line));
+        let amount = Amount(row.units);
+        if amount > Amount::MAX {
+            return Err(in_line(format!("expected at most {} coins, got {amount}", Amount::MAX)));
+        }
+        let named = wallets.resolve(&row.to).map_err(|error| in_line(error.to_string()))?;
+        Ok(Recipient { to: named.address, amount })
     };
     table.rows.into_iter().map(recipient).collect()
 }
