@@ -346,10 +346,12 @@ fn only_the_wire_module_uses_bincode() {
 
 #[test]
 fn only_tests_read_tables_without_the_crate_for_that() {
-    let library = ["csv", "::Reader"].concat();
+    let libraries = [["csv", "::Reader"].concat(), ["csv", "_core::"].concat()];
     for (path, text) in our_files("rs") {
-        let is_test = path.starts_with(root().join("tests"));
-        assert!(is_test || !text.contains(&library), "{} must use `tables`", path.display());
+        let may_read =
+            ["support/tables", "tests"].iter().any(|it| path.starts_with(root().join(it)));
+        let reads = libraries.iter().any(|library| text.contains(library));
+        assert!(may_read || !reads, "{} must use `tables`", path.display());
     }
 }
 

@@ -24,6 +24,8 @@ pub mod padding;
 pub mod payer;
 mod plan;
 pub mod private_mining;
+#[doc(hidden)]
+pub mod readings;
 pub mod real;
 mod run;
 pub mod shrink;

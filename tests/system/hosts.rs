@@ -205,11 +205,58 @@ fn an_experiment_keeps_a_copy_of_its_latencies_and_notices_a_change() {
     let missing = folder.synod("run @experiment.toml --results @runs");
     assert!(String::from_utf8_lossy(&missing.stderr).contains("far.csv"), "{missing:?}");
     folder.json("run @runs/far/latest/experiment.toml --results @again");
-    let mut copies = fs::read_dir(folder.path("runs/far/latest/inputs")).expect("a folder");
-    let copy = copies.next().expect("a copy").expect("a file").path();
+    let copy = copy_in(&folder.path("runs/far/latest/inputs"));
     fs::write(copy, "from,to,ms\nhere,there,300\n").expect("the file can be written");
     let resumed = folder.synod("run --resume @runs/far/latest");
     assert!(String::from_utf8_lossy(&resumed.stderr).contains("files.far.csv"), "{resumed:?}");
+}
+
+/// The copy of `far.csv` in a folder of inputs.
+fn copy_in(inputs: &Path) -> PathBuf {
+    let mut files =
+        fs::read_dir(inputs).expect("a folder").map(|file| file.expect("a file").path());
+    files.find(|path| path.to_string_lossy().ends_with("far.csv")).expect("a copy")
+}
+
+/// Makes a folder of inputs that of a release which took `1.290` for 1.29.
+fn store_guessed_table(inputs: &Path) {
+    fs::write(copy_in(inputs), GUESSED).expect("the file can be written");
+    fs::remove_file(inputs.join("readings.json")).expect("the file exists");
+}
+
+const GUESSED: &str = "from;to;rtt;delay\nhere;there;1.290;500\n";
+
+#[test]
+fn stored_tables_keep_the_reading_of_the_release_that_guessed_it() {
+    let folder = Folder::new();
+    let network = "
+        peers = 2
+        topology.kind = 'complete'
+        chain.block-time = '1 s'
+        links = { regions = 'far.csv', locations = ['here', 'there'] }";
+    folder.write("two.toml", &format!("name = 'two'\nstop.time = '2 s'{network}"));
+    let experiment = "name = 'two'\nrepetitions = 1\nwarm-up = '2 s'\nduration = '20 s'";
+    folder.write("grid.toml", &format!("{experiment}\n[scenario]{network}"));
+    folder.write("far.csv", GUESSED);
+    assert!(!folder.synod("run @grid.toml --results @runs").status.success());
+
+    folder.write("far.csv", "from,to,rtt\nhere,there,1.29\n");
+    folder.json("run @grid.toml --results @runs");
+    let traffic = || fs::read(folder.path("runs/two/latest/traffic.csv")).expect("a table");
+    let expected = traffic();
+    store_guessed_table(&folder.path("runs/two/latest/inputs"));
+    fs::remove_file(folder.path("runs/two/latest/cells/0000-1.json")).expect("the run was saved");
+    folder.json("run --resume @runs/two/latest");
+    assert_eq!(traffic(), expected);
+
+    folder.json("up --scenario @two.toml --detach");
+    folder.json("down");
+    store_guessed_table(&folder.path("net/inputs"));
+    folder.json("up --detach");
+    for inputs in ["runs/two/latest/inputs", "net/inputs"] {
+        let readings = fs::read_to_string(folder.path(inputs).join("readings.json"));
+        assert!(readings.is_ok_and(|text| text.contains("latency=rtt,decimal=point")), "{inputs}");
+    }
 }
 
 #[test]

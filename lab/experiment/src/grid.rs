@@ -30,6 +30,8 @@ pub struct GridCell {
     pub window: Window,
     /// The texts of the files that the scenario names, from [`inputs::load`](crate::inputs::load).
     pub files: BTreeMap<String, Arc<str>>,
+    /// How those files are read, if an earlier release stored them.
+    pub(crate) readings: Arc<synod_scenario::readings::Readings>,
     /// The fields of the workload that the file sets for this cell.
     pub(crate) given: Table,
     /// The fields of the scenario, if some of them stand for the run's seed.
@@ -254,6 +256,7 @@ fn cell(
         workload,
         window,
         files: BTreeMap::new(),
+        readings: Arc::default(),
         given,
         seeded,
         has_ramp: experiment.ramp,

@@ -1,6 +1,8 @@
 //! The files that the scenarios of an experiment name: latencies, edges and arrivals. The folder
 //! of the results has a copy of each, so that it stays complete wherever it goes.
 
+mod readings;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
@@ -9,6 +11,7 @@ use std::sync::Arc;
 use synod_collections::Collect;
 use synod_records::digest;
 use synod_scenario::config::PlanDraft;
+use synod_scenario::readings::FILE as READINGS_FILE;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;
@@ -22,7 +25,7 @@ pub const INPUTS: &str = "inputs";
 /// it counts before the original.
 pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError> {
     let mut texts: BTreeMap<String, Arc<str>> = BTreeMap::new();
-    for cell in cells {
+    for cell in cells.iter_mut() {
         let Some(paths) = cell.scenario().map(Scenario::file_paths) else { continue };
         for name in &paths {
             if !texts.contains_key(name) {
@@ -35,6 +38,10 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
             cell.files.insert(name.clone(), Arc::clone(&texts[name]));
         }
     }
+    let readings = readings::open(cells, folder).map(Arc::new).map_err(|error| {
+        ExperimentError::file(folder.join(INPUTS).join(READINGS_FILE), "opening", error)
+    })?;
+    cells.iter_mut().for_each(|cell| cell.readings = Arc::clone(&readings));
     Ok(())
 }
 
@@ -53,10 +60,11 @@ pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, Experime
 pub fn save(cells: &[GridCell], folder: &ExperimentFolder) -> Result<(), ExperimentError> {
     let files: BTreeMap<&String, &Arc<str>> =
         cells.iter().flat_map(|cell| &cell.files).collect_map();
-    files.into_iter().try_for_each(|(name, text)| {
-        folder.create_dir(INPUTS)?;
-        folder.write(&copy_name(name), text.as_bytes())
-    })
+    let Some(cell) = cells.iter().find(|cell| !cell.files.is_empty()) else { return Ok(()) };
+    folder.create_dir(INPUTS)?;
+    // Copies without this file count as those of an earlier release.
+    folder.write(&format!("{INPUTS}/{READINGS_FILE}"), cell.readings.to_json().as_bytes())?;
+    files.into_iter().try_for_each(|(name, text)| folder.write(&copy_name(name), text.as_bytes()))
 }
 
 /// Files of the same name in different folders get different copies.
@@ -71,6 +79,13 @@ impl GridCell {
         Ok(self.files.get(name).ok_or(io::ErrorKind::NotFound)?.to_string())
     }
 
+    /// Like [`Self::scenario_for`], with the choices that its stored tables need.
+    pub fn scenario_to_run(&self, seed: u64) -> Result<Scenario, String> {
+        let mut scenario = self.scenario_for(seed)?;
+        self.readings.apply(&mut scenario);
+        Ok(scenario)
+    }
+
     /// The plan of the cell's scenario, with another rate if one is given. Its bundles and coins
     /// follow that rate.
     pub fn plan(&self, seed: u64, rate: Option<f64>) -> Result<ScenarioPlan, String> {
@@ -79,7 +94,7 @@ impl GridCell {
 
     /// The draft of that [plan](Self::plan).
     pub(crate) fn draft(&self, seed: u64, rate: Option<f64>) -> Result<PlanDraft, String> {
-        let mut scenario = self.scenario_for(seed)?;
+        let mut scenario = self.scenario_to_run(seed)?;
         if let Some(load) = &mut scenario.load {
             load.rate = rate.or(load.rate);
         }

@@ -1,15 +1,12 @@
 //! Reads when transactions arrive: the time of each, or rates with the times from which they hold.
 //! Times are seconds since a start, or Unix timestamps.
 
-mod rates;
-
-use self::rates::RATE;
-use crate::columns::{Columns, Fit, Role};
-use crate::header::{Header, has_word, has_word_of, words};
-use crate::number::{Number, Numbers, Unit, is_number};
-use crate::rows::{Row, Separator};
+use crate::columns::Columns;
+use crate::marks::Numbers;
+use crate::names::{Role, has_word, is_among, is_in, without_unit, words};
+use crate::number::{Number, SECOND, Unit, is_number, nanos_per};
+use crate::rows::Comments;
 use crate::table::{Format, Table};
-use crate::unused::Unused;
 use crate::{Choices, TableError, keep, shown};
 
 /// The times of a file.
@@ -31,157 +28,153 @@ pub fn read(
     count_max: usize,
     rate_max: f64,
 ) -> Result<Times, TableError> {
-    let roles = [TIME.name, RATE.name];
-    choices.check(&roles)?;
-    let table = open(text, roles.iter().any(|role| choices.get(role) == Some("2")))?;
-    if table.rows().next().is_none() {
-        let reason = "no time; expected one in each line, such as `1.5`".to_owned();
-        return Err(TableError { line: 1, reason });
+    let table = Table::open(text, &FORMAT, choices)?;
+    if table.sample().is_empty() {
+        return Err(TableError::new(1, "no time; expected one in each line, such as `1.5`"));
     }
-    let mut columns = Columns::new(&table, choices, &roles)?;
-    let rate_column = columns.find_optional(&RATE)?;
-    let column = columns.find_or(&TIME, has_timestamps)?;
-    let unit = table.header.as_ref().map_or(Ok(None), |header| unit_of(header, column))?;
-    let numbers = Numbers::new(Some(&table), vec![column], f64::INFINITY);
-    let mut unused = Unused::new(&columns);
+    let mut columns = Columns::new(&table, &[RATE.name])?;
+    check_no_gaps(&table, &columns)?;
+    let column = columns.of_numbers(&TIME)?;
+    let rate_column = rate_column(&table, &mut columns)?;
+    let at_end = || nanos_per(words(table.name(column)).last()?);
+    let unit = table.unit(column).map(Unit::nanos).or_else(at_end);
+    let numbers = Numbers::new(&table, vec![column], f64::INFINITY);
     let mut nanos = Vec::new();
-    for row in table.rows() {
+    for row in columns.rows() {
         let row = row?;
         if nanos.len() == count_max {
             return Err(row.error(format!("a file has at most {count_max} times")));
         }
         let time = time(row.cell(column), unit, &numbers).map_err(|reason| row.error(reason))?;
         keep(&mut nanos, time, row.line)?;
-        unused.note(&row)?;
     }
-    let rates = rate_column.map(|column| rates::read(&table, column, &nanos, rate_max));
+    let rates = rate_column.map(|column| rates(&table, column, &nanos, rate_max)).transpose()?;
     nanos.sort_unstable();
-    let mut unused = unused.warning();
-    if rates::is_disproved(&columns, choices, &nanos) {
-        columns.release(RATE.name);
-        unused = Unused::new(&columns).warning();
-    }
-    let rates = columns.get(RATE.name).and(rates).transpose()?;
     let earliest = nanos[0];
     if earliest / SECOND >= TIMESTAMP_SECS_MIN {
         nanos.iter_mut().for_each(|time| *time -= earliest);
     }
-    let warnings = [table.title_warning(), unused, rates::warning(&columns, choices)];
-    Ok(Times { nanos, rates, warnings: warnings.into_iter().flatten().collect() })
+    Ok(Times { nanos, rates, warnings: columns.warnings() })
 }
 
-/// A second in nanoseconds.
-const SECOND: u64 = 1_000_000_000;
 /// From here on, a time is a Unix timestamp. It is in 1973, or three years after a start.
 const TIMESTAMP_SECS_MIN: u64 = 100_000_000;
 
-/// The words that name a column of times.
-const NAMES: [&str; 12] = [
-    "arrival",
-    "arrivals",
-    "at",
-    "epoch",
-    "offset",
-    "submitted",
-    "t",
-    "time",
-    "times",
-    "timestamp",
-    "ts",
-    "unix",
-];
-/// The words that name the time since the previous arrival.
-const GAP_NAMES: [&str; 8] =
-    ["delta", "gap", "gaps", "iat", "inter", "interarrival", "interval", "intervals"];
-/// The words that name something else, even beside a word for times.
-const OTHER_WORDS: &str = "count cpu duration execution latency per processing rate response rtt \
-    service tps wait waiting zone";
-/// The words that name something else if they stand without one.
-const OTHER_WORDS_ALONE: &str = "amount block bytes fee gas height id index no nonce nr number \
-    port price quantity rank seq size stake user volume weight";
-
-const TIME: Role = Role { name: "time", fit, is_value: is_time, has_position: false };
-
-const FORMAT: Format = Format {
-    columns_min: 1,
-    is_comment: |line| line.trim_start_matches([' ', '\t', ',', ';', '"']).starts_with('#'),
-    is_data: |cells| cells.iter().any(|cell| is_time(cell)),
-    is_header: |cells| cells.iter().any(|cell| is_plain_name(cell)),
-    is_loose: false,
+const TIME: Role = Role {
+    name: "time",
+    is_name: |name| {
+        let events = "arrival|arrivals|arrived|created|elapsed|epoch|sent|submitted|unix";
+        let times = "at|offset|t|time|times|timestamp|ts";
+        let bare = without_unit(name, |word| nanos_per(word).is_some());
+        let is_unit = bare.is_empty() && !words(name).is_empty();
+        is_unit || is_among(&bare, &[&[events], &[times], &[events, times], &[times, events]])
+    },
 };
 
-/// Finds the separator and the header, which a single column does not show by its shape.
-fn open(text: &str, has_second_column: bool) -> Result<Table<'_>, TableError> {
-    let table = Table::open(text, &FORMAT)?.with_any_header(&FORMAT)?;
-    if table.separator() != Separator::Tab || text.contains('\t') {
-        return Ok(table);
-    }
-    // `1,5` is one number, unless the header has two names. `time, s` has one.
-    let header = table.header.as_ref().filter(|header| !header.row.text.contains('"'));
-    let is_comma_number = |row: Row<'_>| row.text.contains(',') && is_time(row.cell(0));
-    let is_one_column = match header.and_then(|header| header.row.cell(0).split_once(',')) {
-        Some((_, second)) => nanos_per(second.trim()).is_some(),
-        None => text.contains(',') && table.rows().flatten().any(is_comma_number),
-    };
-    let by_commas = Table::with_separator(text, &FORMAT, Separator::Comma)?;
-    let by_commas = by_commas.with_any_header(&FORMAT)?;
-    // A header that is a comment shows only beside rows of its own width.
-    let has_commented_names = table.header.is_none()
-        && by_commas.header.as_ref().is_some_and(|it| {
-            it.row.cells.len() > 1 && (it.row.cell(0).is_empty() || rates::is_name(it.row.cell(1)))
-        });
-    Ok(if is_one_column && !has_second_column && !has_commented_names { table } else { by_commas })
-}
+const RATE: Role = Role {
+    name: "rate",
+    is_name: |name| {
+        let before = "|arrival|avg|mean|offered|target";
+        let counted = "arrivals|ops|req|request|requests|transaction|transactions|tx|txn|txns|txs";
+        let per_second = "pers|persec|persecond";
+        let names: [&[&str]; 4] = [
+            &[before, "qps|rate|rps|throughput|tps"],
+            &[before, counted, "rate"],
+            &[before, counted, per_second],
+            &["load|rate|throughput", "tps|txpers|1pers"],
+        ];
+        is_among(&words(&name.replace('/', " per ")), &names)
+    },
+};
 
-fn fit(header: &Header<'_>, column: usize) -> Fit {
-    let name = header.row.cell(column);
-    let words = words(name);
-    let is_unit = matches!(&words[..], [word] if nanos_per(word).is_some());
-    if name.eq_ignore_ascii_case("time") {
-        Fit::Exact
-    } else if is_plain_name(name) {
-        Fit::Known
-    } else if has_word_of(&words, OTHER_WORDS) || name == "#" {
-        Fit::Other
-    } else if has_word(&words, &NAMES) {
-        Fit::Likely
-    } else if is_unit || has_word_of(&words, "date datetime elapsed") {
-        Fit::Weak
-    } else if has_word_of(&words, OTHER_WORDS_ALONE) && header.unit(column).is_none() {
-        Fit::Other
-    } else {
-        Fit::Unknown
-    }
-}
+pub(crate) const FORMAT: Format = Format {
+    roles: &[TIME],
+    options: &[RATE.name],
+    comments: Comments::Hash,
+    is_data: |row| row.contents().any(|cell| is_number(split_unit(cell).0)),
+};
 
-/// Whether a column such as `execution_time` has Unix timestamps, which are no durations.
-fn has_timestamps(columns: &Columns<'_>, column: usize) -> bool {
-    let unit = columns.header.and_then(|header| header.unit(column)).map(Unit::nanos);
-    let is_timestamp = |cell: &str| {
-        let nanos = Number::plain(cell).and_then(|it| it.times(unit.unwrap_or(unit_by_size(it))));
-        nanos.is_some_and(|nanos| nanos >= u128::from(TIMESTAMP_SECS_MIN * SECOND))
-    };
-    has_word(&words(columns.name(column)), &NAMES) && columns.cells(column).all(is_timestamp)
-}
-
-/// The nanoseconds in the unit that the header gives a column.
-fn unit_of(header: &Header<'_>, column: usize) -> Result<Option<u64>, TableError> {
-    let name = header.row.cell(column);
-    let words = words(name);
-    if has_word(&words, &GAP_NAMES) {
-        return Err(header.row.error(format!(
+/// Refuses a column that has the time since the previous arrival, in place of the times.
+fn check_no_gaps(table: &Table<'_>, columns: &Columns<'_>) -> Result<(), TableError> {
+    let only = columns.free().next().filter(|_| columns.free().count() == 1);
+    let name = columns.get(TIME.name).or(only).map_or("", |column| table.name(column));
+    if has_word(name, "delta|gap|gaps|iat|inter|interarrival|interval|intervals") {
+        return Err(columns.error(format!(
             "{} names the gaps between arrivals; add them up, and call the column `time`",
             shown(name)
         )));
     }
-    let at_end = || nanos_per(words.last()?);
-    Ok(header.unit(column).map(Unit::nanos).or_else(at_end))
+    Ok(())
+}
+
+/// The column of rates, if any. A name that leaves open what a row stands for is refused.
+fn rate_column(table: &Table<'_>, columns: &mut Columns<'_>) -> Result<Option<usize>, TableError> {
+    let is_wide = columns.free().count() > 1;
+    let column = columns.optional(&RATE)?;
+    let counts = "count|load|n|orders|requests|trades|transactions|txns|txs";
+    let may_be_rate = |name: &&str| {
+        let ends_in_unit = words(name).last().is_some_and(|word| nanos_per(word).is_some());
+        let is_per_time = ends_in_unit && (name.contains('/') || has_word(name, "per"));
+        is_in(name, counts) || has_word(name, "ktps|qps|rps|throughput|tpm|tps") || is_per_time
+    };
+    let unclear = match column {
+        // In a list of trades, it is a price.
+        Some(column) => Some(table.name(column)).filter(|name| is_wide && is_in(name, "rate")),
+        None => columns.free().map(|column| table.name(column)).find(may_be_rate),
+    };
+    match unclear.filter(|_| table.choices.get(RATE.name).is_none()) {
+        Some(name) => Err(columns.error(format!(
+            "if {} has transactions per second, write {}; if each row is one transaction, write \
+             `rate=none` there",
+            shown(name),
+            table.choices.hint(RATE.name, &format!("{name:.40}"))
+        ))),
+        None => Ok(column),
+    }
+}
+
+/// Reads the rates, and sorts them by `nanos`, which has the time of each row.
+fn rates(
+    table: &Table<'_>,
+    column: usize,
+    nanos: &[u64],
+    rate_max: f64,
+) -> Result<Vec<f64>, TableError> {
+    let numbers = Numbers::new(table, vec![column], rate_max);
+    let mut steps = Vec::new();
+    for (row, &nanos) in table.rows().zip(nanos) {
+        let row = row?;
+        let cell = row.cell(column);
+        let rate = numbers.read_scaled(cell).map_err(|reason| row.error(reason))?;
+        let rate = rate.map(Number::to_f64).filter(|rate| *rate <= rate_max).ok_or_else(|| {
+            row.error(format!("expected a rate from 0 to {rate_max} tx/s, got {}", shown(cell)))
+        })?;
+        keep(&mut steps, Step { nanos, line: row.line, rate }, row.line)?;
+    }
+    steps.sort_unstable_by_key(|step| (step.nanos, step.line));
+    if let Some([first, second]) = steps.windows(2).find(|pair| pair[0].nanos == pair[1].nanos) {
+        let reason = format!(
+            "line {} has a rate for this time, too; keep one, or write {} if each row is one \
+             transaction",
+            first.line,
+            table.choices.hint(RATE.name, "none")
+        );
+        return Err(TableError::new(second.line, reason));
+    }
+    Ok(steps.into_iter().map(|step| step.rate).collect())
+}
+
+/// A row of a table of rates.
+struct Step {
+    nanos: u64,
+    line: u64,
+    rate: f64,
 }
 
 /// Reads a cell as nanoseconds. `unit` is that of its column.
 fn time(cell: &str, unit: Option<u64>, numbers: &Numbers<'_>) -> Result<u64, String> {
     let (digits, own_unit) = split_unit(cell);
-    let number = numbers.read(digits, None)?.ok_or_else(|| {
+    let number = numbers.read(digits)?.ok_or_else(|| {
         format!(
             "expected a time of at least 0, such as `1.5`, `20 ms` or a Unix timestamp, got {}",
             shown(cell)
@@ -203,26 +196,4 @@ fn unit_by_size(number: Number) -> u64 {
 fn split_unit(cell: &str) -> (&str, Option<u64>) {
     let digits = cell.trim_end_matches(char::is_alphabetic);
     nanos_per(&cell[digits.len()..]).map_or((cell, None), |unit| (digits.trim_end(), Some(unit)))
-}
-
-/// The nanoseconds in the unit that a word in lower case names.
-fn nanos_per(word: &str) -> Option<u64> {
-    match word {
-        "m" | "min" | "mins" | "minute" | "minutes" => Some(60 * SECOND),
-        "h" | "hour" | "hours" => Some(3_600 * SECOND),
-        "d" | "day" | "days" => Some(86_400 * SECOND),
-        _ => Unit::named(word).map(Unit::nanos),
-    }
-}
-
-fn is_time(cell: &str) -> bool {
-    is_number(split_unit(cell).0)
-}
-
-/// Whether a name says no more than that it has times, and their unit. A title says more.
-fn is_plain_name(name: &str) -> bool {
-    let words = words(name);
-    let is_plain =
-        |word: &String| NAMES.contains(&word.as_str()) || word == "in" || nanos_per(word).is_some();
-    has_word(&words, &NAMES) && words.iter().all(is_plain) && !name.contains([';', '"'])
 }

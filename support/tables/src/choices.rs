@@ -15,10 +15,14 @@ impl<'a> Choices<'a> {
         let is_key = |key: &str| !key.is_empty() && key.bytes().all(|it| it.is_ascii_lowercase());
         let begins_choices =
             |at: &usize| name[at + 1..].split_once('=').is_some_and(|(key, _)| is_key(key));
-        let is_path = EXTENSIONS.iter().any(|it| name.to_lowercase().ends_with(it));
-        match name.match_indices('#').map(|(at, _)| at).find(begins_choices) {
-            Some(at) if !is_path => (&name[..at], Self(&name[at + 1..])),
-            Some(_) | None => (name, Self::NONE),
+        // A `#` up to the last extension is a part of the path, as in `run#rate=5.csv`.
+        let lower = name.to_ascii_lowercase() + "#";
+        let ends = EXTENSIONS.iter().filter_map(|it| lower.rfind(&format!("{it}#")));
+        let path_len = ends.max().unwrap_or_default();
+        let hashes = name.match_indices('#').map(|(at, _)| at);
+        match hashes.filter(|at| *at >= path_len).find(begins_choices) {
+            Some(at) => (&name[..at], Self(&name[at + 1..])),
+            None => (name, Self::NONE),
         }
     }
 
@@ -27,20 +31,42 @@ impl<'a> Choices<'a> {
         self.pairs().find(|(other, _)| *other == key).map(|(_, value)| value)
     }
 
-    /// Checks that each choice has one of these keys and a value, and is made once.
+    /// Checks that each choice has one of these keys, or `decimal`, and a value, and is made once.
     pub(crate) fn check(self, keys: &[&str]) -> Result<(), TableError> {
         let is_right = |(key, value): (&str, &str)| {
-            keys.contains(&key) && !value.is_empty() && self.get(key) == Some(value)
+            let is_known = match key {
+                DECIMAL => ["comma", "point"].contains(&value),
+                _ => keys.contains(&key) && !value.is_empty(),
+            };
+            is_known && self.get(key) == Some(value)
         };
         if self.pairs().all(is_right) {
             return Ok(());
         }
         let reason = format!(
-            "expected at most one each of `{}=…` behind the path, got {}",
+            "expected at most one each of `{}=…` and `decimal=point` or `decimal=comma` behind \
+             the path, got {}",
             keys.join("=…`, `"),
             shown(self.0)
         );
-        Err(TableError { line: 1, reason })
+        Err(TableError::new(1, reason))
+    }
+
+    /// The decimal mark that the user has chosen.
+    pub(crate) fn decimal_mark(self) -> Option<char> {
+        self.get(DECIMAL).map(|word| if word == "comma" { ',' } else { '.' })
+    }
+
+    /// Whether a choice shows that the table has more than one column.
+    pub(crate) fn has_second_column(self) -> bool {
+        self.pairs().any(|(key, value)| key != "largest" && value == "2")
+    }
+
+    /// Shows these choices with one more, as the user would write them.
+    pub(crate) fn hint(self, key: &str, value: &str) -> String {
+        let others = self.pairs().filter(|(other, _)| *other != key);
+        let others: Vec<String> = others.map(|(key, value)| format!("{key}={value},")).collect();
+        format!("`#{}{key}={value}` behind the path", others.concat())
     }
 
     fn pairs(self) -> impl Iterator<Item = (&'a str, &'a str)> {
@@ -49,6 +75,9 @@ impl<'a> Choices<'a> {
     }
 }
 
-/// A name that ends so is a path as a whole, as `run#rate=5.csv` is.
+/// The key of the decimal mark.
+pub(crate) const DECIMAL: &str = "decimal";
+
+/// The extensions with which a path ends.
 const EXTENSIONS: [&str; 8] =
     [".csv", ".dat", ".edgelist", ".edges", ".json", ".toml", ".tsv", ".txt"];

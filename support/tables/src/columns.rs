@@ -1,80 +1,35 @@
 //! [`Columns`]: the rule by which every reader takes a column.
 //!
-//! A column is taken because the user has chosen it, because the reader knows its name, or because
-//! it is the only one with such values and its name says nothing else.
+//! A column is taken if the user has chosen it, if it alone has a name for its role, or, without a
+//! header, by its place. Anything else is refused.
 
-use synod_collections::SharedSort;
-use synod_text::list;
+use synod_text::{counted, list};
 
-use crate::header::{Header, column_name, normalised};
-use crate::number::is_gap;
-use crate::rows::Row;
+use crate::names::{Role, folded, is_in};
+use crate::number::{begins_like_value, is_gap, is_number};
+use crate::rows::{Row, Separator};
 use crate::table::Table;
-use crate::{Choices, TableError, shown};
+use crate::{TableError, shown};
 
-/// What a reader looks for in a column.
-pub(crate) struct Role {
-    /// Its name in choices and messages.
-    pub(crate) name: &'static str,
-    /// How well the name of a column fits.
-    pub(crate) fit: fn(&Header<'_>, usize) -> Fit,
-    /// Whether a cell looks like such a value. It may still be wrong.
-    pub(crate) is_value: fn(&str) -> bool,
-    /// Whether the format gives it the first free column, which then wins a tie.
-    pub(crate) has_position: bool,
-}
-
-/// How well the name of a column fits a role, from worst to best.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Fit {
-    /// It names something else, as `rank` does for a stake.
-    Other,
-    /// It says nothing.
-    Unknown,
-    /// `min_ms` for a latency.
-    Weak,
-    /// `avg` for a latency.
-    Likely,
-    /// `rtt` for a latency.
-    Known,
-    /// The name of the role itself.
-    Exact,
-}
+/// The number of columns that a message names.
+const NAMED_MAX: usize = 20;
 
 /// The columns of a table that have a role.
 pub(crate) struct Columns<'a> {
-    pub(crate) header: Option<&'a Header<'a>>,
-    sample: Vec<Row<'a>>,
-    choices: Choices<'a>,
+    table: &'a Table<'a>,
     taken: Vec<(&'static str, usize)>,
-    /// A role whose column was taken although no name told it from the others.
-    unsure: Option<&'static str>,
 }
-
-/// A column without a role.
-#[derive(Clone, Copy)]
-struct Candidate {
-    column: usize,
-    fit: Fit,
-    has_values: bool,
-}
-
-/// The roles that a table need not have. The choice `none` leaves them without a column.
-const OPTIONAL_ROLES: [&str; 3] = ["rate", "region", "status"];
 
 impl<'a> Columns<'a> {
-    /// Takes the columns that the user has chosen for these roles.
-    pub(crate) fn new(
-        table: &'a Table<'a>,
-        choices: Choices<'a>,
-        roles: &[&'static str],
-    ) -> Result<Self, TableError> {
-        let header = table.header.as_ref();
-        let sample = table.sample()?;
-        let mut columns = Self { header, sample, choices, taken: Vec::new(), unsure: None };
-        for role in roles {
-            if let Some(choice) = choices.get(role).filter(|_| !columns.is_declined(role)) {
-                columns.take(role, columns.chosen(choice)?)?;
+    /// Takes the columns that the user has chosen. `optional` are the roles that a table need not
+    /// have, which the choice `none` leaves without a column.
+    pub(crate) fn new(table: &'a Table<'a>, optional: &[&'static str]) -> Result<Self, TableError> {
+        let mut columns = Self { table, taken: Vec::new() };
+        for role in table.format.roles.iter().map(|it| it.name).chain(optional.iter().copied()) {
+            match table.choices.get(role) {
+                Some("none") if optional.contains(&role) => {}
+                Some(choice) => _ = columns.take(role, columns.chosen(role, choice)?)?,
+                None => {}
             }
         }
         Ok(columns)
@@ -85,18 +40,110 @@ impl<'a> Columns<'a> {
         self.taken.iter().find(|(other, _)| *other == role).map(|(_, column)| *column)
     }
 
-    /// Whether the user says that the table has no column for a role.
-    pub(crate) fn is_declined(&self, role: &str) -> bool {
-        OPTIONAL_ROLES.contains(&role) && self.choices.get(role) == Some("none")
+    /// Takes the column of a role, if it is chosen or named.
+    pub(crate) fn optional(&mut self, role: &Role) -> Result<Option<usize>, TableError> {
+        if self.table.choices.get(role.name).is_some() {
+            return Ok(self.get(role.name));
+        }
+        let named = self.free().filter(|column| (role.is_name)(self.table.name(*column)));
+        match named.collect::<Vec<_>>()[..] {
+            [] => Ok(None),
+            [column] => self.take(role.name, column).map(Some),
+            ref several => Err(self.undecided(role.name, several)),
+        }
     }
 
-    /// Gives a role this column, unless it has one. Returns the column that it then has.
-    pub(crate) fn take(&mut self, role: &'static str, column: usize) -> Result<usize, TableError> {
-        if let Some(chosen) = self.get(role) {
-            return Ok(chosen);
+    /// Takes the column of a role. Without a header, it is the one at `position`.
+    pub(crate) fn at(&mut self, role: &Role, position: usize) -> Result<usize, TableError> {
+        self.required(role, &[position])
+    }
+
+    /// Takes the column of a role. Without a header, it is the only one with numbers.
+    pub(crate) fn of_numbers(&mut self, role: &Role) -> Result<usize, TableError> {
+        let sample = self.table.sample();
+        let has_numbers = |column: &usize| {
+            let numbers = sample.iter().filter(|row| begins_like_value(row.cell(*column)));
+            2 * numbers.count() >= sample.len()
+        };
+        let free: Vec<usize> = self.free().collect();
+        if free.len() == 1 {
+            return self.required(role, &free);
         }
+        if let Some(title) = self.table.titles().first()
+            && self.table.header.is_none()
+            && self.get(role.name).is_none()
+        {
+            let text = shown(title.text);
+            return Err(title.error(format!(
+                "{text} can be a title, or a row without its {}; complete or remove it",
+                role.name
+            )));
+        }
+        self.required(role, &Vec::from_iter(free.into_iter().filter(has_numbers)))
+    }
+
+    /// Takes the column of a role. Without a header, it is the only one that is left.
+    pub(crate) fn last(&mut self, role: &Role) -> Result<usize, TableError> {
+        self.required(role, &self.free().collect::<Vec<_>>())
+    }
+
+    /// The columns that have a name or content, but no role.
+    pub(crate) fn free(&self) -> impl Iterator<Item = usize> {
+        let table = self.table;
+        let exists = move |column: &usize| {
+            !table.name(*column).is_empty()
+                || table.sample().iter().any(|row| !is_gap(row.cell(*column)))
+        };
+        let is_free = move |column: &usize| self.taken.iter().all(|(_, taken)| taken != column);
+        // Data frames number their rows in a first column without a name.
+        let first = usize::from(table.header.is_some() && table.name(0).is_empty());
+        (first..self.width()).filter(is_free).filter(exists)
+    }
+
+    /// The rows of the table. One is an error if its cells may have slipped, or if it is a total.
+    pub(crate) fn rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
+        let has_labels = self.free().next() == Some(0);
+        self.table.rows().map(move |row| {
+            let row = row?;
+            if has_labels && is_in(row.cell(0), "sum|total") {
+                return Err(row.error("this is the total of the other rows; remove it"));
+            }
+            self.check_width(&row)?;
+            Ok(row)
+        })
+    }
+
+    /// Names the titles and the columns that are left out.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        warnings(self.table, &self.free().collect::<Vec<_>>())
+    }
+
+    /// An error about the header, or else about the first row.
+    pub(crate) fn error(&self, reason: String) -> TableError {
+        let top = self.table.header.as_ref().or(self.table.sample().first());
+        TableError::new(top.map_or(1, |row| row.line), reason)
+    }
+
+    /// `unnamed` are the columns that the role can have in a table without a header.
+    fn required(&mut self, role: &Role, unnamed: &[usize]) -> Result<usize, TableError> {
+        if let Some(column) = self.optional(role)? {
+            return Ok(column);
+        }
+        match (&self.table.header, unnamed) {
+            (None, [column]) => self.take(role.name, *column),
+            (None, [_, _, ..]) => Err(self.undecided(role.name, unnamed)),
+            (None, []) | (Some(_), _) => Err(self.error(format!(
+                "expected a column called `{}`, got {}; {}",
+                role.name,
+                self.all_names(),
+                self.remedy(role.name)
+            ))),
+        }
+    }
+
+    fn take(&mut self, role: &'static str, column: usize) -> Result<usize, TableError> {
         if let Some((other, _)) = self.taken.iter().find(|(_, taken)| *taken == column) {
-            let name = column_name(self.header, column);
+            let name = names(self.table, &[column], "and");
             return Err(self.error(format!(
                 "column {name} cannot be both the {other} and the {role}; choose one for each"
             )));
@@ -105,190 +152,110 @@ impl<'a> Columns<'a> {
         Ok(column)
     }
 
-    /// Leaves a role without a column again.
-    pub(crate) fn release(&mut self, role: &str) {
-        self.taken.retain(|(other, _)| *other != role);
+    /// The column with this name, or else with this number, counted from 1.
+    fn chosen(&self, role: &str, choice: &str) -> Result<usize, TableError> {
+        let width = self.width();
+        let named = (0..width).filter(|it| folded(self.table.name(*it)) == folded(choice));
+        match (&named.collect::<Vec<_>>()[..], choice.parse::<usize>()) {
+            ([column], _) => Ok(*column),
+            ([], Ok(number)) if (1..=width).contains(&number) => Ok(number - 1),
+            ([], _) => Err(self.error(format!(
+                "the table has no column {}; choose among {}, by name or by number",
+                shown(choice),
+                self.all_names()
+            ))),
+            (several, _) => Err(self.undecided(role, several)),
+        }
     }
 
-    /// Takes the column of a role.
-    pub(crate) fn find(&mut self, role: &Role) -> Result<usize, TableError> {
-        if let Some(chosen) = self.get(role.name) {
-            return Ok(chosen);
-        }
-        let all = self.candidates(role);
-        // A known name counts even above wrong cells, so that the error names such a cell.
-        let rank = |it: &Candidate| {
-            let is_named = it.fit > Fit::Unknown && !role.has_position;
-            (it.fit >= Fit::Known, is_named, it.has_values, it.fit)
+    /// Refuses a row in which a separator may have split a number, as in `a,b,1,290`.
+    fn check_width(&self, row: &Row<'_>) -> Result<(), TableError> {
+        let table = self.table;
+        let Some(&(role, last)) = self.taken.iter().max_by_key(|(_, column)| *column) else {
+            return Ok(());
         };
-        let possible = || all.iter().filter(|it| it.fit != Fit::Other);
-        let top = possible().map(rank).max();
-        let mut equals = possible().filter(|it| Some(rank(it)) == top);
-        let best = *equals.next().ok_or_else(|| self.missing(role.name))?;
-        let rival = equals.next();
-        let is_unknown = best.fit == Fit::Unknown;
-        if is_unknown && !role.has_position && !self.is_only_one(best, &all) {
-            return Err(self.missing(role.name));
+        let is_chosen = table.choices.get(role).is_some();
+        let width = match (&table.header, table.sample().first()) {
+            (Some(header), _) => header.cells.len(),
+            (None, Some(first)) if is_chosen => first.filled().len(),
+            (None, _) => last + 1,
+        };
+        if row.filled().len() <= width {
+            return Ok(());
         }
-        let wins_tie = role.has_position && best.column == all[0].column;
-        if let Some(rival) = rival.filter(|_| !wins_tie) {
-            return Err(self.error(format!(
-                "the {} can be in column {} or {}; {}",
-                role.name,
-                column_name(self.header, best.column),
-                column_name(self.header, rival.column),
-                how_to_choose("one", role.name)
+        let is_split = |&(_, column): &(&str, usize)| {
+            let mark = if table.separator == Separator::Blanks { " " } else { "," };
+            let joined = [row.cell(column), row.cell(column + 1)].join(mark);
+            is_number(&joined) && row.text.contains(&joined)
+        };
+        let has_slipped = match table.header {
+            // The numbers of nodes have no marks, so a number behind them is a weight.
+            None => role != "target" && is_split(&(role, last)),
+            Some(_) if is_chosen => self.taken.iter().any(is_split),
+            Some(_) => {
+                width == 1
+                    || row.cells[last + 1..].iter().any(|it| begins_like_value(it))
+                    || is_split(&(role, last))
+            }
+        };
+        if has_slipped {
+            return Err(row.error(format!(
+                "expected {}, got {}; put a number that has a separator in quotes, \
+                 or name all columns in a header",
+                counted(width as u64, "column"),
+                shown(row.text)
             )));
         }
-        if rival.is_some() || (is_unknown && self.header.is_some()) {
-            self.unsure = Some(role.name);
-        }
-        self.take(role.name, best.column)
+        Ok(())
     }
 
-    /// Like [`Self::find`]. If no name fits, takes the one column for which `may_serve` holds,
-    /// although its name usually means something else.
-    pub(crate) fn find_or(
-        &mut self,
-        role: &Role,
-        may_serve: fn(&Self, usize) -> bool,
-    ) -> Result<usize, TableError> {
-        self.find(role).or_else(|error| {
-            let all = self.candidates(role);
-            let serving = Vec::from_iter(all.iter().filter(|it| may_serve(self, it.column)));
-            match serving[..] {
-                [only] if all.iter().all(|it| it.fit <= Fit::Unknown) => {
-                    self.unsure = Some(role.name);
-                    self.take(role.name, only.column)
-                }
-                _ => Err(error),
-            }
-        })
+    fn undecided(&self, role: &str, columns: &[usize]) -> TableError {
+        let names = names(self.table, columns, "or");
+        self.error(format!("`{role}` can be column {names}; {}", self.remedy(role)))
     }
 
-    /// Whether this column has values of a role, and no other can have them.
-    pub(crate) fn is_only_one_for(&self, role: &Role, column: usize) -> bool {
-        let all = self.candidates(role);
-        all.iter().any(|it| it.column == column && self.is_only_one(*it, &all))
+    fn remedy(&self, role: &str) -> String {
+        format!("choose one with {}", self.table.choices.hint(role, "COLUMN"))
     }
 
-    /// Takes the column of a role that a table need not have, if it is chosen or named.
-    pub(crate) fn find_optional(&mut self, role: &Role) -> Result<Option<usize>, TableError> {
-        let is_named = self.candidates(role).iter().any(|it| it.fit > Fit::Unknown);
-        if is_named && !self.is_declined(role.name) {
-            self.find(role)?;
-        }
-        Ok(self.get(role.name))
-    }
-
-    /// The error for a role that no column fits.
-    pub(crate) fn missing(&self, role: &str) -> TableError {
-        let top = shown(self.top().map_or("", |row| row.text.trim()));
-        let remedy = how_to_choose("one", role);
-        self.error(format!("expected a column called `{role}`, got {top}; {remedy}"))
-    }
-
-    pub(crate) fn used(&self) -> Vec<usize> {
-        self.taken.iter().map(|(_, column)| *column).collect()
-    }
-
-    /// Whether the user should check what was taken, even if no column is left.
-    pub(crate) const fn is_unsure(&self) -> bool {
-        self.unsure.is_some()
-    }
-
-    /// Says which columns were taken.
-    pub(crate) fn sentence(&self) -> String {
-        let mut taken = self.taken.clone();
-        taken.shared_sort_by_key(|(_, column)| *column);
-        let part = |(role, column)| format!("{} as the {role}", column_name(self.header, column));
-        let parts: Vec<String> = taken.into_iter().map(part).collect();
-        let took = format!("took column {}", list(&parts, "and"));
-        match self.unsure {
-            Some(role) => format!("{took}; to be sure, {}", how_to_choose("it", role)),
-            None => took,
-        }
-    }
-
-    /// The column with this name, or else with this number, counted from 1.
-    fn chosen(&self, choice: &str) -> Result<usize, TableError> {
-        let folded = |name: &str| normalised(name).to_lowercase();
-        let named = (0..self.width()).find(|column| folded(self.name(*column)) == folded(choice));
-        let number = choice.parse::<usize>().ok().filter(|it| (1..=self.width()).contains(it));
-        named.or(number.map(|number| number - 1)).ok_or_else(|| {
-            self.error(format!(
-                "{} has no column {}; choose one by its name, or by its number from 1 to {}",
-                shown(self.top().map_or("", |row| row.text.trim())),
-                shown(choice),
-                self.width()
-            ))
-        })
-    }
-
-    fn candidates(&self, role: &Role) -> Vec<Candidate> {
-        let used = self.used();
-        let exists = |column: &usize| {
-            !self.name(*column).is_empty() || self.cells(*column).any(|cell| !cell.is_empty())
-        };
-        let candidate = |column: usize| {
-            let values = self.cells(column).filter(|cell| (role.is_value)(cell)).count();
-            let filled = self.cells(column).filter(|cell| !is_gap(cell)).count();
-            let fit = self.header.map_or(Fit::Unknown, |header| (role.fit)(header, column));
-            // Beside `1A`, `1B` is no billion.
-            let has_labels = values < filled && self.cells(column).all(is_label);
-            Candidate { column, fit, has_values: values > 0 && 2 * values >= filled && !has_labels }
-        };
-        // Data frames number their rows in a first column without a name.
-        let first = usize::from(self.header.is_some() && self.name(0).is_empty());
-        (first..self.width()).filter(|it| !used.contains(it) && exists(it)).map(candidate).collect()
-    }
-
-    /// Whether no other column can have the values, apart from one that numbers the rows.
-    fn is_only_one(&self, one: Candidate, all: &[Candidate]) -> bool {
-        let is_figure = |cell: &str| cell.starts_with(char::is_numeric) && !cell.starts_with("0x");
-        all.iter().filter(|other| other.column != one.column).all(|other| {
-            let is_index = other.fit == Fit::Other && self.counts_rows(other.column);
-            // Beside dates, for example, the numbers of the rows are the only plain numbers.
-            let is_unread = self.counts_rows(one.column) && self.cells(other.column).all(is_figure);
-            one.has_values && (is_index || !(other.has_values || is_unread))
-        })
-    }
-
-    fn counts_rows(&self, column: usize) -> bool {
-        let counts_from =
-            |first: usize| self.cells(column).zip(first..).all(|(cell, at)| cell == at.to_string());
-        counts_from(0) || counts_from(1)
-    }
-
-    /// The first cells of a column.
-    pub(crate) fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
-        self.sample.iter().map(move |row| row.cell(column))
-    }
-
-    pub(crate) fn name(&self, column: usize) -> &str {
-        self.header.map_or("", |header| header.row.cell(column))
+    fn all_names(&self) -> String {
+        names(self.table, &Vec::from_iter(0..self.width()), "and")
     }
 
     fn width(&self) -> usize {
-        let rows = self.top().into_iter().chain(self.sample.first());
-        rows.map(|row| row.cells.len()).max().unwrap_or_default()
-    }
-
-    fn top(&self) -> Option<&Row<'a>> {
-        self.header.map(|header| &header.row).or(self.sample.first())
-    }
-
-    fn error(&self, reason: String) -> TableError {
-        TableError { line: self.top().map_or(1, |row| row.line), reason }
+        let rows = self.table.header.iter().chain(self.table.sample());
+        rows.map(|row| row.filled().len()).max().unwrap_or_default()
     }
 }
 
-/// Whether a cell has digits and then one letter.
-fn is_label(cell: &str) -> bool {
-    let digits = cell.strip_suffix(char::is_alphabetic);
-    digits.is_some_and(|digits| digits.parse::<u32>().is_ok())
+/// Names the titles of a table, and the columns that are not used.
+pub(crate) fn warnings(table: &Table<'_>, unused: &[usize]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if let [first, others @ ..] = table.titles() {
+        let line = first.line;
+        let text = shown(first.text.trim_end_matches([',', ';', '\t']));
+        warnings.push(match others.len() {
+            0 => format!("line {line} is skipped as a title: {text}"),
+            more => format!("line {line} and {more} more are skipped as a title: {text}"),
+        });
+    }
+    match unused.len() {
+        0 => {}
+        1 => warnings.push(format!("column {} is not used", names(table, unused, "and"))),
+        _ => warnings.push(format!("columns {} are not used", names(table, unused, "and"))),
+    }
+    warnings
 }
 
-fn how_to_choose(what: &str, role: &str) -> String {
-    format!("choose {what} with `#{role}=COLUMN` behind the path")
+/// Columns as messages list them: by their names, or else by their numbers.
+fn names(table: &Table<'_>, columns: &[usize], conjunction: &str) -> String {
+    let name = |column: &usize| match table.name(*column) {
+        "" => (column + 1).to_string(),
+        name => shown(name),
+    };
+    let mut names: Vec<String> = columns.iter().take(NAMED_MAX).map(name).collect();
+    if columns.len() > NAMED_MAX {
+        names.push(format!("{} more", columns.len() - NAMED_MAX));
+    }
+    list(&names, conjunction)
 }

@@ -4,32 +4,21 @@
 mod status;
 mod times;
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
+use synod_collections::Collect;
 
 use self::status::{Status, StatusColumn};
+use self::times::Clock;
 use crate::columns::Columns;
-use crate::header::{normalised, words};
-use crate::number::{Number, Numbers, Unit, is_gap};
-use crate::rows::{Row, begins_with_failed_formula};
+use crate::names::{Role, is_among, is_in, normalised, without_unit, words};
+use crate::number::{Number, Unit, is_gap};
+use crate::rows::{Comments, Row, begins_with_failed_formula};
 use crate::table::{Format, Table};
-use crate::unused::Unused;
 use crate::{Choices, TableError, shown};
 
 /// The columns, in their order in a table without a header.
 pub const COLUMNS: [&str; 6] = ["process", "operation", "key", "value", "begin", "end"];
-/// The names that a header may give them.
-const NAMES: [&[&str]; 6] = [
-    &["process", "client"],
-    &["operation", "op", "type", "f"],
-    &["key"],
-    &["value"],
-    &["begin", "start"],
-    &["end", "finish"],
-];
-const OPERATION: usize = 1;
 
 /// The calls of a file.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -65,26 +54,19 @@ pub struct Call {
 
 /// Reads a table of at most `calls_max` calls.
 pub fn read(text: &str, choices: Choices<'_>, calls_max: usize) -> Result<Calls, TableError> {
-    let roles = [&COLUMNS[..], &[status::ROLE]].concat();
-    choices.check(&roles)?;
-    let mut table = Table::open(text, &FORMAT)?;
-    if choices != Choices::NONE {
-        table.take_unknown_header(&FORMAT)?;
-    }
-    let mut taken = Columns::new(&table, choices, &roles)?;
+    let table = Table::open(text, &FORMAT, choices)?;
+    let mut taken = Columns::new(&table, &[status::ROLE])?;
     let columns = columns(&table, &mut taken)?;
     let status = StatusColumn::take(&table, &mut taken)?;
-    let mut unused = Unused::new(&taken).lenient();
     let clock = Clock::new(&table, [columns[4], columns[5]]);
     let mut all = Calls::default();
     let mut spans = Vec::new();
     let mut count = 0;
-    for row in table.rows() {
+    for row in taken.rows() {
         let row = row?;
         let error = |reason| row.error(reason);
         let call = call(&row, columns).map_err(error)?;
         let status = status.map_or(Ok(Status::Ok), |it| it.read(&row)).map_err(error)?;
-        unused.note(&row)?;
         let span = match status {
             Status::Fail => None,
             Status::Info => Some((clock.span(&row).map_err(error)?.0, None)),
@@ -110,98 +92,61 @@ pub fn read(text: &str, choices: Choices<'_>, calls_max: usize) -> Result<Calls,
         }
     }
     all.origin = times::assign(&mut all.calls, &spans);
-    let spelling_warning = match_values(&mut all.calls);
-    let warnings = [
-        table.title_warning(),
-        unused.warning(),
-        clock.numbers.warning(),
-        status.and_then(|status| status.warning(&table, Status::Info)),
-        status.and_then(|status| status.warning(&table, Status::Ok)),
-        spelling_warning,
-        empty_warning(&all.calls, "process", |call| call.process.is_empty()),
-        empty_warning(&all.calls, "key", |call| call.key.is_empty()),
-        hash_warning(&all.calls),
-    ];
-    all.warnings.extend(warnings.into_iter().flatten());
+    check_names(&all.calls)?;
+    match_values(&mut all.calls)?;
+    all.warnings = taken.warnings();
     Ok(all)
 }
 
 /// Whether a word means a write, a read, or neither.
 pub fn is_write(word: &str) -> Option<bool> {
     let word = word.strip_prefix(':').unwrap_or(word);
-    let is_among = |list: [&str; 3]| list.iter().any(|it| it.eq_ignore_ascii_case(word));
-    let is_write = is_among(["w", "write", "put"]);
-    (is_write || is_among(["r", "read", "get"])).then_some(is_write)
+    let is_write = is_in(word, "put|w|write");
+    (is_write || is_in(word, "get|r|read")).then_some(is_write)
 }
 
 /// Whether a value is the one before the first write, whatever the history writes.
 pub fn is_nothing(value: &str) -> bool {
-    let words = ["", "-", "⊥", "nil", "none", "nothing", "null"];
-    words.iter().any(|word| word.eq_ignore_ascii_case(value))
+    is_in(value, "|-|⊥|nil|none|nothing|null")
 }
 
 const FORMAT: Format = Format {
-    columns_min: COLUMNS.len(),
-    // A process may be called `#1`.
-    is_comment: |line| {
-        let line = line.trim_start_matches([' ', '\t', '"']).trim_end();
-        line == "#" || line.starts_with("# ")
+    roles: &[
+        Role { name: COLUMNS[0], is_name: |name| is_name(name, "client|process") },
+        Role {
+            name: COLUMNS[1],
+            is_name: |name| is_among(&words(name), &[&["f|op|operation", "|name|type"]]),
+        },
+        Role { name: COLUMNS[2], is_name: |name| is_name(name, "key") },
+        Role { name: COLUMNS[3], is_name: |name| is_name(name, "value") },
+        Role { name: COLUMNS[4], is_name: |name| is_name(name, "begin|start") },
+        Role { name: COLUMNS[5], is_name: |name| is_name(name, "end|finish") },
+    ],
+    options: &[status::ROLE],
+    comments: Comments::HashAndSpace,
+    is_data: |row| {
+        row.cells.len() >= COLUMNS.len()
+            && row.contents().any(|cell| is_write(cell).is_some())
+            && row.contents().any(|cell| cell.starts_with(char::is_numeric))
     },
-    is_data: |cells| {
-        cells.len() >= COLUMNS.len()
-            && cells.iter().any(|cell| is_write(cell).is_some())
-            && cells.iter().any(|cell| cell.starts_with(char::is_numeric))
-    },
-    is_header: |cells| NAMES.iter().all(|names| !named(cells, names).is_empty()),
-    is_loose: false,
 };
 
-/// The columns with one of these names: first as it is, then with more words, as in `start_ms`.
-fn named(cells: &[Cow<'_, str>], names: &[&str]) -> Vec<usize> {
-    let is_plain = |column: &usize| names.iter().any(|it| it.eq_ignore_ascii_case(&cells[*column]));
-    let is_longer = |column: &usize| {
-        let fillers = ["at", "id", "in", "time", "timestamp", "ts"];
-        let mut words = words(&cells[*column]);
-        words.retain(|word| !fillers.contains(&word.as_str()) && Unit::named(word).is_none());
-        matches!(&words[..], [word] if names.contains(&word.as_str()))
-    };
-    let (plain, others): (Vec<usize>, Vec<usize>) = (0..cells.len()).partition(is_plain);
-    plain.into_iter().chain(others.into_iter().filter(is_longer)).collect()
+/// Whether a name is one of these, also as in `client_id` or `start_time_ms`.
+fn is_name(name: &str, names: &str) -> bool {
+    let words = without_unit(name, |word| Unit::named(word).is_some());
+    is_among(&words, &[&["|time|ts", names, "|at|id|time|timestamp|ts"]])
 }
 
 fn columns(table: &Table<'_>, taken: &mut Columns<'_>) -> Result<[usize; 6], TableError> {
-    let first = table.rows().next().transpose()?;
-    let mut found = match (&table.header, first.as_ref().and_then(incomplete_header)) {
-        (Some(header), _) => NAMES.map(|names| named(&header.row.cells, names)),
-        (None, Some(error)) => return Err(error),
-        (None, None) => std::array::from_fn(|column| vec![column]),
-    };
-    // Jepsen has the operation in `f`, and the status in `type`.
-    if let Some(first) = first {
-        found[OPERATION].shared_sort_by_key(|column| is_write(first.cell(*column)).is_none());
-    }
+    // `type` is the operation, unless that has another column: Jepsen has the status there.
+    let of_type = Role { name: COLUMNS[1], is_name: |name| is_in(name, "type") };
+    let has_operation = taken.free().any(|column| (FORMAT.roles[1].is_name)(table.name(column)));
     let mut columns = [0; 6];
-    for (index, role) in COLUMNS.into_iter().enumerate() {
-        let column = taken.get(role).or(found[index].first().copied());
-        columns[index] = taken.take(role, column.ok_or_else(|| taken.missing(role))?)?;
+    for (position, role) in FORMAT.roles.iter().enumerate() {
+        let role = if role.name == of_type.name && !has_operation { &of_type } else { role };
+        columns[position] = taken.at(role, position)?;
     }
     Ok(columns)
-}
-
-/// The error for a row that names some of the columns.
-fn incomplete_header(row: &Row<'_>) -> Option<TableError> {
-    let missing = NAMES.iter().filter(|names| named(&row.cells, names).is_empty());
-    let missing: Vec<&str> = missing.map(|names| names[0]).collect();
-    let is_header = (1..=3).contains(&missing.len()) && !(FORMAT.is_data)(&row.cells);
-    is_header.then(|| {
-        row.error(format!(
-            "the header has no column `{}`; expected a line for each call, with the columns {}; \
-             choose one of another name with `#{}=COLUMN` behind the path",
-            missing.join("` or `"),
-            COLUMNS.join(", "),
-            missing[0]
-        ))
-    })
 }
 
 /// The call in a row, without its times.
@@ -237,49 +182,32 @@ fn call(row: &Row<'_>, columns: [usize; 6]) -> Result<Call, String> {
     })
 }
 
-/// Reads the two columns of times, in the unit of the first.
-struct Clock<'a> {
-    numbers: Numbers<'a>,
-    columns: [usize; 2],
-    units: Option<[Unit; 2]>,
-}
-
-impl<'a> Clock<'a> {
-    fn new(table: &'a Table<'a>, columns: [usize; 2]) -> Self {
-        let [begin, end] = columns.map(|column| table.header.as_ref()?.unit(column));
-        let units = begin.or(end).map(|begin| [begin, end.unwrap_or(begin)]);
-        let numbers = Numbers::new(Some(table), columns.into(), f64::INFINITY);
-        Self { numbers: numbers.assuming_decimal(&['.']), columns, units }
-    }
-
-    /// The beginning of a row's call, and its end if it has one.
-    fn span(&self, row: &Row<'_>) -> Result<(Number, Option<Number>), String> {
-        let time = |index: usize| {
-            let cell = row.cell(self.columns[index]);
-            let units = self.units.map(|units| [units[index], units[0]]);
-            self.numbers.read(cell, units)?.ok_or_else(|| {
-                format!(
-                    "the time is {}; expected a number of at least 0, in one unit or in that of \
-                     the header",
-                    shown(cell)
-                )
-            })
+/// Refuses a process or a key that has two readings.
+fn check_names(calls: &[Call]) -> Result<(), TableError> {
+    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect_set();
+    let has_keys = calls.iter().any(|call| !call.key.is_empty());
+    for Call { line, process, key, .. } in calls {
+        // Merged cells of a spreadsheet leave all but the first one empty.
+        let reason = if process.is_empty() && processes.len() > 1 {
+            "the empty process can be that of the line above, or another one; name it".to_owned()
+        } else if key.is_empty() && has_keys {
+            "the empty key can be that of the line above, or another one; name it".to_owned()
+        } else if process.strip_prefix('#').is_some_and(|name| processes.contains(name)) {
+            let process = shown(process);
+            format!(
+                "{process} can be a process or a comment; rename it, or write a space after `#`"
+            )
+        } else {
+            continue;
         };
-        let begin = time(0)?;
-        let end = row.cell(self.columns[1]);
-        if is_gap(end) || ["inf", "infinity", "∞"].iter().any(|it| it.eq_ignore_ascii_case(end)) {
-            return Ok((begin, None));
-        }
-        match time(1)? {
-            end if end < begin => Err(format!("it ends at {end}, before it begins at {begin}")),
-            end => Ok((begin, Some(end))),
-        }
+        return Err(TableError::new(*line, reason));
     }
+    Ok(())
 }
 
-/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value. Returns a
-/// warning about the first number that is written in another spelling.
-fn match_values(calls: &mut [Call]) -> Option<String> {
+/// Settles the reads of values that nobody writes. A gap such as `NA` is then no value, and a
+/// number that is written in another spelling is refused.
+fn match_values(calls: &mut [Call]) -> Result<(), TableError> {
     let writes = calls.iter().filter(|call| call.is_write);
     let written: BTreeSet<(&str, &str)> =
         writes.filter_map(|call| Some((call.key.as_str(), call.value.as_deref()?))).collect();
@@ -288,7 +216,6 @@ fn match_values(calls: &mut [Call]) -> Option<String> {
         .filter_map(|(key, value)| Some(((*key, Number::plain(value)?), *value)))
         .collect();
     let mut gaps = Vec::new();
-    let mut warning = None;
     for (index, Call { line, key, value, .. }) in calls.iter().enumerate() {
         let value = value.as_deref().filter(|value| !written.contains(&(key.as_str(), *value)));
         let Some(value) = value else { continue };
@@ -297,39 +224,14 @@ fn match_values(calls: &mut [Call]) -> Option<String> {
         } else if let Some(other) =
             Number::plain(value).and_then(|it| numbers.get(&(key.as_str(), it)))
         {
-            warning.get_or_insert_with(|| {
-                format!(
-                    "line {line}: took {} as a value that nobody writes; if it is {}, spell both \
-                     alike",
-                    shown(value),
-                    shown(other)
-                )
-            });
+            let reason = format!(
+                "{} can be the value {}, or one that nobody writes; spell both alike",
+                shown(value),
+                shown(other)
+            );
+            return Err(TableError::new(*line, reason));
         }
     }
     gaps.into_iter().for_each(|index| calls[index].value = None);
-    warning
-}
-
-/// Warns of an empty process or key among others, as merged cells leave them.
-fn empty_warning(calls: &[Call], column: &str, is_empty: fn(&Call) -> bool) -> Option<String> {
-    let Call { line, .. } = calls.iter().find(|call| is_empty(call))?;
-    (!calls.iter().all(is_empty)).then(|| {
-        format!(
-            "line {line}: took the empty {column} as a {column} of its own; if it is that of the \
-             line above, name it"
-        )
-    })
-}
-
-/// Warns of a process such as `#alice` beside `alice`, whose line may be meant as a comment.
-fn hash_warning(calls: &[Call]) -> Option<String> {
-    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect_set();
-    let is_unclear =
-        |call: &&Call| call.process.strip_prefix('#').is_some_and(|name| processes.contains(name));
-    let Call { line, process, .. } = calls.iter().find(is_unclear)?;
-    Some(format!(
-        "line {line}: took {} as a process; if it begins a comment, write a space after the `#`",
-        shown(process)
-    ))
+    Ok(())
 }

@@ -2,7 +2,7 @@
 //! cloudping publishes it. The content tells which it is.
 
 mod json;
-mod layout;
+pub(crate) mod layout;
 mod pairs;
 mod square;
 
@@ -11,9 +11,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_collections::Collect;
 
 use self::layout::Layout;
-use crate::header::{ends, has_word, normalised, words};
-use crate::number::{Numbers, Unit, is_gap, is_number};
-use crate::rows::begins_with_failed_formula;
+use crate::marks::{Numbers, PLAUSIBLE_MS_MAX};
+use crate::names::{Role, SOURCE, TARGET, folded, has_word, is_among, without_unit, words};
+use crate::number::{Unit, is_gap, is_number};
+use crate::rows::{Comments, Row, begins_with_failed_formula};
 use crate::table::{Format, Table};
 use crate::{Choices, TableError, shown};
 
@@ -42,41 +43,22 @@ pub struct Latencies {
 
 /// Reads a file. If it has more than [`PLACES_MAX`] places, `wanted` must choose among them.
 pub fn read(text: &str, choices: Choices<'_>, wanted: &[String]) -> Result<Latencies, TableError> {
-    choices.check(&pairs::ROLES)?;
     let wanted = wanted.iter().map(|name| folded(name)).collect_set();
     let mut all = Latencies { wanted, ..Latencies::default() };
-    // JSON has no comments and no fences of Markdown, but its parser says so best.
-    let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);
-    let first = text.lines().map(str::trim_start).find(is_content);
-    if first.is_some_and(|line| line.starts_with(['{', '['])) {
-        if choices != Choices::NONE {
-            return Err(TableError { line: 1, reason: "JSON has no columns to choose".to_owned() });
-        }
-        json::read(text, &mut all)?;
+    if is_json(text) {
+        json::read(text, choices, &mut all)?;
     } else {
-        let mut table = Table::open(text, &FORMAT)?;
-        all.warnings.extend(table.title_warning());
-        let layout = if choices.get("source").is_some() {
-            table.take_unknown_header(&FORMAT)?;
-            Layout::Pairs
-        } else {
-            Layout::settle(&mut table, &mut all.warnings)?
-        };
-        match layout {
-            Layout::Pairs => pairs::read(&table, choices, &mut all)?,
-            Layout::Square { .. } if choices != Choices::NONE => {
-                let reason = "a square table has no columns to choose; if it is a list of pairs, \
-                              choose `source` and `target`, too";
-                return Err(TableError { line: 1, reason: reason.to_owned() });
-            }
-            Layout::Square { has_corner, has_row_names } => {
-                square::read(&table, has_corner, has_row_names, &mut all)?;
-            }
+        let mut table = Table::open(text, &FORMAT, choices)?;
+        match Layout::settle(&mut table)? {
+            Layout::Pairs => pairs::read(&table, &mut all)?,
+            Layout::Square(square) => square::read(&table, square, &mut all)?,
         }
     }
     if all.millis.is_empty() {
-        let reason = "no latency; expected a square table, a list of pairs, or JSON".to_owned();
-        return Err(TableError { line: 1, reason });
+        return Err(TableError::new(
+            1,
+            "no latency; expected a square table, a list of pairs, or JSON",
+        ));
     }
     Ok(all)
 }
@@ -134,7 +116,7 @@ impl Latencies {
         let error = |reason: String| {
             format!("from {:.40} to {:.40}: {reason}", self.names[pair.0], self.names[pair.1])
         };
-        let number = numbers.read(cell, Some([unit, Unit::MILLISECONDS])).map_err(error)?;
+        let number = numbers.read_time(cell, unit, Unit::MILLISECONDS).map_err(error)?;
         let millis = number.map(|it| it.to_f64()).filter(|millis| *millis <= LATENCY_MS_MAX);
         let millis = millis.ok_or_else(|| {
             error(format!("expected 0 to {LATENCY_MS_MAX} milliseconds, got {}", shown(cell)))
@@ -149,56 +131,61 @@ impl Latencies {
 
     /// Notes whether the name of a column, or of a whole table, speaks of round trips.
     fn note_direction(&mut self, name: &str) {
-        let words = words(name);
-        let joined = words.concat();
-        let is_one_way = joined.contains("oneway") || has_word(&words, &["owd"]);
-        let is_round_trip = joined.contains("roundtrip") || has_word(&words, &["rtt"]);
+        let joined = words(name).concat();
+        let is_one_way = joined.contains("oneway") || has_word(name, "owd");
+        let is_round_trip = joined.contains("roundtrip") || has_word(name, "rtt");
         // Half a round trip is one way, which `latency-is` must then say.
-        if is_one_way != is_round_trip && !has_word(&words, &["half", "2"]) {
+        if is_one_way != is_round_trip && !has_word(name, "half|2") {
             self.is_round_trip = Some(is_round_trip);
         }
     }
 }
 
-const FORMAT: Format = Format {
-    columns_min: 3,
-    is_comment: |line| line.starts_with('#') || line.starts_with("\"# "),
-    is_data: |cells| {
-        // The comma in `berlin lagos 80,5` separates no cells.
-        let is_split_number = cells.len() == 2
-            && cells[0].split_whitespace().nth(2).is_some()
-            && cells[0].rsplit(' ').next().is_some_and(is_number);
-        !is_split_number && cells.len() > 1 && cells.iter().any(|cell| is_number(cell))
+const LATENCY: Role = Role {
+    name: "latency",
+    is_name: |name| {
+        let typical = "|average|avg|mean|median|p50";
+        let way = "|oneway|owd|roundtrip|rtt";
+        let latency = "|delay|delays|latencies|latency|ping|pingtime";
+        let bare = without_unit(name, |word| Unit::named(word).is_some());
+        let names: [&[&str]; 2] = [
+            &[typical, way, latency, typical],
+            &[typical, "roundtriptime|delayoneway|latencyoneway|latencyrtt|pingrtt"],
+        ];
+        !words(name).is_empty() && is_among(&bare, &names)
     },
-    is_header: |cells| ends(cells).is_some(),
-    is_loose: false,
+};
+
+pub(crate) const FORMAT: Format = Format {
+    roles: &[SOURCE, TARGET, LATENCY],
+    options: &[layout::HEADER],
+    comments: Comments::Hash,
+    is_data: |row| {
+        // The comma in `berlin lagos 80,5` separates no cells.
+        let is_split_number = row.cells.len() == 2
+            && row.cell(0).split_whitespace().nth(2).is_some()
+            && row.cell(0).rsplit(' ').next().is_some_and(is_number);
+        !is_split_number && row.cells.len() > 1 && row.contents().any(is_number)
+    },
 };
 
 /// The words that name a latency.
-const LATENCY_WORDS: [&str; 10] = [
-    "delay",
-    "delays",
-    "latencies",
-    "latency",
-    "oneway",
-    "owd",
-    "ping",
-    "roundtrip",
-    "rtt",
-    "trip",
-];
+pub(crate) const LATENCY_WORDS: &str =
+    "delay|delays|latencies|latency|oneway|owd|ping|roundtrip|rtt|trip";
+
+/// JSON has no comments and no fences of Markdown, but its parser says so best.
+pub(crate) fn is_json(text: &str) -> bool {
+    let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);
+    let first = text.lines().map(str::trim_start).find(is_content);
+    first.is_some_and(|line| line.starts_with(['{', '[']))
+}
 
 /// The reader of the latencies in these columns, whose unit is `unit`.
-fn numbers<'a>(table: Option<&'a Table<'a>>, columns: Vec<usize>, unit: Unit) -> Numbers<'a> {
-    let max = LATENCY_MS_MAX / unit.per(Unit::MILLISECONDS);
-    Numbers::new(table, columns, max).assuming_decimal(&['.', ','])
+fn numbers<'a>(table: &'a Table<'a>, columns: Vec<usize>, unit: Unit) -> Numbers<'a> {
+    Numbers::new(table, columns, PLAUSIBLE_MS_MAX / unit.millis())
 }
 
-fn folded(name: &str) -> String {
-    normalised(name).to_lowercase()
-}
-
-fn is_name(cell: &str) -> bool {
+pub(crate) fn is_name(cell: &str) -> bool {
     !is_gap(cell) && !is_number(cell)
 }
 
@@ -207,22 +194,20 @@ fn is_name(cell: &str) -> bool {
 /// # Errors
 /// If only a title names another unit, as in `Delays in seconds`.
 fn unit_or_default(table: &Table<'_>, named: Option<Unit>) -> Result<Unit, TableError> {
-    let has_other_unit = |(_, title): &&(u64, &str)| {
+    let has_other_unit = |title: &&Row<'_>| {
+        let title = title.text;
         let mut after = title.split(['(', '[']).skip(1).chain(title.split(" in ").skip(1));
         after.any(|rest| {
             let word = rest.split(|letter: char| !letter.is_alphabetic()).next();
             word.and_then(Unit::named).is_some_and(|unit| unit != Unit::MILLISECONDS)
         })
     };
-    match (named, table.titles.iter().find(has_other_unit)) {
-        (None, Some((line, title))) => Err(TableError {
-            line: *line,
-            reason: format!(
-                "the latencies can be in milliseconds, or in the unit of the title {}; name the \
-                 unit in the header, as in `rtt_s`",
-                shown(title)
-            ),
-        }),
+    match (named, table.titles().iter().find(has_other_unit)) {
+        (None, Some(title)) => Err(title.error(format!(
+            "the latencies can be in milliseconds, or in the unit of the title {}; name the unit \
+             in the header, as in `rtt_s`",
+            shown(title.text)
+        ))),
         _ => Ok(named.unwrap_or(Unit::MILLISECONDS)),
     }
 }

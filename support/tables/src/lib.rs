@@ -3,8 +3,7 @@
 //!
 //! One reader settles separators, titles, headers, gaps and numbers for all of them. It goes
 //! through a text row by row, and a kind of table keeps only what it needs. What can be read in two
-//! ways is an error, unless a release has read it: then it causes a warning, as what is left out
-//! does.
+//! ways is an error that says how to choose.
 //! `docs/reference/tables.md` has the rules.
 //!
 //! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
@@ -14,9 +13,11 @@ pub mod arrivals;
 mod choices;
 mod columns;
 pub mod edges;
-mod header;
+pub mod former;
 pub mod history;
 pub mod latencies;
+mod marks;
+mod names;
 mod number;
 pub mod recipients;
 mod rows;
@@ -24,7 +25,6 @@ pub mod stakes;
 mod table;
 #[cfg(test)]
 mod tests;
-mod unused;
 
 pub use choices::Choices;
 
@@ -36,6 +36,12 @@ pub struct TableError {
     pub line: u64,
     /// What is wrong, and what to do.
     pub reason: String,
+}
+
+impl TableError {
+    fn new(line: u64, reason: impl Into<String>) -> Self {
+        Self { line, reason: reason.into() }
+    }
 }
 
 /// Whether this many more bytes can be allocated. A failed allocation would abort the program.
@@ -50,8 +56,10 @@ pub fn has_memory_for(bytes: usize) -> bool {
 /// Keeps the item of a line, unless the memory is used up.
 fn keep<T>(items: &mut Vec<T>, item: T, line: u64) -> Result<(), TableError> {
     if items.try_reserve(1).is_err() {
-        let reason = "the rows up to here fill the memory; use a smaller file".to_owned();
-        return Err(TableError { line, reason });
+        return Err(TableError::new(
+            line,
+            "the rows up to here fill the memory; use a smaller file",
+        ));
     }
     items.push(item);
     Ok(())

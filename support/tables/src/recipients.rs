@@ -1,14 +1,11 @@
 //! Reads the recipients of a transaction: a wallet or an address, and an amount, in each row.
-//!
-//! A row that is skipped by mistake is somebody who is not paid. So only a row with known names is
-//! a header.
 
-use crate::columns::{Columns, Fit, Role};
-use crate::header::{Header, has_word_of, words};
-use crate::number::{Numbers, is_gap, is_number};
-use crate::rows::Row;
+use crate::columns::Columns;
+use crate::marks::Numbers;
+use crate::names::{Role, has_word, is_among, is_in, without_unit, words};
+use crate::number::is_number;
+use crate::rows::Comments;
 use crate::table::{Format, Table};
-use crate::unused::Unused;
 use crate::{Choices, TableError, shown};
 
 /// The recipients of a file.
@@ -33,46 +30,29 @@ pub struct Recipient {
 
 /// Reads from 1 to `count_max` recipients.
 pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Recipients, TableError> {
-    choices.check(&[TO.name, AMOUNT.name])?;
-    let mut table = Table::open(text, &FORMAT)?;
+    let table = Table::open(text, &FORMAT, choices)?;
+    if table.sample().is_empty() {
+        return Err(TableError::new(1, "no recipient; expected rows such as `bob,2.5`"));
+    }
+    let mut columns = Columns::new(&table, &[])?;
     if table.header.is_none() {
-        table.hide_empty_columns()?;
+        check_rows_are_alike(&table)?;
     }
-    if table.rows().next().transpose()?.is_none() {
-        let reason = "no recipient; expected rows such as `bob,2.5`".to_owned();
-        return Err(TableError { line: 1, reason });
+    let amount_column = columns.of_numbers(&AMOUNT)?;
+    let to_column = columns.last(&TO)?;
+    if has_word(table.name(amount_column), OTHER_UNITS) {
+        let name = shown(table.name(amount_column));
+        return Err(columns.error(format!("expected amounts in coins, got {name}; convert them")));
     }
-    if let (Some((line, title)), None) = (table.titles.first(), &table.header) {
-        let reason =
-            format!("expected a header, or a recipient and an amount, got {}", shown(title));
-        return Err(TableError { line: *line, reason });
-    }
-    let mut columns = Columns::new(&table, choices, &[TO.name, AMOUNT.name])?;
-    let amount_column = columns.find(&AMOUNT)?;
-    let to_column = columns.find(&TO)?;
-    if let Some(header) = &table.header
-        && has_word_of(&words(header.row.cell(amount_column)), OTHER_UNITS)
-    {
-        return Err(header
-            .row
-            .error("expected amounts in coins, not in a smaller unit".to_owned()));
-    }
-    let filled = |row: &Row<'_>| row.cells.iter().filter(|cell| !cell.is_empty()).count();
-    let first_filled = table.rows().next().transpose()?.as_ref().map(filled);
-    let numbers = Numbers::new(Some(&table), vec![amount_column], f64::INFINITY);
-    let mut unused = Unused::new(&columns);
+    let numbers = Numbers::new(&table, vec![amount_column], f64::INFINITY);
     let mut rows = Vec::new();
-    for row in table.rows() {
+    for row in columns.rows() {
         let row = row?;
         if rows.len() == count_max {
             return Err(row.error(format!("a transaction has at most {count_max} recipients")));
         }
-        // A decimal comma may have split an amount.
-        if table.header.is_none() && Some(filled(&row)) > first_filled {
-            return Err(row.error("it has more cells than the first row".to_owned()));
-        }
         let cell = row.cell(amount_column);
-        let number = numbers.read(cell, None).map_err(|reason| row.error(reason))?;
+        let number = numbers.read(without_coins(cell)).map_err(|reason| row.error(reason))?;
         let exact = number.filter(|it| it.fraction.is_multiple_of(FRACTION_PER_UNIT));
         let units = exact.and_then(|it| u64::try_from(it.times(UNITS_PER_COIN)?).ok());
         let Some(units) = units.filter(|units| *units > 0) else {
@@ -82,50 +62,58 @@ pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Recipi
             )));
         };
         rows.push(Recipient { line: row.line, to: row.cell(to_column).to_owned(), units });
-        unused.note(&row)?;
     }
-    let warnings = [table.title_warning(), unused.warning()].into_iter().flatten().collect();
-    Ok(Recipients { rows, warnings })
+    Ok(Recipients { rows, warnings: columns.warnings() })
 }
 
 const UNITS_PER_COIN: u64 = 100_000_000;
 /// A number's fraction has 38 decimal places.
 const FRACTION_PER_UNIT: u128 = 10_u128.pow(30);
 
-const ADDRESS_WORDS: &str = "address to wallet";
-const NAME_WORDS: &str = "account employee name payee receiver recipient";
-const OTHER_UNITS: &str = "cent cents sat satoshi satoshis sats unit units";
-const AMOUNT_WORDS: &str = "coins pay payment salary sum total value";
+/// The units that cannot be converted to coins.
+const OTHER_UNITS: &str =
+    "btc|cent|cents|chf|dollars|eth|eur|euros|gbp|jpy|sat|satoshi|satoshis|sats|unit|units|usd";
 
 const TO: Role = Role {
     name: "to",
-    fit: |header, column| fit(header, column, ADDRESS_WORDS, NAME_WORDS),
-    is_value: |cell| !is_gap(cell) && !is_number(cell),
-    has_position: true,
+    is_name: |name| {
+        let payees = "beneficiary|destination|employee|payee|payto|receiver|recipient|to";
+        let accounts = "account|address|name|wallet|walletaddress|walletname";
+        is_among(&words(name), &[&[payees], &[accounts], &[payees, accounts]])
+    },
 };
 
 const AMOUNT: Role = Role {
     name: "amount",
-    fit: |header, column| fit(header, column, "amount", AMOUNT_WORDS),
-    is_value: is_number,
-    has_position: false,
+    is_name: |name| {
+        let words =
+            without_unit(name, |word| is_in(word, "coin|coins") || is_in(word, OTHER_UNITS));
+        let names = "amount|pay|payment|payout|salary|sum|total|value";
+        let is_known = is_in(name, "coins") || is_among(&words, &[&[names, "|amount"]]);
+        is_known && !name.contains(['$', '€', '£', '¥', '%'])
+    },
 };
 
-fn fit(header: &Header<'_>, column: usize, known: &str, likely: &str) -> Fit {
-    match words(header.row.cell(column)) {
-        name if has_word_of(&name, known) => Fit::Known,
-        name if has_word_of(&name, likely) => Fit::Likely,
-        _ => Fit::Unknown,
+const FORMAT: Format = Format {
+    roles: &[TO, AMOUNT],
+    options: &[],
+    comments: Comments::Hash,
+    is_data: |row| row.cells.len() > 1 && row.contents().any(|it| is_number(without_coins(it))),
+};
+
+/// Without a header, refuses a title, which may be somebody who is not paid, and a further cell,
+/// which may be a part of an amount.
+fn check_rows_are_alike(table: &Table<'_>) -> Result<(), TableError> {
+    let width = table.sample()[0].contents().count();
+    let wider = table.rows().flatten().find(|row| row.contents().count() > width);
+    match table.titles().first().or(wider.as_ref()) {
+        Some(row) => {
+            Err(row.error(format!("expected a recipient and an amount, got {}", shown(row.text))))
+        }
+        None => Ok(()),
     }
 }
 
-const FORMAT: Format = Format {
-    columns_min: 2,
-    is_comment: |line| line.trim_start().starts_with('#'),
-    is_data: |cells| cells.iter().any(|cell| is_number(cell)),
-    is_header: |cells| {
-        let has = |list| cells.iter().any(|cell| has_word_of(&words(cell), list));
-        (has("amount") || has(AMOUNT_WORDS)) && cells.iter().filter(|it| !it.is_empty()).count() > 1
-    },
-    is_loose: false,
-};
+fn without_coins(cell: &str) -> &str {
+    cell.strip_suffix("coins").or(cell.strip_suffix("coin")).map_or(cell, str::trim_end)
+}

@@ -1,12 +1,17 @@
-//! Splits a text into rows and cells, with the quotes of RFC 4180. Cells borrow from the text.
+//! Splits a text into rows and cells. `csv_core` reads each cell; this module skips what CSV does
+//! not have: comments, empty rows, and blanks around cells.
 
 use std::borrow::Cow;
 
+use csv_core::{ReadFieldResult, Reader, ReaderBuilder, Terminator};
+
 use crate::TableError;
-use crate::table::Format;
+use crate::names::is_in;
 
 /// The maximum number of cells in a row. A square table of 1 GiB has less than a quarter of it.
 pub(crate) const COLUMNS_MAX: usize = 100_000;
+/// The maximum size of a cell.
+const CELL_BYTES_MAX: usize = 1 << 20;
 
 /// What separates cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +23,17 @@ pub(crate) enum Separator {
     Tab,
 }
 
+/// What is a comment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Comments {
+    /// A line that begins with `#`.
+    Hash,
+    /// A line that begins with `#` and a space. A name may then begin with `#`.
+    HashAndSpace,
+    /// A line that begins with `#` or `%`, and the rest of a line of numbers from there on.
+    HashOrPercent,
+}
+
 /// A row that has content. Its cells have no quotes, and no spaces around them.
 #[derive(Clone, Debug)]
 pub(crate) struct Row<'a> {
@@ -26,43 +42,8 @@ pub(crate) struct Row<'a> {
     /// The text of that line.
     pub(crate) text: &'a str,
     pub(crate) cells: Vec<Cow<'a, str>>,
-}
-
-/// The rows from some place in a text on, without comments and empty rows.
-#[derive(Clone)]
-pub(crate) struct Rows<'a> {
-    rest: &'a str,
-    line: u64,
-    pub(crate) separator: Separator,
-    format: &'static Format,
-    /// Whether a line may have another separator than the table.
-    pub(crate) may_mix: bool,
-    /// Whether a line without quotes is split only up to its first cell with content.
-    pub(crate) is_brief: bool,
-    /// The line and the text of the last comment that was skipped.
-    last_comment: Option<(u64, &'a str)>,
-}
-
-impl Separator {
-    /// From the one that is least likely to be part of a cell.
-    pub(crate) const ALL: [Self; 4] = [Self::Tab, Self::Semicolon, Self::Comma, Self::Blanks];
-
-    /// The length of the cell without quotes at the beginning of a text.
-    fn cell_len(self, text: &str) -> usize {
-        let find = |end: u8| text.bytes().position(|byte| byte == end || byte == b'\n');
-        let end = match self {
-            Self::Blanks => text.find(char::is_whitespace),
-            Self::Comma => find(b','),
-            Self::Semicolon => find(b';'),
-            Self::Tab => find(b'\t'),
-        };
-        end.unwrap_or(text.len())
-    }
-
-    fn skip_padding(self, text: &str) -> &str {
-        let is_kept = |letter: char| letter == '\n' || (letter == '\t' && self == Self::Tab);
-        text.trim_start_matches(|letter: char| letter.is_whitespace() && !is_kept(letter))
-    }
+    /// The line and the text of the last comment above it.
+    pub(crate) comment: Option<(u64, &'a str)>,
 }
 
 impl<'a> Row<'a> {
@@ -77,88 +58,127 @@ impl<'a> Row<'a> {
         &self.cells[..last.map_or(0, |last| last + 1)]
     }
 
+    /// The cells that are not empty.
+    pub(crate) fn contents(&self) -> impl Iterator<Item = &str> {
+        self.cells.iter().map(|cell| &**cell).filter(|cell| !cell.is_empty())
+    }
+
     pub(crate) fn error(&self, reason: impl Into<String>) -> TableError {
-        TableError { line: self.line, reason: reason.into() }
+        TableError::new(self.line, reason)
     }
 }
 
+/// The rows of a text, without comments and empty rows.
+pub(crate) struct Rows<'a> {
+    rest: &'a str,
+    /// The line with which `rest` begins.
+    line: u64,
+    separator: Separator,
+    comments: Comments,
+    csv: Reader,
+    /// Room for one cell.
+    buffer: Vec<u8>,
+}
+
 impl<'a> Rows<'a> {
-    pub(crate) fn new(text: &'a str, separator: Separator, format: &'static Format) -> Self {
-        let rest = text.trim_start_matches('\u{feff}');
+    pub(crate) fn new(text: &'a str, separator: Separator, comments: Comments) -> Self {
+        let delimiter = match separator {
+            Separator::Blanks => b' ',
+            Separator::Comma => b',',
+            Separator::Semicolon => b';',
+            Separator::Tab => b'\t',
+        };
         Self {
-            rest,
+            rest: text.trim_start_matches(BYTE_ORDER_MARK),
             line: 1,
             separator,
-            format,
-            may_mix: false,
-            is_brief: false,
-            last_comment: None,
+            comments,
+            csv: ReaderBuilder::new().delimiter(delimiter).terminator(LINE_END).build(),
+            buffer: vec![0; text.len().min(CELL_BYTES_MAX) + 1],
         }
     }
 
-    /// The last comment as a row. NumPy and SNAP write their headers as comments.
-    pub(crate) fn last_comment(&self) -> Option<Row<'a>> {
-        let (line, text) = self.last_comment?;
-        let names = text.strip_prefix("\"#\"").unwrap_or(text).trim_start_matches(['#', '%']);
-        let (cells, _) = split(names, self.separator).ok()?;
-        Some(Row { line, text, cells })
+    /// The cells of the row with which `text` begins, and the number of bytes that they take.
+    pub(crate) fn split(&mut self, text: &'a str) -> Result<(Vec<Cow<'a, str>>, usize), String> {
+        let line = text.lines().next().unwrap_or_default();
+        let mut cells = Vec::new();
+        let mut len = 0;
+        if self.separator == Separator::Blanks && !line.contains('"') {
+            cells.extend(line.split_whitespace().take(COLUMNS_MAX + 1).map(Cow::from));
+            len = line.len();
+        } else {
+            self.csv.reset();
+            let mut is_last = false;
+            while !is_last && cells.len() <= COLUMNS_MAX {
+                let cell;
+                (cell, len, is_last) = self.cell(text, len)?;
+                cells.push(cell);
+            }
+        }
+        if cells.len() > COLUMNS_MAX {
+            return Err(format!("a table has at most {COLUMNS_MAX} columns"));
+        }
+        Ok((cells, len))
     }
 
-    /// A brief row with all its cells, or `None` if it has them.
-    pub(crate) fn completed(&self, row: &Row<'a>) -> Result<Option<Row<'a>>, TableError> {
-        if row.text.contains('"') {
-            return Ok(None);
-        }
-        let (cells, _) = split(row.text, self.separator).map_err(|reason| row.error(reason))?;
-        Ok(Some(Row { line: row.line, text: row.text, cells }))
-    }
-
-    /// Reads the row that begins with the line `text`, and moves behind it.
-    fn read(&mut self, text: &'a str) -> Result<Row<'a>, TableError> {
-        let line = self.line;
-        if self.is_brief && !text.contains('"') {
-            let margin = text.len() - text.trim_start_matches(is_blank).len();
-            let head = &text[..margin + self.separator.cell_len(&text[margin..])];
-            let head = split(head, self.separator);
-            let (cells, _) = head.map_err(|reason| TableError { line, reason })?;
-            self.advance(text.len());
-            return Ok(Row { line, text, cells });
-        }
-        let plain = split(self.rest, self.separator);
-        let plain = plain.map(|(cells, len)| (Row { line, text, cells }, len));
-        let is_plain = |(row, _): &(Row<'_>, usize)| {
-            !text.contains(['#', '%']) && (self.format.is_data)(&row.cells)
+    /// The cell that begins at `start`, where the next one begins, and whether it ends its row.
+    fn cell(&mut self, text: &'a str, start: usize) -> Result<(Cow<'a, str>, usize, bool), String> {
+        let is_tabbed = self.separator == Separator::Tab;
+        let rest = text[start..].trim_start_matches(|letter: char| match letter {
+            '\n' => false,
+            '\t' => !is_tabbed,
+            _ => letter.is_whitespace() || letter == BYTE_ORDER_MARK,
+        });
+        let (result, read, written) = self.csv.read_field(rest.as_bytes(), &mut self.buffer);
+        let (raw, is_last) = match result {
+            ReadFieldResult::Field { record_end } => (&rest[..read.saturating_sub(1)], record_end),
+            ReadFieldResult::End | ReadFieldResult::InputEmpty => (rest, true),
+            ReadFieldResult::OutputFull => {
+                return Err(format!("a cell has at most {CELL_BYTES_MAX} bytes; check its quotes"));
+            }
         };
-        if self.format.is_loose
-            && !plain.as_ref().is_ok_and(is_plain)
-            && let Some(cells) = self.split_loosely(text)
+        let raw = raw.trim();
+        let mut cell = Cow::from(raw);
+        if raw.starts_with('"') {
+            // An open quote would hide the rows up to the next one.
+            if raw.matches('"').count() % 2 == 1 || (raw.contains('\n') && !raw.ends_with('"')) {
+                return Err("a cell begins with a quote that is never closed".to_owned());
+            }
+            if raw.ends_with('"') {
+                cell = String::from_utf8_lossy(&self.buffer[..written]).trim().to_owned().into();
+            }
+        }
+        Ok((cell, text.len() - rest.len() + read, is_last))
+    }
+
+    fn is_comment(&self, line: &str) -> bool {
+        let line = line.trim_start_matches([' ', '\t', ',', ';', '"']);
+        let is_marked = match self.comments {
+            Comments::Hash => line.starts_with('#'),
+            Comments::HashAndSpace => line.trim_end() == "#" || line.starts_with("# "),
+            Comments::HashOrPercent => line.starts_with(['#', '%']),
+        };
+        is_marked && !begins_with_failed_formula(line)
+    }
+
+    /// The text from the next row on, or only up to the comment at the end of its line.
+    fn uncommented(&self, line: &'a str) -> &'a str {
+        if self.comments == Comments::HashOrPercent
+            && line.trim_start().starts_with(char::is_numeric)
+            && let Some((content, _)) = line.split_once(['#', '%'])
+            && !content.contains('"')
         {
-            self.advance(text.len());
-            return Ok(Row { line, text, cells });
+            return content;
         }
-        let (row, len) = plain.map_err(|reason| TableError { line, reason })?;
-        self.advance(len);
-        Ok(row)
+        self.rest
     }
 
-    /// Splits a line that ends in a comment, has a separator of its own, or is quoted as a whole.
-    fn split_loosely(&self, text: &'a str) -> Option<Vec<Cow<'a, str>>> {
-        let content = text.split(['#', '%']).next().unwrap_or_default();
-        let fits = |cells: &Vec<Cow<'_, str>>| {
-            (self.format.is_data)(cells) || (content == text && (self.format.is_header)(cells))
-        };
-        let others = if self.may_mix { &Separator::ALL[..] } else { &[] };
-        [content, content.trim().trim_matches('"')].into_iter().find_map(|content| {
-            let separators = std::iter::once(&self.separator).chain(others);
-            separators.filter_map(|it| Some(split(content, *it).ok()?.0)).find(fits)
-        })
-    }
-
-    /// Moves behind the line that has the byte at `len`.
+    /// Moves behind the line that has the last of the next `len` bytes.
     fn advance(&mut self, len: usize) {
-        let (passed, rest) = self.rest.split_at(len);
+        let passed = &self.rest[..len];
+        let passed = passed.strip_suffix('\n').unwrap_or(passed);
         self.line += 1 + passed.matches('\n').count() as u64;
-        self.rest = rest.split_once('\n').map_or("", |(_, rest)| rest);
+        self.rest = self.rest[passed.len()..].split_once('\n').map_or("", |(_, rest)| rest);
     }
 }
 
@@ -166,23 +186,27 @@ impl<'a> Iterator for Rows<'a> {
     type Item = Result<Row<'a>, TableError>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        let mut comment = None;
         while let Some(text) = self.rest.lines().next() {
+            let line = self.line;
             // Excel notes the separator in a line of its own.
-            let is_hint = text.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("sep="));
-            let is_fence = text.starts_with("```");
-            if is_hint || is_fence || text.chars().all(is_blank) {
-                self.advance(text.len());
-            } else if (self.format.is_comment)(text) && !begins_with_failed_formula(text) {
-                self.last_comment = Some((self.line, text));
-                self.advance(text.len());
+            let is_hint = text.get(..4).is_some_and(|start| is_in(start, "sep="));
+            if is_hint || text.starts_with("```") || is_blank(text) {
+                self.advance(0);
+            } else if self.is_comment(text) {
+                comment = Some((line, text));
+                self.advance(0);
             } else {
-                match self.read(text) {
-                    Ok(row) if row.cells.iter().all(|cell| cell.chars().all(is_blank)) => {}
-                    Ok(row) => return Some(Ok(row)),
-                    Err(error) => {
+                let (cells, len) = match self.split(self.uncommented(text)) {
+                    Ok(split) => split,
+                    Err(reason) => {
                         self.rest = "";
-                        return Some(Err(error));
+                        return Some(Err(TableError { line, reason }));
                     }
+                };
+                self.advance(len);
+                if !cells.iter().all(|cell| is_blank(cell)) {
+                    return Some(Ok(Row { line, text, cells, comment }));
                 }
             }
         }
@@ -193,55 +217,14 @@ impl<'a> Iterator for Rows<'a> {
 /// Whether a text begins with what a spreadsheet writes for a formula that failed.
 pub(crate) fn begins_with_failed_formula(text: &str) -> bool {
     let errors = ["#DIV/0!", "#N/A", "#NAME?", "#NULL!", "#NUM!", "#REF!", "#VALUE!"];
-    let text = text.trim_start_matches([' ', '\t', ',', ';', '"']);
-    text.starts_with('#') && errors.iter().any(|error| text.starts_with(error))
+    errors.iter().any(|error| text.starts_with(error))
 }
 
-/// Whether a letter can be part of a row without content.
-fn is_blank(letter: char) -> bool {
-    letter.is_whitespace() || matches!(letter, ',' | ';')
+fn is_blank(text: &str) -> bool {
+    text.chars()
+        .all(|letter| letter.is_whitespace() || [',', ';', BYTE_ORDER_MARK].contains(&letter))
 }
 
-/// The cells of the row at the beginning of a text, and its length without the line feed.
-fn split(text: &str, separator: Separator) -> Result<(Vec<Cow<'_, str>>, usize), String> {
-    let is_end = |rest: &str| rest.is_empty() || rest.starts_with('\n');
-    let mut cells = Vec::new();
-    let mut rest = separator.skip_padding(text);
-    loop {
-        if cells.len() == COLUMNS_MAX {
-            return Err(format!("a table has at most {COLUMNS_MAX} columns"));
-        }
-        let (cell, after) = quoted(rest, separator)?.unwrap_or_else(|| {
-            let (cell, after) = rest.split_at(separator.cell_len(rest));
-            (cell.trim_end().into(), after)
-        });
-        cells.push(cell);
-        rest = separator.skip_padding(after);
-        if is_end(rest) {
-            return Ok((cells, text.len() - rest.len()));
-        }
-        if separator != Separator::Blanks {
-            rest = separator.skip_padding(&rest[1..]);
-        }
-    }
-}
-
-/// The cell in quotes at the beginning of a text, if there is one, and the rest of the text.
-fn quoted(text: &str, separator: Separator) -> Result<Option<(Cow<'_, str>, &str)>, String> {
-    let Some(inside) = text.strip_prefix('"') else { return Ok(None) };
-    let mut len = 0;
-    loop {
-        len += inside[len..].find('"').ok_or("a cell begins with a quote that is never closed")?;
-        if !inside[len + 1..].starts_with('"') {
-            break;
-        }
-        len += 2;
-    }
-    let cell = inside[..len].trim();
-    let after = &inside[len + 1..];
-    if !after[..separator.cell_len(after)].trim().is_empty() {
-        return Ok(None);
-    }
-    let cell = if cell.contains('"') { cell.replace("\"\"", "\"").into() } else { cell.into() };
-    Ok(Some((cell, after)))
-}
+const BYTE_ORDER_MARK: char = '\u{feff}';
+/// A carriage return before it is a blank at the end of a cell.
+const LINE_END: Terminator = Terminator::Any(b'\n');

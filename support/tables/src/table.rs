@@ -1,267 +1,270 @@
 //! [`Table`]: finds the separator, the titles and the header of a text.
 
-use std::borrow::Cow;
-use std::collections::BTreeSet;
+use crate::names::{Role, folded, unit_in, words};
+use crate::number::{Unit, begins_like_value, is_gap, nanos_per};
+use crate::rows::{Comments, Row, Rows, Separator};
+use crate::{Choices, TableError};
 
-use synod_collections::Collect;
-
-use crate::header::{Header, words};
-use crate::number::{Unit, is_number};
-use crate::rows::{Row, Rows, Separator};
-use crate::{TableError, shown};
-
-/// The number of rows at the top that decide the separator, and among which the header must be.
-const TOP_ROWS: usize = 100;
+/// The number of rows that decide the separator.
+const SEPARATOR_ROWS: usize = 100;
+/// The number of rows among which the header must be, and which show what the columns have.
+const TOP_ROWS: usize = 40;
 
 /// What the reader must know about a kind of table.
 pub(crate) struct Format {
-    /// The number of columns that such a table has at least.
-    pub(crate) columns_min: usize,
-    /// Whether a line is a comment.
-    pub(crate) is_comment: fn(&str) -> bool,
-    /// Whether cells look like data. They may still be wrong.
-    pub(crate) is_data: fn(&[Cow<'_, str>]) -> bool,
-    /// Whether cells have the names of the columns.
-    pub(crate) is_header: fn(&[Cow<'_, str>]) -> bool,
-    /// Whether a line may end in a comment, and have a separator of its own.
-    pub(crate) is_loose: bool,
+    /// The columns that it must have.
+    pub(crate) roles: &'static [Role],
+    /// What a user may choose besides these and the decimal mark.
+    pub(crate) options: &'static [&'static str],
+    pub(crate) comments: Comments,
+    /// Whether a row has values of this kind, which shows that it is split rightly.
+    pub(crate) is_data: fn(&Row<'_>) -> bool,
 }
 
-/// A text whose rows can be read any number of times.
+/// A text whose top has been read.
 pub(crate) struct Table<'a> {
-    /// The lines above the table, with their numbers.
-    pub(crate) titles: Vec<(u64, &'a str)>,
-    pub(crate) header: Option<Header<'a>>,
-    /// The rows below the titles.
-    top: Rows<'a>,
-    /// The rows below the header.
-    body: Rows<'a>,
-    /// The columns that rows are returned without, in ascending order.
-    hidden: Vec<usize>,
+    text: &'a str,
+    pub(crate) format: &'static Format,
+    pub(crate) choices: Choices<'a>,
+    pub(crate) separator: Separator,
+    pub(crate) header: Option<Row<'a>>,
+    /// The units in the row below the header, if that has nothing else.
+    units: Vec<Option<Unit>>,
+    /// The first rows of the text.
+    top: Vec<Row<'a>>,
+    title_count: usize,
+    /// The number of rows above the data.
+    head_count: usize,
+    /// The number of empty columns at the left that are left out.
+    pub(crate) margin: usize,
 }
 
 impl<'a> Table<'a> {
-    /// Reads the top of a text. It has a header only if the format knows the names.
-    pub(crate) fn open(text: &'a str, format: &'static Format) -> Result<Self, TableError> {
-        Self::with_separator(text, format, separator(text, format))
-    }
-
-    /// Like [`Self::open`], if the separator is known.
-    pub(crate) fn with_separator(
+    /// Checks the choices, and reads the top of a text.
+    pub(crate) fn open(
         text: &'a str,
         format: &'static Format,
-        separator: Separator,
+        choices: Choices<'a>,
     ) -> Result<Self, TableError> {
-        let mut top = Rows::new(text, separator, format);
-        top.may_mix = format.is_loose;
-        let mut table =
-            Self { titles: Vec::new(), header: None, body: top.clone(), top, hidden: Vec::new() };
-        let (titles, has_header) = table.count_titles(format)?;
-        for row in table.top.by_ref().take(titles) {
-            let row = row?;
-            table.titles.push((row.line, row.text));
+        let roles = format.roles.iter().map(|role| role.name);
+        choices.check(&Vec::from_iter(roles.chain(format.options.iter().copied())))?;
+        let open = |separator| Self::with_separator(text, format, choices, separator);
+        let separator = separator(text, format);
+        if separator != Separator::Tab || text.contains('\t') {
+            return open(separator);
         }
-        table.body = table.top.clone();
-        if has_header {
-            table.take_header()?;
-        } else {
-            table.header = table.header_in_comment(format);
-        }
-        Ok(table)
-    }
-
-    pub(crate) const fn separator(&self) -> Separator {
-        self.body.separator
+        // Whole lines are values. `1,5` is one number, unless the header or a choice has two
+        // columns. `time, s` has one.
+        let by_commas = open(Separator::Comma)?;
+        let whole = open(Separator::Tab)?;
+        let is_one_column = match by_commas.header.as_ref().filter(|it| it.cells.len() > 1) {
+            Some(row) => (format.roles[0].is_name)(row.cell(0)) && nanos_per(row.cell(1)).is_some(),
+            None => whole.first_with_comma().is_some(),
+        };
+        Ok(if is_one_column && !choices.has_second_column() { whole } else { by_commas })
     }
 
     /// The rows below the header.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
-        self.body.clone().map(|row| row.map(|row| self.without_hidden(row)))
+        let rows = Rows::new(self.text, self.separator, self.format.comments);
+        rows.skip(self.head_count).map(|row| row.map(|row| without_margin(row, self.margin)))
     }
 
-    /// Like [`Self::rows`], but a row may lack the cells behind its first one with content. That
-    /// is far quicker for wide rows, of which few are needed.
-    pub(crate) fn brief_rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
-        let mut rows = self.body.clone();
-        rows.is_brief = true;
-        rows.map(|row| row.map(|row| self.without_hidden(row)))
+    /// The first of these rows.
+    pub(crate) fn sample(&self) -> &[Row<'a>] {
+        &self.top[self.head_count..]
     }
 
-    /// A brief row with all its cells.
-    pub(crate) fn completed(&self, row: Row<'a>) -> Result<Row<'a>, TableError> {
-        let whole = self.body.completed(&row)?;
-        Ok(whole.map_or(row, |whole| self.without_hidden(whole)))
+    /// The rows above the header.
+    pub(crate) fn titles(&self) -> &[Row<'a>] {
+        &self.top[..self.title_count]
     }
 
-    /// The first rows below the header, which show what the columns have.
-    pub(crate) fn sample(&self) -> Result<Vec<Row<'a>>, TableError> {
-        self.rows().take(20).collect()
+    /// The name of a column. It is empty without a header.
+    pub(crate) fn name(&self, column: usize) -> &str {
+        self.header.as_ref().map_or("", |header| header.cell(column))
     }
 
-    /// Makes the first row the header, with the row of units that may follow it.
-    pub(crate) fn take_header(&mut self) -> Result<(), TableError> {
-        let Some(row) = self.body.next().transpose()? else { return Ok(()) };
-        let mut header = Header::new(self.without_hidden(row));
-        let below = self.rows().next().transpose()?;
-        if let Some(below) = below {
+    /// The unit in the row below a column's name.
+    pub(crate) fn unit_below(&self, column: usize) -> Option<Unit> {
+        self.units.get(column).copied().flatten()
+    }
+
+    /// The unit of a column: below its name, or in it.
+    pub(crate) fn unit(&self, column: usize) -> Option<Unit> {
+        self.unit_below(column).or_else(|| unit_in(self.name(column)))
+    }
+
+    /// In a table of one column, the first value with a comma that no quotes protect.
+    pub(crate) fn first_with_comma(&self) -> Option<Row<'a>> {
+        if self.separator != Separator::Tab || self.text.contains('\t') || !self.text.contains(',')
+        {
+            return None;
+        }
+        let has_comma = |row: &Row<'_>| row.text.contains(',') && !row.text.contains('"');
+        self.rows().flatten().find(|row| has_comma(row) && (self.format.is_data)(row))
+    }
+
+    /// Makes the first row below the titles the header, with the row of units that may follow it.
+    pub(crate) fn take_header(&mut self) {
+        let Some(mut header) = self.top.get(self.title_count).cloned() else { return };
+        self.head_count = self.title_count + 1;
+        if let Some(below) = self.top.get(self.head_count) {
+            // In a square table, a place may be called `s`.
+            let is_place = !below.cell(0).is_empty()
+                && header.cells.iter().skip(1).any(|name| name == below.cell(0));
             // R writes no name above the names of its rows.
-            let is_blank = matches!(self.separator(), Separator::Blanks | Separator::Tab);
-            if header.take_units(&below) {
-                self.body.next();
-            } else if is_blank
+            let lacks_corner = matches!(self.separator, Separator::Blanks | Separator::Tab)
                 && below.text.starts_with('"')
-                && below.cells.len() == header.row.cells.len() + 1
-            {
-                header.row.cells.insert(0, "".into());
+                && below.cells.len() == header.cells.len() + 1;
+            if has_only_units(below) && !is_place {
+                self.units = below.cells.iter().map(|cell| bare_unit(cell)).collect();
+                self.head_count += 1;
+            } else if lacks_corner {
+                header.cells.insert(0, "".into());
             }
         }
         self.header = Some(header);
-        Ok(())
-    }
-
-    /// Makes the first row the header if it has names, even unknown ones.
-    pub(crate) fn take_unknown_header(&mut self, format: &Format) -> Result<(), TableError> {
-        let is_name = |cell: &&Cow<'_, str>| !cell.starts_with(|it: char| it.is_ascii_digit());
-        // A few names may begin with a digit, as `24h change` does.
-        let has_names = |row: Row<'_>| {
-            let names = row.cells.iter().filter(is_name).count();
-            !(format.is_data)(&row.cells) && 2 * names > row.cells.len()
-        };
-        if self.header.is_none() && self.rows().next().transpose()?.is_some_and(has_names) {
-            self.take_header()?;
-        }
-        Ok(())
-    }
-
-    /// Like [`Self::take_unknown_header`], or else makes the last title the header if it may be a
-    /// name. The two look alike in a table of one column.
-    pub(crate) fn with_any_header(mut self, format: &'static Format) -> Result<Self, TableError> {
-        self.take_unknown_header(format)?;
-        if self.header.is_none() && self.titles.last().is_some_and(|(_, it)| may_be_name(it)) {
-            self.take_last_title_as_header(format)?;
-        }
-        Ok(self)
-    }
-
-    fn take_last_title_as_header(&mut self, format: &'static Format) -> Result<(), TableError> {
-        let Some((line, text)) = self.titles.pop() else { return Ok(()) };
-        let row = Rows::new(text, self.separator(), format).next().transpose();
-        let row = row.map_err(|error| TableError { line, ..error })?;
-        self.header = row.map(|row| Header::new(Row { line, ..row }));
-        Ok(())
     }
 
     /// Makes the header a row again.
     pub(crate) fn put_header_back(&mut self) {
         self.header = None;
-        self.body = self.top.clone();
+        self.units.clear();
+        self.head_count = self.title_count;
     }
 
-    /// Leaves out the columns that are empty from top to bottom, such as the margin of a sheet.
-    pub(crate) fn hide_empty_columns(&mut self) -> Result<(), TableError> {
-        let mut rows = self.body.clone();
-        let Some(first) = rows.next().transpose()? else { return Ok(()) };
-        let columns = 0..first.filled().len();
-        let mut empty: BTreeSet<usize> =
-            columns.filter(|it| first.cell(*it).is_empty()).collect_set();
-        while !empty.is_empty()
-            && let Some(row) = rows.next().transpose()?
-        {
-            empty.retain(|column| row.cell(*column).is_empty());
+    /// Leaves out the empty columns at the left of a table without a header.
+    pub(crate) fn hide_margin(&mut self) {
+        let indents =
+            self.sample().iter().map(|row| row.cells.iter().position(|it| !it.is_empty()));
+        self.margin = indents.flatten().min().unwrap_or_default();
+        self.top = self.top.drain(..).map(|row| without_margin(row, self.margin)).collect();
+    }
+
+    fn with_separator(
+        text: &'a str,
+        format: &'static Format,
+        choices: Choices<'a>,
+        separator: Separator,
+    ) -> Result<Self, TableError> {
+        let top = Rows::new(text, separator, format.comments).take(TOP_ROWS);
+        let mut table = Self {
+            text,
+            format,
+            choices,
+            separator,
+            header: None,
+            units: Vec::new(),
+            top: top.collect::<Result<_, _>>()?,
+            title_count: 0,
+            head_count: 0,
+            margin: 0,
+        };
+        let titles = table.top.iter().position(|row| !is_title(row)).unwrap_or_default();
+        let header = table.named_header().or_else(|| table.other_header(titles));
+        table.title_count = header.unwrap_or(titles);
+        table.head_count = table.title_count;
+        match header {
+            Some(_) => table.take_header(),
+            None => table.header = table.header_in_comment(),
         }
-        self.hidden = empty.into_iter().collect();
-        Ok(())
+        Ok(table)
     }
 
-    /// The warning about the titles, one of which may be a row with a mistake.
-    pub(crate) fn title_warning(&self) -> Option<String> {
-        let (line, text) = self.titles.first()?;
-        let text = shown(text.trim_end_matches([',', ';', '\t']));
-        Some(match self.titles.len() - 1 {
-            0 => format!("line {line} is skipped as a title: {text}"),
-            more => format!("line {line} and {more} more are skipped as a title: {text}"),
-        })
+    /// The index of the row above the data that names most of the roles.
+    fn named_header(&self) -> Option<usize> {
+        let above = self.top.iter().take_while(|row| !(self.format.is_data)(row)).zip(0..);
+        let named = above.filter(|(row, _)| !has_only_units(row) && self.has_names(row));
+        named.max_by_key(|(row, _)| self.count_names(row)).map(|(_, index)| index)
     }
 
-    /// The number of rows above the table, and whether a known header follows them. Without one,
-    /// only a single text is a title.
-    fn count_titles(&self, format: &Format) -> Result<(usize, bool), TableError> {
-        let mut titles = None;
-        for (index, row) in self.top.clone().take(TOP_ROWS).enumerate() {
-            let row = row?;
-            let is_data = (format.is_data)(&row.cells);
-            if !is_data && (format.is_header)(&row.cells) {
-                return Ok((index, true));
-            }
-            if titles.is_none() && (is_data || !is_single_text(&row)) {
-                titles = Some(if row.filled().len() >= format.columns_min { index } else { 0 });
-            }
-            if is_data {
-                break;
-            }
+    /// The index of a header that has other names, or some that look like values.
+    fn other_header(&self, titles: usize) -> Option<usize> {
+        let row = self.top.get(titles)?;
+        let is_named = |role: &Role| match self.choices.get(role.name) {
+            Some(choice) => has_name(row, choice),
+            None => row.contents().any(role.is_name),
+        };
+        if !row.contents().any(begins_like_value) || self.format.roles.iter().all(is_named) {
+            return Some(titles);
         }
-        Ok((titles.unwrap_or(0), false))
+        // Above a single column, a name differs from a title only in being short.
+        let last = titles.checked_sub(1).filter(|_| self.format.roles.len() == 1)?;
+        let words = words(self.top[last].text);
+        let has_unit = words.last().is_some_and(|word| Unit::named(word).is_some());
+        (words.len() <= 2 || has_unit).then_some(last)
     }
 
-    fn header_in_comment(&self, format: &Format) -> Option<Header<'a>> {
-        let mut rows = self.body.clone();
-        let first = rows.next()?.ok()?;
-        let comment = rows.last_comment()?;
-        let fits = (format.is_data)(&first.cells) && comment.cells.len() == first.cells.len();
-        // `#` is also the name of a column of ranks. Before a tab, it may just begin a comment.
-        let has_ranks = comment.cell(0).is_empty()
-            && comment.filled().len() > format.columns_min
-            && is_number(first.cell(0))
-            && match format.columns_min {
-                1 => true,
-                2 => self.separator() != Separator::Tab,
-                _ => false,
-            };
-        let is_header =
-            !(format.is_data)(&comment.cells) && (has_ranks || (format.is_header)(&comment.cells));
-        (fits && is_header).then(|| Header::new(comment))
+    /// NumPy and SNAP write their headers as comments, and `#` is the name of a column of ranks.
+    fn header_in_comment(&self) -> Option<Row<'a>> {
+        let first = self.sample().first()?;
+        let (line, text) = first.comment?;
+        let names = text.strip_prefix("\"#\"").unwrap_or(text).trim_start_matches(['#', '%']);
+        let (cells, _) = Rows::new(text, self.separator, self.format.comments).split(names).ok()?;
+        let row = Row { line, text, cells, comment: None };
+        // Before a tab, `#` may also just begin a comment.
+        let has_ranks = row.cell(0).is_empty()
+            && row.filled().len() > self.format.roles.len()
+            && begins_like_value(first.cell(0))
+            && (self.separator != Separator::Tab || self.format.roles.len() == 1);
+        let fits = row.cells.len() == first.cells.len() && !(self.format.is_data)(&row);
+        (fits && (has_ranks || self.has_names(&row))).then_some(row)
     }
 
-    fn without_hidden(&self, mut row: Row<'a>) -> Row<'a> {
-        if !self.hidden.is_empty() {
-            let mut columns = 0..;
-            let is_shown = |column: usize| self.hidden.binary_search(&column).is_err();
-            row.cells.retain(|_| columns.next().is_some_and(is_shown));
-        }
-        row
+    /// Whether a row names two roles, or the only one.
+    fn has_names(&self, row: &Row<'_>) -> bool {
+        self.count_names(row) >= self.format.roles.len().min(2)
+    }
+
+    fn count_names(&self, row: &Row<'_>) -> usize {
+        let is_named = |role: &&Role| {
+            let choice = self.choices.get(role.name);
+            row.contents().any(role.is_name) || choice.is_some_and(|it| has_name(row, it))
+        };
+        self.format.roles.iter().filter(is_named).count()
     }
 }
 
-/// The first separator with which the top rows make sense, or at least half as many as with the
+/// The first separator with which the top rows have data, or at least half as many as with the
 /// best. If none do, it is one that gives columns, so that the error names the wrong cell.
-fn separator(text: &str, format: &'static Format) -> Separator {
-    let count = |fits: &dyn Fn(&[Cow<'_, str>]) -> bool| {
-        Separator::ALL.map(|separator| {
-            let rows = Rows::new(text, separator, format).take(TOP_ROWS).flatten();
-            rows.filter(|row| fits(&row.cells)).count()
-        })
+fn separator(text: &str, format: &Format) -> Separator {
+    // From the one that is least likely to be part of a cell.
+    let all = [Separator::Tab, Separator::Semicolon, Separator::Comma, Separator::Blanks];
+    let count = |fits: fn(&Row<'_>) -> bool| {
+        let rows = |separator| Rows::new(text, separator, format.comments).take(SEPARATOR_ROWS);
+        all.map(|separator| rows(separator).flatten().filter(fits).count())
     };
-    let mut counts = count(&|cells| (format.is_data)(cells) || (format.is_header)(cells));
+    let mut counts = count(format.is_data);
     if counts == [0; 4] {
-        counts = count(&|cells| cells.len() > 1);
+        counts = count(|row| row.cells.len() > 1);
     }
     let best = counts.into_iter().max().unwrap_or_default();
     let index = counts.iter().position(|count| *count > 0 && 2 * count >= best);
-    index.map_or(Separator::Blanks, |index| Separator::ALL[index])
+    index.map_or(Separator::Comma, |index| all[index])
 }
 
-fn is_single_text(row: &Row<'_>) -> bool {
-    let mut cells = row.cells.iter().filter(|cell| !cell.is_empty());
-    let is_text = |cell: &Cow<'_, str>| {
-        cell.contains(char::is_alphabetic) && !cell.starts_with(|it: char| it.is_ascii_digit())
-    };
-    cells.next().is_some_and(is_text) && cells.next().is_none()
+/// Whether a row has the name that a user has chosen. A choice such as `2` is no name.
+fn has_name(row: &Row<'_>, choice: &str) -> bool {
+    choice.parse::<usize>().is_err() && row.contents().any(|cell| folded(cell) == folded(choice))
 }
 
-/// Whether a single text is more likely the name of a column than a title, such as `Block 512`.
-fn may_be_name(text: &str) -> bool {
-    let words = words(text);
-    let has_unit = words.last().is_some_and(|word| Unit::named(word).is_some());
-    let is_short = words.len() <= 2 && !words.iter().any(|word| is_number(word));
-    is_short || has_unit || text.contains(',')
+fn is_title(row: &Row<'_>) -> bool {
+    let is_text = |cell: &str| cell.contains(char::is_alphabetic) && !begins_like_value(cell);
+    row.contents().count() == 1 && row.contents().all(is_text)
+}
+
+fn has_only_units(row: &Row<'_>) -> bool {
+    let mut cells = row.contents().filter(|cell| !is_gap(cell)).peekable();
+    cells.peek().is_some() && cells.all(|cell| bare_unit(cell).is_some())
+}
+
+fn bare_unit(cell: &str) -> Option<Unit> {
+    Unit::named(&cell.trim_matches(['(', ')', '[', ']']).to_lowercase())
+}
+
+fn without_margin(mut row: Row<'_>, margin: usize) -> Row<'_> {
+    let empty = row.cells.iter().take(margin).take_while(|cell| cell.is_empty()).count();
+    row.cells.drain(..empty);
+    row
 }

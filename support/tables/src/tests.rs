@@ -4,6 +4,7 @@
 mod arrivals;
 mod columns;
 mod edges;
+mod former;
 mod history;
 mod latencies;
 mod properties;
@@ -83,8 +84,6 @@ enum Outcome {
     Warning(&'static str),
     /// An error with this text.
     Error(&'static str),
-    /// An error with this text, or such a warning where a release has read the table.
-    Doubt(&'static str),
 }
 
 type Cells = Vec<Vec<String>>;
@@ -112,7 +111,7 @@ const LAYOUTS: [Layout; 17] = [
     ("English groups", |it| replace(it, "1290", "1,290.00"), Outcome::Same),
     ("German groups", |it| replace(it, "1290", "1.290,00"), Outcome::Same),
     ("French groups", |it| replace(it, "1290", "1\u{202f}290"), Outcome::Same),
-    ("a lone comma", add_lone_comma, Outcome::Doubt("can be 1290 or 1.29")),
+    ("a lone comma", add_lone_comma, Outcome::Error("can be 1290 or 1.29")),
     ("a failed formula", |it| replace(it, "1290", "#DIV/0!"), Outcome::Error("#DIV/0!")),
     ("a word", |it| replace(it, "1290", "about 1290"), Outcome::Error("about 1290")),
 ];
@@ -148,7 +147,7 @@ const ENCODINGS: [Encoding; 6] = [
 #[test]
 fn every_kind_of_table_reads_alike_in_every_form_or_is_refused_with_the_cause() {
     let modules = include_str!("lib.rs").lines().filter_map(|line| line.strip_prefix("pub mod "));
-    for module in modules {
+    for module in modules.filter(|module| *module != "former;") {
         assert!(KINDS.iter().any(|kind| module == format!("{};", kind.module)), "{module}");
     }
     let reversed: Layout =
@@ -177,12 +176,7 @@ fn every_kind_of_table_reads_alike_in_every_form_or_is_refused_with_the_cause() 
                         (Outcome::Warning(text), Ok((it, warnings))) => {
                             *it == expected && warnings.concat().contains(text)
                         }
-                        (Outcome::Doubt(text), Ok((_, warnings))) => {
-                            kind.module == "latencies" && warnings.concat().contains(text)
-                        }
-                        (Outcome::Error(text) | Outcome::Doubt(text), Err(error)) => {
-                            error.reason.contains(text)
-                        }
+                        (Outcome::Error(text), Err(error)) => error.reason.contains(text),
                         _ => false,
                     };
                     assert!(is_right, "{layout}, {dialect}, {encoding}:\n{text}\n{got:?}");
@@ -222,6 +216,7 @@ fn no_damaged_table_causes_a_panic() {
         }
         letters.truncate(rng.below(2 * letters.len() as u64) as usize);
         let text = letters.concat();
+        former::of_all_kinds(&text);
         for kind in &KINDS {
             let is_calm = std::panic::catch_unwind(|| (kind.read)(&text)).is_ok();
             assert!(is_calm, "seed {seed}: {text:?}");
@@ -279,32 +274,16 @@ fn assert_refused(read: fn(&str) -> Result<Reading, TableError>, cases: &[(&str,
     assert_eq!(wrong.collect::<Vec<_>>(), [""; 0]);
 }
 
-/// Checks that each text has the content of `plain`, and this warning or none. The module
-/// `columns` checks how a warning goes on to name the columns that were taken.
+/// Checks that each text has the content of `plain`, and this warning or none.
 fn assert_alike(
     read: fn(&str) -> Result<Reading, TableError>,
     plain: &str,
     cases: &[(&str, &str)],
 ) {
     let (content, _) = read(plain).expect(plain);
-    let start = |it: String| it.split("; took column").next().unwrap_or_default().to_owned();
     let wrong = cases.iter().filter_map(|(text, warning)| {
-        let got = read(text).map(|(content, warnings)| (content, start(warnings.join("; "))));
+        let got = read(text).map(|(content, warnings)| (content, warnings.join("; ")));
         (got != Ok((content.clone(), (*warning).to_owned()))).then(|| format!("{text:?}: {got:?}"))
     });
     assert_eq!(wrong.collect::<Vec<_>>(), [""; 0], "expected {content}");
-}
-
-/// Checks that each text has the content of `plain`, and a warning that contains this text.
-fn assert_warned(
-    read: fn(&str) -> Result<Reading, TableError>,
-    plain: &str,
-    cases: &[(&str, &str)],
-) {
-    let (expected, _) = read(plain).expect(plain);
-    for (text, warning) in cases {
-        let (content, warnings) = read(text).expect(text);
-        assert_eq!(content, expected, "{text:?}");
-        assert!(warnings.concat().contains(warning), "{text:?}: {warnings:?}");
-    }
 }

@@ -82,10 +82,7 @@ fn a_genesis_gets_the_list_of_a_file() {
         for chain in [chain(name, "'s'"), by_name] {
             let plan = draw(&chain, table).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(params_of(plan.chain.genesis())["stakes"].to_string(), "[4,1,1,1,1,1,1]");
-            assert_eq!(
-                plan.warnings(),
-                ["s: column `name` is not used; took column `stake` as the stake"]
-            );
+            assert_eq!(plan.warnings(), ["s: column `name` is not used"]);
             assert!(draw(&chain, "4\n1").is_err_and(|error| error.contains("7 validators")));
             assert_eq!(scenario(&chain).map(|mut it| it.files_mut().count()), Ok(1));
         }

@@ -1,5 +1,7 @@
 //! The scenario that a network runs: the user's file, and its copy in the network's directory.
 
+mod readings;
+
 use std::io;
 use std::path::Path;
 
@@ -110,7 +112,7 @@ impl RealScenario {
     /// Writes the scenario and its files to a network's directory.
     pub(crate) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
         for (name, text) in &self.inputs {
-            files::create_dir(&dir.join(INPUTS))?;
+            readings::create_inputs(dir)?;
             files::write(&dir.join(name), text.as_bytes())?;
         }
         files::write(&dir.join(SCENARIO), self.scenario.to_toml().as_bytes())
@@ -158,6 +160,7 @@ pub(crate) fn stored(dir: &Path) -> Result<Scenario, LocalnetError> {
         scenario.map_err(|it| LocalnetError::Toml { path, reason: it.to_string() })?;
     // Only a release whose default was `queue` stored a bandwidth without a transport.
     scenario.name_transport(Transport::Queue {});
+    readings::apply(dir, &mut scenario)?;
     scenario.files_mut().for_each(|name| *name = dir.join(&name).display().to_string());
     Ok(scenario)
 }

@@ -148,7 +148,7 @@ impl RealPeers {
                     }
                     Workload::Chain(_) => {
                         let scenario = cell
-                            .scenario_for(seed)
+                            .scenario_to_run(seed)
                             .map_err(|message| LocalnetError::InvalidRequest { message })?;
                         let real_scenario =
                             RealScenario::new(&scenario, seed, |name| cell.read(name))?;

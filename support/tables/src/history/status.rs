@@ -1,16 +1,13 @@
 //! The column that says how a call ended, with the three outcomes of Jepsen's histories.
 
 use crate::columns::Columns;
-use crate::header::{has_word_of, words};
+use crate::names::{Role, is_among, is_in, words};
 use crate::number::is_gap;
 use crate::rows::Row;
 use crate::table::Table;
 use crate::{TableError, shown};
 
 pub(super) const ROLE: &str = "status";
-/// Words in the statuses of calls that were carried out, such as `not_found`.
-const ANSWER_WORDS: &str = "200 201 204 404 ack applied complete completed created done empty \
-    found hit miss missing notfound stored updated";
 
 /// How a call ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,98 +29,61 @@ pub(super) struct StatusColumn {
 }
 
 impl StatusColumn {
-    /// Takes the column that the user has chosen, or else one that is found.
+    /// Takes the column of statuses, if there is one. Without a header, it is the seventh, unless
+    /// that has something else.
     pub(super) fn take(
         table: &Table<'_>,
         taken: &mut Columns<'_>,
     ) -> Result<Option<Self>, TableError> {
-        if let Some(column) = taken.get(ROLE) {
-            let named = taken.header.and_then(|it| Self::named(it.row.cell(column), column));
-            return Ok(Some(named.unwrap_or(Self { column, if_true: None })));
-        }
-        let found = Self::find(table, &taken.used()).filter(|_| !taken.is_declined(ROLE));
-        if let Some(found) = found {
-            taken.take(ROLE, found.column)?;
-        }
-        Ok(found)
+        let is_status = |cell: &str| known(cell).is_some() || is_in(cell, "error|invoke|:invoke");
+        let has_seventh = table.header.is_none()
+            && table.choices.get(ROLE).is_none()
+            && table.rows().flatten().any(|row| is_status(row.cell(6)));
+        let column =
+            if has_seventh { Some(taken.at(&STATUS, 6)?) } else { taken.optional(&STATUS)? };
+        Ok(column.map(|column| {
+            let name = words(table.name(column)).pop().unwrap_or_default();
+            let if_true = is_in(&name, SUCCESSES).then_some(Status::Ok);
+            Self { column, if_true: if_true.or(is_in(&name, FAILURES).then_some(Status::Fail)) }
+        }))
     }
 
-    /// The warning about the first status that is not known and counts as `guess`.
-    pub(super) fn warning(self, table: &Table<'_>, guess: Status) -> Option<String> {
-        let is_unknown = |word: String| !is_gap(&word) && self.status(&word).is_none();
-        let is_guessed = |row: &Row<'_>| is_unknown(self.word(row)) && self.read(row) == Ok(guess);
-        let row = table.rows().flatten().find(is_guessed)?;
-        let status = shown(row.cell(self.column));
-        let reading = if guess == Status::Ok {
-            "`ok`; if not, write `fail` or `info`"
-        } else {
-            "`info`, so the call may have taken effect; if you know, write `ok` or `fail`"
-        };
-        Some(format!("line {}: took the status {status} as {reading}", row.line))
-    }
-
-    /// Finds a column beside the `used` ones that has a fitting name, and some status. Without a
-    /// header, it is the seventh.
-    fn find(table: &Table<'_>, used: &[usize]) -> Option<Self> {
-        let candidates: Vec<Self> = match &table.header {
-            None => vec![Self { column: used.len(), if_true: None }],
-            Some(header) => {
-                let columns = (0..header.row.cells.len()).filter(|column| !used.contains(column));
-                columns.filter_map(|column| Self::named(header.row.cell(column), column)).collect()
-            }
-        };
-        if candidates.is_empty() {
-            return None;
-        }
-        table.rows().flatten().find_map(|row| {
-            let is_shown = |it: &&Self| {
-                let word = it.word(&row);
-                it.status(&word).is_some() || word == "error" || word == "invoke"
-            };
-            candidates.iter().find(is_shown).copied()
-        })
-    }
-
-    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`. With an
-    /// unknown word it may have taken effect, unless the word tells of an answer. A mere invocation
-    /// is only half of a call.
+    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`.
     pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
-        let word = self.word(row);
-        let is_answered = is_gap(&word) || has_word_of(&words(&word), ANSWER_WORDS);
-        let guess = if is_answered { Status::Ok } else { Status::Info };
-        self.status(&word).or((!word.contains("invoke")).then_some(guess)).ok_or_else(|| {
+        let cell = row.cell(self.column);
+        let status = match self.if_true {
+            Some(status) if is_in(cell, "1|true|yes") => Some(status),
+            Some(Status::Ok) if is_in(cell, "0|false|no") => Some(Status::Fail),
+            Some(Status::Fail) if is_in(cell, "0|false|no") => Some(Status::Ok),
+            Some(_) | None => known(cell).or(is_gap(cell).then_some(Status::Ok)),
+        };
+        status.ok_or_else(|| {
             format!(
                 "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \
-                 if it may have",
-                shown(row.cell(self.column))
+                 if it may have; `#status=none` behind the path ignores the column",
+                shown(cell)
             )
         })
     }
+}
 
-    fn named(name: &str, column: usize) -> Option<Self> {
-        let if_true = match words(name).last()?.as_str() {
-            "outcome" | "result" | "state" | "status" | "type" => None,
-            "ok" | "succeeded" | "success" | "successful" => Some(Status::Ok),
-            "fail" | "failed" | "failure" => Some(Status::Fail),
-            _ => return None,
-        };
-        Some(Self { column, if_true })
-    }
+const SUCCESSES: &str = "committed|ok|succeeded|success|successful";
+const FAILURES: &str = "aborted|fail|failed|failure";
 
-    fn word(self, row: &Row<'_>) -> String {
-        row.cell(self.column).trim_start_matches(':').to_lowercase()
-    }
+const STATUS: Role = Role {
+    name: ROLE,
+    is_name: |name| {
+        let statuses = ["|call|op|operation", "outcome|result|state|status"];
+        let names: [&[&str]; 4] = [&statuses, &["type"], &["|is", SUCCESSES], &["|is", FAILURES]];
+        is_among(&words(name), &names)
+    },
+};
 
-    fn status(self, word: &str) -> Option<Status> {
-        match word {
-            "ok" | "success" | "succeeded" | "committed" => Some(Status::Ok),
-            "fail" | "failed" | "failure" | "aborted" => Some(Status::Fail),
-            "info" | "timeout" | "unknown" | "indeterminate" => Some(Status::Info),
-            "true" | "yes" | "1" => self.if_true,
-            "false" | "no" | "0" => {
-                self.if_true.map(|it| if it == Status::Ok { Status::Fail } else { Status::Ok })
-            }
-            _ => None,
-        }
+fn known(cell: &str) -> Option<Status> {
+    match cell.trim_start_matches(':') {
+        word if is_in(word, SUCCESSES) => Some(Status::Ok),
+        word if is_in(word, FAILURES) => Some(Status::Fail),
+        word if is_in(word, "indeterminate|info|timeout|unknown") => Some(Status::Info),
+        _ => None,
     }
 }

@@ -1,178 +1,96 @@
 //! Reads latencies from JSON such as `{"data": {"from": {"to": 12.5}}}`, or the same without
-//! `data`. It keeps only the places that a run can use, and sorts them by name.
+//! `data`. The places are sorted by name. Only the senders that a run can use are parsed.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Visitor};
+use serde::de::{Deserializer as _, MapAccess, Visitor};
+use serde_json::value::RawValue;
 
-use super::{Latencies, numbers};
+use super::Latencies;
+use crate::marks::{Numbers, PLAUSIBLE_MS_MAX};
 use crate::number::Unit;
-use crate::{TableError, shown};
+use crate::{Choices, TableError, shown};
 
-/// The number of fields beside `data` that a warning names.
-const NAMED_MAX: usize = 20;
-
-pub(super) fn read(text: &str, all: &mut Latencies) -> Result<(), TableError> {
-    let mut found =
-        Found { all: all.clone(), has_data: false, others: Vec::new(), pairs: BTreeMap::new() };
-    found.read(text, Level::Keys)?;
-    let level = if found.has_data { Level::AroundData } else { Level::Senders };
-    found.read(text, level)?;
-    let receivers = found.pairs.values().flatten();
-    for name in found.pairs.keys().chain(receivers) {
-        all.place(name).map_err(|reason| TableError { line: 1, reason })?;
+pub(super) fn read(
+    text: &str,
+    choices: Choices<'_>,
+    all: &mut Latencies,
+) -> Result<(), TableError> {
+    choices.check(&[]).map_err(|_| TableError::new(1, "JSON has no columns to choose"))?;
+    let numbers = Numbers::without_table(choices.decimal_mark(), PLAUSIBLE_MS_MAX);
+    let mut senders = fields(text, text)?;
+    if let Some(index) = senders.iter().position(|(name, _)| name == "data") {
+        let (_, data) = senders.remove(index);
+        if let Some((other, _)) = senders.first() {
+            all.warnings.push(format!("only `data` is used, not {}", shown(other)));
+        }
+        senders = fields(text, data.get())?;
     }
-    let index = |old: usize| all.find(&found.all.names[old]);
-    let millis = found.all.millis.iter();
-    let millis = millis.filter_map(|(&(from, to), it)| Some(((index(from)?, index(to)?), *it)));
-    all.millis = millis.collect();
-    all.has_more = found.all.has_more;
-    all.warnings = found.all.warnings;
-    if found.has_data && !found.others.is_empty() {
-        all.warnings.push(format!("only `data` is used, not {}", found.others.join(", ")));
+    let error = |value: &RawValue, reason| TableError { line: line_of(text, value.get()), reason };
+    let mut rows = Vec::new();
+    for (name, receivers) in senders {
+        let from = all.place(&name).map_err(|reason| error(receivers, reason))?;
+        rows.extend(from.map(|from| (from, receivers)));
+    }
+    for (from, receivers) in rows {
+        for (name, value) in fields(text, receivers.get())? {
+            let Some(to) = all.place(&name).map_err(|reason| error(value, reason))? else {
+                continue;
+            };
+            let added = all.add((from, to), &cell(value), &numbers, Unit::MILLISECONDS);
+            added.map_err(|reason| error(value, reason))?;
+        }
     }
     Ok(())
 }
 
-/// What has been read so far.
-struct Found {
-    /// With the places in the order of the text.
-    all: Latencies,
-    has_data: bool,
-    /// The first fields beside `data`.
-    others: Vec<String>,
-    /// The names of senders, and of their receivers.
-    pairs: BTreeMap<String, BTreeSet<String>>,
+/// The fields of an object, which is a part of `text`, sorted by name.
+fn fields<'a>(text: &str, object: &'a str) -> Result<Vec<(String, &'a RawValue)>, TableError> {
+    let mut json = serde_json::Deserializer::from_str(object);
+    let fields = (&mut json).deserialize_map(Fields).and_then(|fields| json.end().map(|()| fields));
+    fields.map_err(|error| {
+        let line = line_of(text, object) + error.line().saturating_sub(1) as u64;
+        let message = error.to_string();
+        let message = message.rsplit_once(" at line ").map_or(&*message, |(message, _)| message);
+        let prefix = if error.is_data() { "" } else { "invalid JSON: " };
+        TableError::new(line, format!("{prefix}{message}"))
+    })
 }
 
-/// What the fields of an object are.
-#[derive(Clone, Copy)]
-enum Level {
-    /// Those of the outer object, of which only the names are read.
-    Keys,
-    AroundData,
-    Senders,
-    /// The receivers of a sender that a run can use.
-    Receivers(usize),
-}
+/// Unlike a map, it keeps both values of a name that occurs twice.
+struct Fields;
 
-/// Reads an object.
-struct Object<'a> {
-    found: &'a mut Found,
-    level: Level,
-}
-
-/// Reads a latency as the text of a cell.
-struct Cell;
-
-impl Found {
-    fn read(&mut self, text: &str, level: Level) -> Result<(), TableError> {
-        let mut json = serde_json::Deserializer::from_str(text);
-        let read = Object { found: self, level }.deserialize(&mut json).and_then(|()| json.end());
-        read.map_err(|error| {
-            let place = format!(" at line {} column {}", error.line(), error.column());
-            let reason =
-                error.to_string().replace(&place, &format!(" (column {})", error.column()));
-            let reason = if error.is_data() { reason } else { format!("invalid JSON: {reason}") };
-            TableError { line: error.line() as u64, reason }
-        })
-    }
-
-    fn add(&mut self, from: usize, receiver: &str, cell: &str) -> Result<(), String> {
-        let Some(to) = self.all.place(receiver)? else { return Ok(()) };
-        let names = &self.all.names;
-        self.pairs.entry(names[from].clone()).or_default().insert(names[to].clone());
-        let numbers = numbers(None, Vec::new(), Unit::MILLISECONDS);
-        self.all.add((from, to), cell, &numbers, Unit::MILLISECONDS)?;
-        if self.all.warnings.is_empty() {
-            self.all.warnings.extend(numbers.warning());
-        }
-        Ok(())
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Object<'_> {
-    type Value = ();
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        json.deserialize_map(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Object<'_> {
-    type Value = ();
+impl<'de> Visitor<'de> for Fields {
+    type Value = Vec<(String, &'de RawValue)>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(r#"JSON such as {"data": {"from": {"to": 12.5}}}"#)
     }
 
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
-        let Self { found, level } = self;
-        while let Some(name) = fields.next_key::<String>()? {
-            let inner = match level {
-                Level::Keys => {
-                    found.has_data |= name == "data";
-                    if name != "data" && found.others.len() < NAMED_MAX {
-                        found.others.push(shown(&name));
-                    }
-                    None
-                }
-                Level::AroundData => (name == "data").then_some(Level::Senders),
-                Level::Senders => {
-                    let from = found.all.place(&name).map_err(A::Error::custom)?;
-                    if let Some(from) = from {
-                        found.pairs.entry(found.all.names[from].clone()).or_default();
-                    }
-                    from.map(Level::Receivers)
-                }
-                Level::Receivers(from) => {
-                    let cell = fields.next_value_seed(Cell)?;
-                    found.add(from, &name, &cell).map_err(A::Error::custom)?;
-                    continue;
-                }
-            };
-            match inner {
-                Some(level) => fields.next_value_seed(Object { found: &mut *found, level })?,
-                None => _ = fields.next_value::<IgnoredAny>()?,
-            }
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        let mut fields: Self::Value = Vec::new();
+        while let Some(field) = map.next_entry()? {
+            fields.push(field);
         }
-        Ok(())
+        fields.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Ok(fields)
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Cell {
-    type Value = String;
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<String, D::Error> {
-        json.deserialize_any(self)
+/// A value as a table would have it. A fourth decimal place gives `1.290` one reading.
+fn cell(value: &RawValue) -> String {
+    let text = value.get();
+    match text.split_once('.') {
+        _ if text.starts_with('"') => text.trim_matches('"').trim().to_owned(),
+        Some((_, places)) if places.len() == 3 && !places.contains(['e', 'E']) => {
+            format!("{text}0")
+        }
+        Some(_) | None => text.to_owned(),
     }
 }
 
-impl Visitor<'_> for Cell {
-    type Value = String;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a latency in milliseconds")
-    }
-
-    fn visit_f64<E>(self, number: f64) -> Result<String, E> {
-        Ok(number.to_string())
-    }
-
-    fn visit_i64<E>(self, number: i64) -> Result<String, E> {
-        Ok(number.to_string())
-    }
-
-    fn visit_u64<E>(self, number: u64) -> Result<String, E> {
-        Ok(number.to_string())
-    }
-
-    fn visit_str<E>(self, text: &str) -> Result<String, E> {
-        Ok(text.trim().to_owned())
-    }
-
-    fn visit_unit<E>(self) -> Result<String, E> {
-        Ok(String::new())
-    }
+/// The line in which a part of a text begins.
+fn line_of(text: &str, part: &str) -> u64 {
+    let offset = part.as_ptr().addr() - text.as_ptr().addr();
+    1 + text[..offset].matches('\n').count() as u64
 }

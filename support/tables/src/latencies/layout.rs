@@ -4,81 +4,91 @@
 //! is farther from itself than from another.
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
 
 use synod_collections::Collect;
 
-use super::{FORMAT, LATENCY_WORDS, folded, is_name};
-use crate::header::{SOURCES, has_word, words};
+use super::{FORMAT, LATENCY_WORDS, is_name};
+use crate::names::{folded, has_word, words};
 use crate::number::{Number, is_gap, is_number};
 use crate::rows::Row;
 use crate::table::Table;
 use crate::{TableError, shown};
 
+/// The key of the choice `header=yes`, which says that a first row of numbers names the places.
+pub(crate) const HEADER: &str = "header";
+
 /// The form of a table of latencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Layout {
+pub(crate) enum Layout {
     /// Each row has two places and their latency.
     Pairs,
-    /// Each row has the latencies from one place. The corner is the header's cell above the names
-    /// of the rows.
-    Square { has_corner: bool, has_row_names: bool },
+    /// Each row has the latencies from one place.
+    Square(Square),
+}
+
+/// Where a square table has names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Square {
+    /// Whether the header has a cell above the names of the rows.
+    pub(super) has_corner: bool,
+    pub(super) has_row_names: bool,
 }
 
 /// The top of a table, and its size.
 struct Shape<'a> {
     /// The first rows. There is at least one.
-    sample: Vec<Row<'a>>,
+    sample: &'a [Row<'a>],
     rows: usize,
     /// The width of the sample.
     columns: usize,
 }
 
 impl Layout {
-    /// Finds the layout, and makes the first row the table's header if it is one.
-    pub(super) fn settle(
-        table: &mut Table<'_>,
-        warnings: &mut Vec<String>,
-    ) -> Result<Self, TableError> {
-        if let Some(header) = &table.header {
-            // Places may be called `source` and `target`.
-            if !names_a_row(&header.row, &table.sample()?) {
-                return Ok(Self::Pairs);
-            }
-            table.put_header_back();
+    /// Finds the layout, and whether the first row is the table's header.
+    pub(crate) fn settle(table: &mut Table<'_>) -> Result<Self, TableError> {
+        let is_header_chosen = match table.choices.get(HEADER) {
+            None => false,
+            Some("yes") => true,
+            Some(_) => return Err(TableError::new(1, "expected `header=yes` behind the path")),
+        };
+        if is_header_chosen && table.header.is_none() {
+            table.take_header();
         }
-        let Some(first) = table.rows().next().transpose()? else { return Ok(Self::Pairs) };
-        if first.cells.iter().any(|cell| is_name(cell)) {
-            table.hide_empty_columns()?;
+        if table.choices.get("source").is_some() || names_ends(table) {
+            return Ok(Self::Pairs);
         }
-        let sample = table.sample()?;
-        let (layout, has_header) = if has_named_pairs(&sample) {
-            (Self::Pairs, is_name(sample[0].cell(2)) && !(FORMAT.is_data)(&sample[0].cells))
+        table.put_header_back();
+        let Some(first) = table.sample().first() else { return Ok(Self::Pairs) };
+        if first.contents().any(is_name) {
+            table.hide_margin();
+        }
+        let sample = table.sample();
+        let (layout, has_header) = if has_named_pairs(sample) {
+            (Self::Pairs, is_name(sample[0].cell(2)) && !(FORMAT.is_data)(&sample[0]))
         } else {
             let columns = sample.iter().map(|row| row.filled().len()).max().unwrap_or_default();
-            let rows = table.brief_rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
+            let rows = table.rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
             let shape = Shape { sample, rows, columns };
-            shape.with_numbered_places(warnings)?.unwrap_or_else(|| shape.square())
+            let numbered = if is_header_chosen { None } else { shape.with_numbered_places()? };
+            numbered.unwrap_or_else(|| shape.square(is_header_chosen || shape.has_plain_header()))
         };
-        if has_header {
-            table.take_header()?;
+        if has_header || is_header_chosen {
+            table.take_header();
         }
         // The header may have got an empty corner that the file lacks.
-        let has_empty_corner = table.header.as_ref().is_some_and(|it| it.row.cell(0).is_empty());
-        Ok(match layout {
-            Self::Square { .. } if has_empty_corner => {
-                Self::Square { has_corner: true, has_row_names: true }
-            }
-            Self::Pairs | Self::Square { .. } => layout,
-        })
+        let has_empty_corner = table.header.is_some() && table.name(0).is_empty();
+        Ok(if has_empty_corner && layout != Self::Pairs { square(true, true) } else { layout })
     }
 }
 
+const fn square(has_corner: bool, has_row_names: bool) -> Layout {
+    Layout::Square(Square { has_corner, has_row_names })
+}
+
 impl Shape<'_> {
-    /// The layout of a square table whose names are no numbers, and whether it has a header.
-    fn square(&self) -> (Layout, bool) {
+    /// The layout of a square table whose header is known, and whether it has one.
+    fn square(&self, has_header: bool) -> (Layout, bool) {
         let top = self.sample[0].filled();
-        let has_header = self.has_plain_header();
         let body = &self.sample[usize::from(has_header)..];
         let has_names = body.iter().any(|row| is_name(row.cell(0)))
             && !body.iter().any(|row| is_number(row.cell(0)));
@@ -86,7 +96,7 @@ impl Shape<'_> {
         let is_above_names = has_names && !is_place && self.columns == top.len();
         let has_corner =
             has_header && (top[0].is_empty() || top.len() >= self.rows || is_above_names);
-        (Layout::Square { has_corner, has_row_names: has_corner || has_names }, has_header)
+        (square(has_corner, has_corner || has_names), has_header)
     }
 
     fn has_plain_header(&self) -> bool {
@@ -95,17 +105,13 @@ impl Shape<'_> {
     }
 
     /// The layout and whether there is a header, if some numbers are the names of places.
-    fn with_numbered_places(
-        &self,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<(Layout, bool)>, TableError> {
+    fn with_numbered_places(&self) -> Result<Option<(Layout, bool)>, TableError> {
         let (first, rest) = self.sample.split_first().expect("the sample has a row");
         let top = first.filled();
         if (rest.is_empty() && self.has_plain_header()) || rest.iter().any(|it| is_name(it.cell(0)))
         {
             return Ok(None);
         }
-        let square = |has_corner, has_row_names| Layout::Square { has_corner, has_row_names };
         let labels_rows = |labels: &[Cow<'_, str>]| {
             labels.len() > 1
                 && labels.len() + 1 == self.rows
@@ -120,7 +126,7 @@ impl Shape<'_> {
         let unclear = |readings: &str| {
             Err(first.error(format!(
                 "{} can be {readings}; give the places names, or a list of pairs the header \
-                 `from,to,ms`",
+                 `from,to,ms`, or write `#header=yes` behind the path",
                 shown(first.text)
             )))
         };
@@ -128,15 +134,7 @@ impl Shape<'_> {
             let has_no_diagonal =
                 self.sample.iter().zip(0..).all(|(row, at)| row.cell(at).is_empty());
             if has_no_diagonal && !["0", "1"].contains(&first.cell(1)) {
-                let ascends = top[1..].is_sorted_by_key(|cell| Number::plain(cell));
-                if !(ascends && labels_rows(&top[1..]) && top[1..].iter().all(|it| is_whole(it))) {
-                    return unclear("the numbers of places, or the latencies from the first");
-                }
-                warnings.push(format!(
-                    "took {} as the numbers of places; if it has latencies, write 0 on the \
-                     diagonal",
-                    shown(first.text)
-                ));
+                return unclear("the numbers of places, or the latencies from the first");
             }
             return Ok(None);
         }
@@ -148,7 +146,7 @@ impl Shape<'_> {
         let may_be_pairs = self.columns == 3 && !top[0].is_empty() && body.iter().all(is_pair);
         let labels = top.iter().filter(|cell| is_whole(cell)).collect_set();
         if self.columns > 1 && labels.len() == self.columns && self.rows == self.columns + 1 {
-            return match (has_low_diagonal(rest), has_low_diagonal(&self.sample)) {
+            return match (has_low_diagonal(rest), has_low_diagonal(self.sample)) {
                 (true, false) => Ok(Some((square(false, false), true))),
                 (false, true) => Ok(None),
                 (false, false) if may_be_pairs && top[..] != ["0", "1", "2"] => {
@@ -167,25 +165,36 @@ impl Shape<'_> {
 
 /// Whether the second column has names rather than latencies.
 fn has_named_pairs(sample: &[Row<'_>]) -> bool {
-    let body = &sample[usize::from(!(FORMAT.is_data)(&sample[0].cells))..];
+    let body = &sample[usize::from(!(FORMAT.is_data)(&sample[0]))..];
     let count = |is_such: fn(&str) -> bool| body.iter().filter(|row| is_such(row.cell(1))).count();
     count(is_name) > count(is_number)
 }
 
-/// Whether a header has the name with which one of the rows begins.
-fn names_a_row(header: &Row<'_>, rows: &[Row<'_>]) -> bool {
-    let names: BTreeSet<String> = header.cells[1..].iter().map(|name| folded(name)).collect_set();
-    rows.iter().any(|row| is_name(row.cell(0)) && names.contains(&folded(row.cell(0))))
+/// Whether the header names both ends of a link. In a square table, such names are places: they
+/// begin rows, or go on as `node1,node2,node3` does.
+fn names_ends(table: &Table<'_>) -> bool {
+    let Some(header) = &table.header else { return false };
+    let is_named = |role: usize| header.contents().any(table.format.roles[role].is_name);
+    let is_place = |name: &str| {
+        is_name(name) && header.cells.iter().skip(1).any(|other| folded(other) == folded(name))
+    };
+    let has_third = header
+        .contents()
+        .any(|name| words(name).last().is_some_and(|word| word.ends_with('3') || word == "c"));
+    is_named(0)
+        && is_named(1)
+        && (is_named(2) || !has_third)
+        && !table.sample().iter().any(|row| is_place(row.cell(0)))
 }
 
-/// Whether a header is that of a list of pairs, such as `node1,node2,rtt`.
+/// Whether a header is that of a list of pairs, such as `one,other,rtt`.
 fn names_pairs(header: &Row<'_>) -> bool {
     let is_latency = |name: &str| {
-        let words = words(name);
-        has_word(&words, &LATENCY_WORDS) || words.last().is_some_and(|word| word == "ms")
+        has_word(name, LATENCY_WORDS) || words(name).last().is_some_and(|word| word == "ms")
     };
     header.cells.iter().skip(2).any(|name| is_latency(name))
-        || (header.filled().len() == 3 && has_word(&words(header.cell(0)), &SOURCES))
+        || (header.filled().len() == 3
+            && has_word(header.cell(0), "from|origin|sender|source|src|u"))
 }
 
 fn is_whole(cell: &str) -> bool {

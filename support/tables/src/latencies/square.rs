@@ -1,17 +1,19 @@
 //! Reads a square table. Its header and its first column may have the names of the places. Without
 //! any, they are numbered from 0.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use super::{LATENCY_WORDS, Latencies, folded, is_name, numbers, unit_or_default};
-use crate::header::{Header, has_word, words};
+use super::layout::Square;
+use super::{FORMAT, LATENCY_WORDS, Latencies, is_name, numbers, unit_or_default};
+use crate::columns::warnings;
+use crate::names::{folded, has_word, is_in, unit_in, words};
 use crate::number::{Number, Unit, is_number};
 use crate::rows::{COLUMNS_MAX, Row, Separator};
 use crate::table::Table;
-use crate::{TableError, shown, unused};
+use crate::{TableError, shown};
 
 /// The names of columns that a spreadsheet has computed from the others.
-const SUMMARIES: [&str; 8] = ["average", "avg", "max", "mean", "median", "min", "sum", "total"];
+const SUMMARIES: &str = "average|avg|max|mean|median|min|sum|total";
 
 /// The columns of latencies.
 #[derive(Default)]
@@ -20,45 +22,47 @@ struct Columns {
     places: Vec<Option<usize>>,
     by_name: BTreeMap<String, Option<usize>>,
     /// The header's cells that name no place.
-    unused: BTreeSet<usize>,
+    unused: Vec<usize>,
 }
 
 pub(super) fn read(
     table: &Table<'_>,
-    has_corner: bool,
-    has_row_names: bool,
+    square: Square,
     all: &mut Latencies,
 ) -> Result<(), TableError> {
-    let header = table.header.as_ref();
+    if FORMAT.roles.iter().any(|role| table.choices.get(role.name).is_some()) {
+        let reason = "a square table has no columns to choose; if it is a list of pairs, choose \
+                      `source` and `target`, too";
+        return Err(TableError::new(1, reason));
+    }
+    let Square { has_corner, has_row_names } = square;
     let first_name = usize::from(has_corner);
     let first_cell = usize::from(has_row_names);
-    let columns = match header {
+    let columns = match &table.header {
         Some(header) => Columns::of_header(table, header, [first_name, first_cell], all)?,
         None => Columns::of_rows(table, has_row_names, all)?,
     };
     let count = columns.places.len();
-    let corner = header.filter(|header| has_corner && describes_latencies(header.row.cell(0)));
-    all.note_direction(corner.map_or("", |header| header.row.cell(0)));
-    let below = |column: usize| header?.unit_below(first_name + column);
-    let unit = unit_or_default(table, below(0).or(corner.and_then(|header| header.unit(0))))?;
-    let numbers = numbers(Some(table), (first_cell..first_cell + count).collect(), unit);
+    let corner = if has_corner && describes_latencies(table.name(0)) { table.name(0) } else { "" };
+    all.note_direction(corner);
+    let below = |column: usize| table.unit_below(first_name + column);
+    let unit = unit_or_default(table, below(0).or(unit_in(corner)))?;
+    let numbers = numbers(table, (first_cell..first_cell + count).collect(), unit);
     let places = columns.places.iter().enumerate();
     let used: Vec<(usize, usize)> =
         places.filter_map(|(at, place)| Some((at, (*place)?))).collect();
-    for (index, row) in table.brief_rows().enumerate() {
+    for (index, row) in table.rows().enumerate() {
         let row = row?;
         let from = columns.sender(&row, (!has_row_names).then_some(index))?;
         let Some(from) = from else { continue };
-        let row = table.completed(row)?;
-        check_width(&row, first_cell, index, count, table.separator())?;
+        check_width(&row, first_cell, index, count, table.separator)?;
         for &(column, to) in &used {
             let unit = below(column).unwrap_or(unit);
             let added = all.add((from, to), row.cell(first_cell + column), &numbers, unit);
             added.map_err(|reason| row.error(reason))?;
         }
     }
-    all.warnings.extend(unused::warning(header, &columns.unused));
-    all.warnings.extend(numbers.warning());
+    all.warnings.extend(warnings(table, &columns.unused));
     all.warnings.extend(diagonal_warning(all));
     Ok(())
 }
@@ -67,22 +71,22 @@ impl Columns {
     /// The first latency of a row is in the cell `first_cell`, and its name in `first_name`.
     fn of_header(
         table: &Table<'_>,
-        header: &Header<'_>,
+        header: &Row<'_>,
         [first_name, first_cell]: [usize; 2],
         all: &mut Latencies,
     ) -> Result<Self, TableError> {
-        let sample = table.sample()?;
+        let sample = table.sample();
         let mut columns = Self::default();
-        for (column, name) in header.row.filled().iter().enumerate().skip(first_name) {
+        for (column, name) in header.filled().iter().enumerate().skip(first_name) {
             let cells = || sample.iter().map(|row| row.cell(column - first_name + first_cell));
             let is_text = cells().any(is_name) && !cells().any(is_number);
-            let is_summary = SUMMARIES.iter().any(|it| it.eq_ignore_ascii_case(name));
+            let is_summary = is_in(name, SUMMARIES);
             let has_row = || sample.iter().any(|row| folded(row.cell(0)) == folded(name));
             if (is_text || is_summary) && first_cell > 0 && !has_row() {
                 columns.places.push(None);
-                columns.unused.insert(column);
+                columns.unused.push(column);
             } else {
-                columns.push(name, all).map_err(|reason| header.row.error(reason))?;
+                columns.push(name, all).map_err(|reason| header.error(reason))?;
             }
         }
         Ok(columns)
@@ -94,7 +98,7 @@ impl Columns {
         all: &mut Latencies,
     ) -> Result<Self, TableError> {
         let mut columns = Self::default();
-        for (index, row) in table.brief_rows().enumerate() {
+        for (index, row) in table.rows().enumerate() {
             let row = row?;
             if index == COLUMNS_MAX {
                 return Err(row.error(format!("a square table has at most {COLUMNS_MAX} lines")));
@@ -134,10 +138,10 @@ impl Columns {
 
 /// Whether the corner says what the cells are, as `rtt_s` does, and `US regions` does not.
 fn describes_latencies(corner: &str) -> bool {
-    let words = words(corner);
-    has_word(&words, &LATENCY_WORDS)
-        || has_word(&words, &["way"])
-        || (!corner.contains("US") && words.last().is_some_and(|word| Unit::named(word).is_some()))
+    let ends_in_unit = words(corner).last().is_some_and(|word| Unit::named(word).is_some());
+    has_word(corner, LATENCY_WORDS)
+        || has_word(corner, "way")
+        || (ends_in_unit && !corner.contains("US"))
 }
 
 /// Checks the number of latencies in the row with this index, in a table of `count` places.

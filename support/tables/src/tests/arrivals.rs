@@ -1,6 +1,6 @@
 //! Files with the times of arrivals.
 
-use super::{Reading, assert_warned};
+use super::Reading;
 use crate::arrivals::read;
 use crate::{Choices, TableError};
 
@@ -22,7 +22,7 @@ fn times_are_the_same_however_they_are_written() {
         "\u{feff}time\r\n0\r\n1,5\r\n1,5\r\n120\r\n",
         "0 s\n1500 ms\n1.5s\n2 min\n",
         "# made by hand\nTime (ms)\n0\n1500\n1500\n120000\n",
-        "zeit_ms\n0\n1500\n1500\n120000\n",
+        "arrival_time_ms\n0\n1500\n1500\n120000\n",
         "minutes\n0\n0.025\n0.025\n2\n",
         "time, s\n0\n1,5\n1,5\n120\n",
         "time\nms\n0\n1500\n1500\n120000\n",
@@ -49,12 +49,12 @@ fn what_is_no_time_is_refused_with_its_line() {
         ("1\n-2\n", "line 2: expected a time of at least 0"),
         ("time\n2024-03-01T10:00:00Z\n", "line 2: expected a time of at least 0"),
         ("1\n1,290\n", "line 2: `1,290` can be 1290 or 1.29"),
-        ("1;5\n2;7\n", "line 1: expected a column called `time`"),
+        ("1;5\n2;7\n", "line 1: `time` can be column 1 or 2"),
         ("size\n5\n7\n", "line 1: expected a column called `time`"),
         ("tps\n5\n7\n", "line 1: expected a column called `time`"),
         ("id,response_time\n1,7\n", "line 1: expected a column called `time`"),
-        ("1,2024-03-01\n2,2024-03-02\n", "line 1: expected a column called `time`"),
-        ("date,foo\n2024-03-01,7\n", "line 2: expected a time of at least 0"),
+        ("1,2024-03-01\n2,2024-03-02\n", "line 1: `time` can be column 1 or 2"),
+        ("date,foo\n2024-03-01,7\n", "line 1: expected a column called `time`"),
         ("time,tps\n0,2M\n", "line 2: expected a rate from 0 to 1000000 tx/s"),
         ("time,tps\n0,5\n0,7\n", "line 3: line 2 has a rate for this time, too"),
         ("gap_ms\n5\n5\n", "line 1: `gap_ms` names the gaps between arrivals"),
@@ -78,30 +78,14 @@ fn a_table_of_rates_has_a_rate_for_each_time() {
         let times = read(text, Choices::NONE, 2, 1e6).expect(text);
         assert_eq!(times.nanos, [0, 60_000_000_000], "{text:?}");
         assert_eq!(times.rates, Some(vec![19_800.0, 115.0]), "{text:?}");
-        assert!(times.warnings.concat().contains("as the transactions per second"), "{text:?}");
     }
 }
 
 #[test]
-fn a_column_that_may_have_rates_is_offered_but_not_taken() {
-    for name in ["count", "fee_rate", "tx_per_minute"] {
-        let times = read(&format!("time,{name}\n1,20\n"), Choices::NONE, 3, 1e6).expect(name);
-        assert_eq!(times.rates, None);
-        assert!(times.warnings[1].contains(&format!("`#rate={name}`")), "{:?}", times.warnings);
-    }
-}
-
-#[test]
-fn a_list_of_trades_has_a_transaction_in_each_row() {
-    let trades = "execution_time,price\n1700000000,5\n1700000002,7";
-    assert_warned(reading, "0\n2", &[(trades, "`execution_time` as the time; to be sure")]);
-    for (text, has_rates) in [
-        ("timestamp,amount,rate\n0,5,1.1\n2,7,1.2", false),
-        ("time,rate\n0,5\n0,7", false),
-        ("time,rate\n0,5\n2,7", true),
-    ] {
-        let times = read(text, Choices::NONE, 3, 1e6).expect(text);
-        assert_eq!(times.rates.is_some(), has_rates, "{text:?}");
-        assert!(times.warnings.concat().contains("`#rate=rate`"), "{text:?}");
+fn a_column_that_may_have_rates_is_refused_until_the_user_says_so() {
+    for text in ["time,count\n1,20", "time,tx_per_minute\n1,20", "time,amount,rate\n1,5,20"] {
+        let rates = |name| read(text, Choices::split(name).1, 3, 1e6).map(|times| times.rates);
+        assert!(rates("").is_err_and(|error| error.reason.contains("rate=none")), "{text:?}");
+        assert_eq!(rates("#rate=none"), Ok(None));
     }
 }

@@ -1,4 +1,4 @@
-//! Every reader takes the columns that the user chooses, and says which it took.
+//! Every reader takes the columns that the user chooses.
 
 use crate::{Choices, arrivals, edges, history, latencies, stakes};
 
@@ -13,6 +13,7 @@ fn only_pairs_of_keys_and_values_behind_a_path_are_choices() {
     }
     let (path, choices) = Choices::split("run#1.csv#time=t, rate=tx/s");
     assert_eq!((path, choices.get("rate")), ("run#1.csv", Some("tx/s")));
+    assert_eq!(Choices::split("run#rate=5.csv#time=t").0, "run#rate=5.csv");
 }
 
 #[test]
@@ -20,7 +21,7 @@ fn every_reader_takes_a_chosen_column_by_its_name_or_its_number() {
     let stakes = stakes::read("stake,Self Stake\n9,4", choose("#stake=self stake"), 9);
     let stakes = stakes.expect("stakes");
     assert_eq!(stakes.stakes, [4]);
-    let warning = "column `stake` is not used; took column `Self Stake` as the stake";
+    let warning = "column `stake` is not used";
     assert_eq!(stakes.warnings, [warning]);
 
     let rates = |text, name| arrivals::read(text, choose(name), 9, 1e6).map(|it| it.rates);
@@ -28,7 +29,7 @@ fn every_reader_takes_a_chosen_column_by_its_name_or_its_number() {
     assert_eq!(rates("time,rate\n0,50", "#rate=none"), Ok(None));
 
     let edges = edges::read("id a b\n5 0 1", choose("#source=a,target=3"), 2, 9).expect("edges");
-    let warning = "column `id` is not used; took column `a` as the source and `b` as the target";
+    let warning = "column `id` is not used";
     assert_eq!((edges.links, edges.warnings), (vec![(0, 1)], vec![warning.to_owned()]));
 
     for (text, name) in [
@@ -47,9 +48,10 @@ fn every_reader_takes_a_chosen_column_by_its_name_or_its_number() {
 #[test]
 fn a_wrong_choice_is_refused() {
     for (name, expected) in [
-        ("#stake=a", "expected at most one each of `time=…`, `rate=…` behind the path"),
+        ("#stake=a", "expected at most one each of `time=…`, `rate=…` and"),
+        ("#decimal=dot", "expected at most one each"),
         ("#time=a,time=b", "expected at most one each"),
-        ("#time=3", "`a,b` has no column `3`"),
+        ("#time=3", "the table has no column `3`; choose among `a` and `b`"),
         ("#time=a,rate=1", "column `a` cannot be both the time and the rate"),
     ] {
         let error = arrivals::read("a,b\n1,2", choose(name), 9, 1e6).expect_err(name);

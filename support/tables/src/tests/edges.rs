@@ -1,4 +1,4 @@
-use super::{Reading, assert_alike, assert_refused, assert_warned};
+use super::{Reading, assert_alike, assert_refused};
 use crate::{Choices, TableError, edges};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
@@ -44,10 +44,10 @@ fn a_ring_is_read_as_other_programs_write_it() {
             "id,src,top_speed,dst\n5,0,9,1\n6,1,9,2\n7,2,9,0\n",
             "columns `id` and `top_speed` are not used",
         ),
-        ("source target\n0 1 # the first\n1,2\n2 0\n", ""),
+        ("source target\n0 1 # the first\n1,2\n2 0\n0 2\n", ""),
     ];
     assert_alike(reading, "0 1\n1 2\n2 0", &cases);
-    assert_warned(reading, "0 1", &[("0;1.000", "`1.000` can be 1000 or 1")]);
+    assert_refused(reading, &[("0;1.000", "line 1: `1.000` can be 1000 or 1")]);
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn errors_name_the_invalid_line() {
     let cases = [
         ("0 1\n0", "line 2: expected the numbers of two nodes, such as `0 17`, got `0`"),
         ("0 one", "line 1: expected the numbers of two nodes, such as `0 17`, got `0 one`"),
-        ("id a b\n5 0 1", "line 1: expected a column called `source`, got `id a b`"),
+        ("id x y\n5 0 1", "line 1: expected a column called `source`, got `id`, `x`"),
         ("node,degree\n0,1", "line 1: expected a column called `source`"),
-        ("one two\ntwo three", "line 2: expected the numbers of two nodes"),
+        ("one two\ntwo three", "line 1: expected a column called `source`"),
         ("source,target", "line 1: no link"),
         ("0 -1", "line 1: expected the numbers of two nodes"),
         ("0 1.5", "line 1: expected the numbers of two nodes"),
@@ -73,7 +73,7 @@ fn errors_name_the_invalid_line() {
         ("0 2000", "line 1: expected numbers below 2000, the number of nodes, got `0 2000`"),
         ("0 99999999999", "line 1: expected numbers below 2000"),
         ("\n1 1", "line 2: expected two different nodes, got `1 1`"),
-        ("from to\n1 2 5", "line 2: expected 2 columns, as in the header, got `1 2 5`"),
+        ("from to\n1 2 5", "line 2: expected 2 columns, got `1 2 5`"),
     ];
     assert_refused(reading, &cases);
 }

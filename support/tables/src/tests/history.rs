@@ -1,4 +1,4 @@
-use super::{Reading, assert_alike, assert_refused, assert_warned};
+use super::{Reading, assert_alike, assert_refused};
 use crate::{Choices, TableError, history};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
@@ -15,10 +15,7 @@ fn tables_as_people_save_them_read_alike() {
         ("a   w  x 1 0 1.5  \n  b r  x - 2   3", ""),
         ("client_id,op,key,value,start_ms,End time (s)\na,w,x,1,0,.0015\nb,r,x,,2,3 ms", ""),
         ("# key value process op begin end\nx 1 a w 0 1.5\nx NA b r 2 3", ""),
-        (
-            "process,op,key,value,begin,end,status\na,w,x,1,0,1.5,200\nb,r,x,,2,3,404",
-            "column `status` is not used",
-        ),
+        ("client,type,key,value,start_time,end_time\na,w,x,1,0,1.5\nb,r,x,,2,3", ""),
     ];
     assert_alike(reading, "a w x 1 0 1.5\nb r x - 2 3", &cases);
 }
@@ -69,10 +66,7 @@ fn errors_name_the_line_and_the_cause() {
         ("a w x 1 0 1e39", "line 1: `1e39` has more than 38 digits"),
         ("a w x 1 0 1\nb r x  2 3", "line 2: too few cells"),
         ("a w x 1 0 1\nprocess op key value begin end", "line 2: the operation is `op`"),
-        (
-            "process op key value time\na w x 1 0",
-            "line 1: the header has no column `begin` or `end`",
-        ),
+        ("process op key value time\na w x 1 0", "line 1: expected a column called `begin`"),
         ("a;w;x;1;900;1,200", "line 1: `1,200` can be 1200 or 1.2"),
         ("a;w;x;1;900;950,5\nb;r;x;1;1.200;1.400", "line 2: `1.200` can be 1200 or 1.2"),
         ("a w x 1 2 1", "line 1: it ends at 1, before it begins at 2"),
@@ -84,24 +78,17 @@ fn errors_name_the_line_and_the_cause() {
 }
 
 #[test]
-fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
+fn what_has_two_readings_is_refused() {
     let cases = [
-        ("a;w;x;1;0;1.125\nb;r;x;-;2;3", "`1.125` can be 1125 or 1.125"),
-        ("a w x 1 0 1.125 ok\nb r x - 2 3 not_found", "took the status `not_found` as `ok`"),
-        ("client op key value begin end end\na w x 1 0 1.125 9\nb r x - 2 3 9", "`end` is not"),
+        ("a;w;x;1;0;1.125\nb;r;x;-;2;3", "line 1: `1.125` can be 1125 or 1.125"),
+        ("a w x 1 0 1 ok\nb r x - 2 3 not_found", "line 2: the status is `not_found`"),
+        ("a w x 1 0 1 error", "line 1: the status is `error`"),
+        ("client op key value begin end status\na w x 1 0 1 500", "line 2: the status is `500`"),
+        ("client op key value begin end end\na w x 1 0 1 9", "line 1: `end` can be column"),
+        ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: the empty process can be"),
+        ("a,w,x,1,0,1\nb,w,,1,2,3", "line 2: the empty key can be"),
+        ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: `1.0` can be the value `1`"),
+        ("a w x 1 0 1\n#a r x 1 2 3", "line 2: `#a` can be a process or a comment"),
     ];
-    assert_warned(reading, "a w x 1 0 1.125\nb r x - 2 3", &cases);
-    let error = ("a w x 1 0 1 error", "line 1: took the status `error` as `info`");
-    assert_warned(reading, "a w x 1 0 1 info", &[error]);
-    let rejected = ("a w x 1 0 1 ok\na w x 2 2 3 rejected", "took the status `rejected` as `info`");
-    assert_warned(reading, "a w x 1 0 1 ok\na w x 2 2 3 info", &[rejected]);
-    for (text, warning) in [
-        ("a,w,x,1,0,1\n,r,x,1,2,3", "line 2: took the empty process as a process of its own"),
-        ("a,w,x,1,0,1\nb,w,,1,2,3", "line 2: took the empty key as a key of its own"),
-        ("a w x 1 0 1\nb r x 1.0 2 3", "line 2: took `1.0` as a value that nobody writes"),
-    ] {
-        assert_warned(reading, text, &[(text, warning)]);
-    }
-    let hash = "a w x 1 0 1\n#a r x 1 2 3";
-    assert_warned(reading, hash, &[(hash, "line 2: took `#a` as a process")]);
+    assert_refused(reading, &cases);
 }

@@ -1,5 +1,5 @@
-use super::{Reading, assert_alike, assert_refused, assert_warned};
-use crate::header::normalised;
+use super::{Reading, assert_alike, assert_refused};
+use crate::names::normalised;
 use crate::{Choices, TableError, latencies};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
@@ -34,7 +34,7 @@ fn all_forms_of_the_same_measurements_read_alike() {
             "line 1 is skipped as a title: `Our offices, May`",
         ),
         ("a b 80,5\nb a 90\na c 30\nc b 50\n", ""),
-        (",one,other,ms\n0,a,b,80.5\n1,b,a,90\n2,a,c,30\n3,c,b,50", ""),
+        (",city_a,city_b,ms\n0,a,b,80.5\n1,b,a,90\n2,a,c,30\n3,c,b,50", ""),
         (
             r#"{"data": {"c": {"b": 50}, "a": {"b": 80.5, "c": 30}, "b": {"a": "90", "c": null}}}"#,
             "",
@@ -53,8 +53,9 @@ fn the_header_names_the_column_and_its_unit() {
         ("src,dst,samples,rtt_ms\na,b,20,1290", "column `samples` is not used"),
         ("from,to,distance_km,latency\na,b,5200,1290", "column `distance_km` is not used"),
         ("from,to,min,avg,max\na,b,1,1290,2000", "columns `min` and `max` are not used"),
-        ("from,to,note,weight\na,b,fast,1290", "column `note` is not used"),
-        ("a,b,1290,20", "column 4 is not used"),
+        ("date,src_id,dst_id,avg_rtt_ms\n2026-01-01,a,b,1290", "column `date` is not used"),
+        ("provider,site1,site2,rtt\nours,a,b,1290", "column `provider` is not used"),
+        ("a;b;1290;20", "column 4 is not used"),
         ("from,to,rtt_s\na,b,1.29", ""),
         ("from;to;rtt_s\na;b;1,290", ""),
         ("From,To,Delay (µs)\na,b,\"1,290,000\"", ""),
@@ -92,6 +93,7 @@ fn places_may_have_numbers_or_no_names() {
     ];
     assert_alike(reading, "from,to,ms\n0,1,100\n0,2,200\n1,2,300", &cases);
     for (text, names) in [
+        ("node1,node2\nnode1,0,80\nnode2,80,0", ["node1", "node2"]),
         ("EU,NA,80\nNA,EU,80", ["EU", "NA"]),
         ("from,src,dst\nsrc,0,80\ndst,80,0", ["src", "dst"]),
         (",s,t\ns,,\nt,80,", ["s", "t"]),
@@ -122,11 +124,16 @@ fn an_error_names_its_line_and_its_cause() {
         ("a,b,1\na,b,2", "line 2: from a to b: a second latency"),
         ("a,b,1\nb,c,1\nTotal,,2", "line 3: expected two names and a latency"),
         ("a,b,1\n#REF!,c,1", "line 2: expected the name of a place, got `#REF!`"),
-        ("from,to,ms\na,b,1,290", "line 2: expected 3 columns, as in the header"),
-        ("a,b,\"1,290\"", "line 1: from a to b: `1,290` can be 1290 or 1.29; write 1290 or 1.29"),
+        ("from,to,ms\na,b,1,290", "line 2: expected 3 columns"),
+        ("a,b,\"1,290\"", "line 1: from a to b: `1,290` can be 1290 or 1.29"),
         ("a;b;1.290\na;c;30,5", "line 1: from a to b: `1.290` can be 1290 or 1.29"),
         ("from,to,samples\na,b,20", "line 1: expected a column called `latency`"),
-        ("from,to,n,rtt,delay\na,b,9,2,1", "line 1: the latency can be in column `rtt` or `delay`"),
+        ("from,to,rtt,avg\na,b,2,1", "line 1: `latency` can be column `rtt` or `avg`"),
+        ("from,to,Dauer\na,b,12", "line 1: expected a column called `latency`"),
+        ("from,to,latency (min)\na,b,12", "line 1: expected a column called `latency`"),
+        ("a,b,80,5", "line 1: expected 3 columns"),
+        ("a b 1.2 s", "line 1: expected 3 columns"),
+        (",10,20\n10,,5\n20,5,", "line 1: `,10,20` can be the numbers of places"),
         (
             "Delays in seconds\na,b,1",
             "line 1: the latencies can be in milliseconds, or in the unit",
@@ -167,33 +174,31 @@ fn of_many_places_only_the_first_and_the_wanted_ones_are_kept() {
 }
 
 #[test]
-fn what_a_release_has_read_is_read_with_a_warning_about_the_other_reading() {
-    let both = "can be 12345 or 12.345";
+fn a_mark_is_decimal_if_the_other_reading_is_absurd() {
     let cases = [
-        ("a;b;12.345", both),
-        ("from;to;ms\na;b;12,345", both),
-        ("a b 12,345", both),
-        ("a,b,\"12,345\"", both),
-        (";a;b\na;0;12.345\nb;12.345;0", both),
-        (r#"{"a": {"b": "12,345"}}"#, both),
-        ("from,to,rtt,delay\na,b,12.345,6", "`rtt` as the latency; to be sure, choose"),
-        ("from,to,Dauer\na,b,12.345", "`Dauer` as the latency; to be sure, choose"),
-        ("from;to;ms\na;b;12.345;20", "column 4 is not used"),
+        ("a;b;12.345", ""),
+        ("from;to;ms\na;b;12,345", ""),
+        ("a b 12,345", ""),
+        ("a,b,\"12,345\"", ""),
+        (";a;b\na;0;12.345\nb;12.345;0", ""),
+        (r#"{"a": {"b": "12,345"}}"#, ""),
     ];
-    assert_warned(reading, "a,b,12.345", &cases);
-    assert_warned(reading, "a,b,1.29\na,c,30", &[("a\tb\t1.290\na\tc\t30", "can be 1290")]);
-    let numbered = [(",10,20\n10,,5\n20,5,", "as the numbers of places")];
-    assert_warned(reading, "from,to,ms\n10,20,5", &numbered);
-    assert_alike(reading, "a,b,7", &[("from,to,ping_64_bytes_ms\na,b,7", "")]);
-    assert!(reading("5,2,30\n2,5,40\n30,40,5").is_ok());
-    assert!(reading("a b c\na 0 1\nb 1 0 2\nc 3 2 0").is_ok());
+    assert_alike(reading, "a,b,12.345", &cases);
 }
 
 #[test]
-fn a_column_that_labels_the_rows_is_no_place() {
-    let cases = [
-        ("date,here,there,rtt\n2026-01-01,a,b,12", "`date` is not used"),
-        ("provider,site1,site2,rtt\nours,a,b,12", "`provider` is not used"),
-    ];
-    assert_warned(reading, "a,b,12", &cases);
+fn a_number_with_two_readings_is_refused_until_the_decimal_mark_is_chosen() {
+    for text in ["from;to;rtt_ms\na;b;1.290\na;c;112", "a\tb\t1.290\na\tc\t112"] {
+        let read = |name| latencies::read(text, Choices::split(name).1, &[]);
+        let error = read("").expect_err(text).reason;
+        assert!(error.contains("`#decimal=comma` behind the path for 1290"), "{error}");
+        assert_eq!(read("#decimal=comma").map(|all| all.between(0, 1)), Ok(Some(1290.0)));
+        assert_eq!(read("#decimal=point").map(|all| all.between(0, 1)), Ok(Some(1.29)));
+    }
+}
+
+#[test]
+fn places_that_are_called_like_the_ends_of_a_link_stay_places() {
+    let all = latencies::read("node1,node2,node3\n0,5,6\n5,0,7\n6,7,0", Choices::NONE, &[]);
+    assert_eq!(all.map(|all| all.between(1, 2)), Ok(Some(7.0)));
 }

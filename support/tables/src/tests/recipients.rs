@@ -20,7 +20,11 @@ fn tables_are_read_as_people_save_them() {
         "bob,2\ncarol,3.25\n",
         "bob 2\ncarol   3.25",
         "Amount;Recipient\r\n2;bob\r\n3,25;carol\r\n;\r\n",
-        "Payroll\n\nName\tWallet\tAmount\nB. Smith\tbob\t2\nC. Jones\tcarol\t3.25\n",
+        "Payroll\n\nDepartment\tWallet\tAmount (coins)\nSales\tbob\t2\nIT\tcarol\t3.25\n",
+        "bob,2 coins\ncarol,3.25\n",
+        "from_address,to_address,amount\ndave,bob,2\nerin,carol,3.25",
+        "Sender Address,Recipient,Amount\ndave,bob,2\nerin,carol,3.25",
+        "from_wallet,receiver,amount\ndave,bob,2\nerin,carol,3.25",
     ] {
         assert_eq!(rows(text), Ok(expected.clone()), "{text}");
     }
@@ -39,9 +43,29 @@ fn a_doubtful_row_is_refused_with_its_line() {
         ("bob,\ncarol,2\ndave,3\n", 1),
         ("bob 2\ncarol,3\ndave,4\n", 1),
         ("bob,2\ncarol,3,25\n", 2),
+        ("bob,2 apples\ncarol,3\n", 1),
+        ("dave,bob,2\nerin,carol,3\n", 1),
+        ("from,amount\nbob,2\n", 1),
+        ("to,amount (USD)\nbob,5\n", 1),
+        ("to,amount ($)\nbob,5\n", 1),
+        ("to,amount,note\nbob,1,\"a\ncarol,2,\"b\n", 2),
         ("to,amount (sat)\nbob,500\n", 1),
     ] {
         let error = rows(text).expect_err(text);
         assert!(error.starts_with(&format!("line {line}:")), "{text}: {error}");
     }
+}
+
+#[test]
+fn two_columns_for_a_role_are_refused_with_the_way_to_choose() {
+    let text = "name,wallet,amount\nB. Smith,bob,2";
+    let expected = "line 1: `to` can be column `name` or `wallet`; choose one with `#to=COLUMN`";
+    assert!(rows(text).is_err_and(|error| error.starts_with(expected)));
+    let table = read(text, Choices::split("#to=wallet").1, 3).expect("the column is chosen");
+    assert_eq!(table.rows[0].to, "bob");
+}
+
+#[test]
+fn a_first_row_with_an_amount_is_no_header_whatever_its_wallet_is_called() {
+    assert_eq!(rows("wallet,1\nbob,2").map(|rows| rows.len()), Ok(2));
 }

@@ -1,4 +1,4 @@
-use super::{Reading, assert_alike, assert_refused, assert_warned};
+use super::{Reading, assert_alike, assert_refused};
 use crate::{Choices, TableError, stakes};
 
 pub(super) fn reading(text: &str) -> Result<Reading, TableError> {
@@ -36,14 +36,18 @@ fn what_is_no_stake_or_can_be_read_in_two_ways_is_refused() {
         ("name,stake\na,4\nb,", "line 3: expected a stake above 0"),
         ("40%\n0.6", "line 2: expected `%` in all rows or in none"),
         ("0,40\n1,15", "line 1: `0,40` can be one column or two"),
-        ("4,1,1", "line 1: expected a column called `stake`"),
-        ("stake_eth,stake_usd\n1,2", "line 1: the stake can be in column `stake_eth` or"),
+        ("4,1,1", "line 1: `stake` can be column 1, 2"),
+        ("stake_eth,stake_usd\n1,2", "line 1: `stake` can be column `stake_eth` or"),
         ("name,activated,stake_accounts\na,400,7", "line 1: expected a column called `stake`"),
         ("name,ping_ms\na,4", "line 1: expected a column called `stake`"),
         ("Validator,Total,Self Stake\na,9,4", "line 1: expected a column called `stake`"),
         ("commission\n5\n7", "line 1: expected a column called `stake`"),
         ("#,Validator,Uptime\n1,a,high", "line 1: expected a column called `stake`"),
-        ("1,a,$4 Mio\n2,b,$3 Mio", "line 1: expected a column called `stake`"),
+        ("1,a,$4 Mio\n2,b,$3 Mio", "line 1: `stake` can be column 1 or 3"),
+        ("validator,self_stake\na,4", "line 1: expected a column called `stake`"),
+        ("alice,\nbob,3", "line 1: expected a column called `stake`"),
+        ("name,stake\na,4\nTotal,4", "line 3: this is the total"),
+        ("stake\n4 Mio\n3 Mio", "line 2: expected 1 column"),
         ("stake\n4m", "line 2: expected a stake above 0, got `4m`"),
         ("4 ETH\n3 SOL", "line 2: expected `ETH` in all rows or in none"),
         ("1\n1\n1\n1\n1", "line 5: a chain has at most 4 validators"),
@@ -58,20 +62,11 @@ fn the_lists_of_block_explorers_give_their_stakes() {
         ("stake\n0.004B SUI\n950 k SUI", ""),
         ("#,Staked\n1,4000000\n2,950000", ""),
         ("#,Validator,Staked\n1,a,4.0M\n2,b,0.95M", "column `Validator` is not used"),
-        ("#\tName\tAmount\n1\ta\t4,0M\n2\tb\t950k", "column `Name` is not used"),
+        ("#\tName\tTokens\n1\ta\t4,0M\n2\tb\t950k", "column `Name` is not used"),
         ("Total Staked,Self Stake\n4M,1\n950k,2", "column `Self Stake` is not used"),
         ("own_stake,total_stake\n1,4M\n2,950k", "column `own_stake` is not used"),
     ];
     assert_alike(reading, "4000000\n950000", &cases);
-}
-
-#[test]
-fn the_only_amounts_of_a_table_are_taken_with_a_warning() {
-    let cases = [
-        ("validator,self_stake\na,4\nb,1\nc,1\nd,1", "`self_stake` as the stake; to be sure"),
-        ("1A,4\n1B,1\n2A,1\n2B,1", "took column 2 as the stake"),
-    ];
-    assert_warned(reading, "4\n1\n1\n1", &cases);
 }
 
 fn choosing(choices: &str, text: &str) -> Result<stakes::Stakes, String> {
@@ -91,10 +86,10 @@ fn a_cut_keeps_the_largest_rows_with_their_regions_and_tells_their_share() {
 
 #[test]
 fn regions_are_read_only_if_their_column_is_chosen() {
-    for (choices, has_hint) in [("#largest=4", true), ("#largest=4,region=none", false)] {
+    for choices in ["#largest=4", "#largest=4,region=none"] {
         let read = choosing(choices, PLACED).expect("a valid table");
         assert!(read.regions.is_empty());
-        assert_eq!(read.warnings[0].contains("`#region=COLUMN`"), has_hint);
+        assert_eq!(read.warnings[0], "column `region` is not used");
     }
 }
 
