@@ -310,6 +310,19 @@ fn every_command_refuses_an_edited_experiment_and_accepts_a_larger_one() {
 }
 
 #[test]
+fn an_edited_notebook_stays_when_the_report_is_written_again() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let experiment = "name = 'mine'\nrepetitions = 1\nattack.tries = 5";
+    fs::write(folder.path().join("mine.toml"), experiment).expect("a writable folder");
+    assert!(synod(folder.path(), &["run", "mine.toml"]).status.success());
+    let notebook = folder.path().join("runs/mine/latest/notebook.ipynb");
+    assert!(notebook.is_file());
+    fs::write(&notebook, "my analysis").expect("a writable folder");
+    assert!(synod(folder.path(), &["report", "runs/mine/latest"]).status.success());
+    assert_eq!(fs::read_to_string(notebook).expect("a readable file"), "my analysis");
+}
+
+#[test]
 fn another_build_reports_an_experiment_but_adds_nothing_to_it() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let latest = "runs/mine/latest";

@@ -59,7 +59,10 @@ pub fn write_results(
         REPORT_FILE,
         page_in_folder(&[(run_label(folder), summary.clone())], Some(&links)).as_bytes(),
     )?;
-    folder.write("notebook.ipynb", render_notebook(&summary).as_bytes())?;
+    // Users edit the notebook in its place.
+    if !folder.path().join(NOTEBOOK_FILE).exists() {
+        folder.write(NOTEBOOK_FILE, render_notebook(&summary).as_bytes())?;
+    }
     for (name, plot) in summary_plots::all(&summary, &results.experiment.show) {
         folder.write(&format!("{PLOTS}/{name}.svg"), plot.svg().as_bytes())?;
         folder.write(&format!("{PLOTS}/{name}.pdf"), &plot.pdf())?;
@@ -74,6 +77,8 @@ pub fn write_results(
     }
     Ok(summary)
 }
+
+const NOTEBOOK_FILE: &str = "notebook.ipynb";
 
 /// Removes the figures that an earlier report had beyond the present ones.
 fn remove_figures_from(folder: &ExperimentFolder, first: usize) {
