@@ -265,7 +265,8 @@ def test_a_protocol_runs_in_the_environment_of_the_program(tmp_path: Path) -> No
 def test_a_file_in_the_place_of_a_name_gets_a_hint() -> None:
     assert "the `name` of its class" in synod("swarm --consensus mine.py", 2)
     assert "`mine.py` has the engine `mine`" in synod(f"{MINE} swarm --consensus other", 2)
-    assert "only with `--consensus mine`" in synod(f"{MINE} swarm --seeds 1")
+    for command in ["swarm --seeds 1", "up --detach"]:
+        assert "add `--consensus mine`" in synod(f"{MINE} {command}", 2)
 
 
 def test_the_swarm_and_its_replay_have_the_given_nodes_and_parameters() -> None:

@@ -12,7 +12,6 @@ use synod_subprocess::Protocol;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::warn_once;
 
 /// The variable that counts if no option is given. It has `;` between several commands.
 pub(super) const VARIABLE: &str = "SYNOD_PROTOCOL";
@@ -65,11 +64,14 @@ pub(super) fn catch_failure(
     }
 }
 
-/// Warns that a command takes its default engine, although the user has loaded a protocol.
-pub(super) fn warn_of_default_engine() {
-    if let Some(name) = synod_subprocess::loaded().into_iter().map(Protocol::name).next() {
-        warn_once([format!("`{name}` is loaded, but runs only with `--consensus {name}`")]);
-    }
+/// Refuses to take the default engine if the user has loaded a protocol, which would not run.
+pub(super) fn check_default_engine() -> Result<(), CommandError> {
+    let Some(name) = synod_subprocess::loaded().into_iter().map(Protocol::name).next() else {
+        return Ok(());
+    };
+    Err(CommandError::usage(format!(
+        "`{name}` is loaded, but no engine is chosen; add `--consensus {name}`, or name another"
+    )))
 }
 
 /// The values of `--protocol`.

@@ -188,7 +188,7 @@ impl SwarmArgs {
             return Ok(vec![SwarmTest::of_overlay(overlay)]);
         }
         if self.consensus.is_none() {
-            super::protocols::warn_of_default_engine();
+            super::protocols::check_default_engine()?;
         }
         if self.nodes.is_empty() {
             return Ok(vec![self.engine_test(None)?]);

@@ -17,7 +17,7 @@ use synod_consensus::PaymentRoute;
 use synod_localnet::control::down;
 use synod_localnet::control::up::{self, PreparedNetwork};
 use synod_localnet::description::settings::{Settings, SettingsFile};
-use synod_localnet::folder::change_lock;
+use synod_localnet::folder::{change_lock, manifest};
 use synod_localnet::network::Network;
 use synod_localnet::process::machines::Placement;
 use synod_localnet::query::stakes;
@@ -216,12 +216,13 @@ fn prepare(
     args: Arc<UpArgs>,
     from_file: Option<SettingsFile>,
 ) -> Result<PreparedNetwork, CommandError> {
+    let is_new = matches!(manifest::load(&dir), Ok(None));
+    if is_new && from_file.is_none() && args.consensus.is_none() {
+        super::protocols::check_default_engine()?;
+    }
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
-            if current.is_none() && from_file.is_none() && args.consensus.is_none() {
-                super::protocols::warn_of_default_engine();
-            }
             let mut defaults = Settings::default();
             defaults.nodes = placement.default_nodes(defaults.nodes);
             let base = match &from_file {
