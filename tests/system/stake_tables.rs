@@ -133,7 +133,7 @@ fn real_nodes_take_tables_and_formulas_and_status_shows_their_stakes() {
 }
 
 #[test]
-fn commands_that_set_stakes_tell_the_scale_the_shares_and_the_order() {
+fn commands_that_set_stakes_tell_the_scale_and_the_shares_and_refuse_another_order() {
     let net = NetDir::new();
     let file = net.path.with_file_name("stakes.csv");
     fs::write(&file, "stake\n32.5\n32.5\n").expect("a writable directory");
@@ -142,11 +142,12 @@ fn commands_that_set_stakes_tell_the_scale_the_shares_and_the_order() {
         (format!("{up}{}", file.display()), ["multiplied by 10\n", "peer1 50 %, peer2 50 %."]),
         ("validator add peer3 --stake 350".to_owned(), ["peer2 32.5 %", "peer3 35 %."]),
         (
-            "switch --validators peer3,peer1 --param stakes=[3,1]".to_owned(),
-            ["warning: `stakes` go to peer1", "peer1 75 %, peer3 25 %."],
+            "switch --validators peer1,peer3 --param stakes=[3,1]".to_owned(),
+            ["peer1 75 %", "peer3 25 %."],
         ),
     ] {
         let shown = printed(&net, &command);
         assert!(expected.iter().all(|text| shown.contains(text)), "{command}: {shown}");
     }
+    assert_refused(&net, "switch --validators peer3,peer1 --param stakes=[3,1]", "in the order");
 }

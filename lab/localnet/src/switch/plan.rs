@@ -130,10 +130,10 @@ impl Plan {
         plan.warnings.extend(
             dropped_param.map(|name| format!("`{name}` is turned off for blocks on demand")),
         );
+        request.check_order(network)?;
         plan.makers = plan.find_makers();
         plan.check_liveness()?;
         plan.warn_of_surprises(request);
-        plan.warnings.extend(request.order_warning(network));
         Ok(plan)
     }
 

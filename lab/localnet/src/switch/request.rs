@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use synod_collections::SharedSort as _;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{EngineType, Makers, params_of};
 use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
@@ -106,20 +105,20 @@ impl SwitchRequest {
         self.params.contains_key(STAKES) || matches!(self.validators, ValidatorChange::Add { .. })
     }
 
-    /// Returns a warning if `stakes` is set and `--validators` is not in ascending order. Stakes go
-    /// to the nodes in the order of their numbers, as released commands expect.
-    pub(super) fn order_warning(&self, network: &Network) -> Option<String> {
-        let ValidatorChange::List(list) = &self.validators else { return None };
-        self.params.get(STAKES)?;
+    /// Refuses `stakes` beside `--validators` that are not in ascending order. Stakes follow the
+    /// numbers of the nodes, but the user may mean the order of the list.
+    pub(super) fn check_order(&self, network: &Network) -> Result<(), LocalnetError> {
+        let ValidatorChange::List(list) = &self.validators else { return Ok(()) };
         let listed =
             list.split(',').filter_map(|name| node_list::parse_peers(network, name).ok()).flatten();
-        let mut listed = Vec::from_iter(listed);
-        if listed.is_sorted() {
-            return None;
+        if !self.params.contains_key(STAKES) || listed.is_sorted() {
+            return Ok(());
         }
-        listed.shared_sort();
-        let names = network.nodes().list(&listed);
-        Some(format!("`stakes` go to {names} in this order, not in that of `--validators`"))
+        Err(LocalnetError::Setting {
+            name: "validators",
+            expected: "with `stakes`, list the nodes and their stakes in the order of the nodes' \
+                       numbers, such as peer1,peer3",
+        })
     }
 
     /// The engine of the next era.
