@@ -19,6 +19,7 @@ mod exit;
 #[cfg(test)]
 mod fetch_head;
 mod hints;
+mod numbered_file;
 mod passphrase;
 mod pasted;
 mod program;

@@ -70,6 +70,8 @@ fn a_fork_is_saved_as_a_scenario_that_replays_and_shrinks_only_in_the_simulator(
         &["moves"],
     );
     folder.run(&format!("sim replay fork-shrunk.toml --seed {seed}"), 5);
+    let again = folder.json(&format!("sim shrink fork.toml --seed {seed} --tries 1"), 0);
+    assert_eq!(again["file"], "fork-shrunk-2.toml");
 
     assert_has(&folder.run("sim run fork.toml --real", 3), &["schedule"]);
 }

@@ -18,6 +18,7 @@ use crate::cli::context::Context;
 use crate::cli::signals::{is_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::numbered_file;
 use crate::shell::path_text;
 
 /// `synod sim shrink`.
@@ -33,7 +34,8 @@ pub(in crate::cli) struct ShrinkArgs {
     /// The largest number of scenarios to try
     #[arg(long, value_name = "N", default_value_t = 500)]
     tries: usize,
-    /// Write the smaller scenario to this file [default: FILE-shrunk.toml in the folder of FILE]
+    /// Write the smaller scenario to this file [default: FILE-shrunk.toml in the folder of FILE,
+    /// with a number if that exists]
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]
@@ -99,9 +101,12 @@ pub(super) fn run(context: &Context, args: &ShrinkArgs) -> Result<Exit, CommandE
     if folder(&path) != folder(&file.path) {
         name_files_from_anywhere(&mut scenario, &folder(&file.path));
     }
-    fs::write(&path, scenario.to_toml()).map_err(|error| CommandError::io(&path, error))?;
-    let smaller =
-        ScenarioFile { path: path.clone(), swarm: None, scenario, overrides: Overrides::default() };
+    let written = match args.out {
+        Some(_) => fs::write(&path, scenario.to_toml()).map(|()| path.clone()),
+        None => numbered_file::create(&path, &scenario.to_toml()),
+    };
+    let path = written.map_err(|error| CommandError::io(&path, error))?;
+    let smaller = ScenarioFile { path, swarm: None, scenario, overrides: Overrides::default() };
     let report = shrink_report(&file.scenario, &smaller, seed, tries, original.reason);
     shell.result(&report, || text(&report));
     Ok(if report.interrupted { Exit::Interrupted } else { Exit::Ok })
