@@ -472,19 +472,18 @@ fn a_comparison_with_a_plugin_says_that_it_has_no_replicas() {
 }
 
 #[test]
-fn an_axis_that_is_set_twice_gets_a_warning() {
+fn an_axis_that_is_set_twice_is_refused() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let warnings = |options: &str| {
+    for (options, is_refused) in [
+        ("--only network=lan --only delay=10ms", true),
+        ("--only links.loss=0 --only links.loss=0.1", true),
+        ("--only nodes=4 --only delay=10ms", false),
+    ] {
         let line = format!("compare consensus --print {options}");
         let output = synod(folder.path(), &Vec::from_iter(line.split(' ')));
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8_lossy(&output.stderr).into_owned()
-    };
-    let renamed = warnings("--only network=lan --only delay=10ms");
-    assert!(renamed.contains("`--only network=…` and `--only delay=…` both set"), "{renamed}");
-    let added = warnings("--only links.loss=0 --only links.loss=0.1");
-    assert!(added.contains("`--only links.loss=…` both set"), "{added}");
-    assert_eq!(warnings("--only nodes=4 --only delay=10ms"), "");
+        assert_eq!(output.status.success(), !is_refused, "{output:?}");
+        assert_eq!(text(&output).contains("one `--only`"), is_refused, "{output:?}");
+    }
 }
 
 #[test]

@@ -420,9 +420,7 @@ fn choose_grid(
         left_out.push(format!("{} {}", axis.name, others.join(", ")));
     }
     for (place, AxisValues { axis, values }) in args.only.iter().enumerate() {
-        if let Some(warning) = repeated_axis(experiment, &args.only[..place], axis) {
-            write_remark("warning", &warning);
-        }
+        check_not_repeated(experiment, &args.only[..place], axis)?;
         if is_preset && experiment.name == presets::SEARCH.name && axis == "churn" {
             presets::add_real_churn(experiment);
         }
@@ -447,15 +445,23 @@ fn choose_grid(
     Ok(Origin { command, left_out, models: MODELS, ..Origin::default() })
 }
 
-/// The warning for an `--only` whose axis an earlier one has set, perhaps by another name.
-fn repeated_axis(experiment: &Experiment, earlier: &[AxisValues], name: &str) -> Option<String> {
-    let index = experiment.axis_index(name)?;
-    let other = &earlier.iter().rfind(|it| experiment.axis_index(&it.axis) == Some(index))?.axis;
-    let axis = &experiment.axes[index].name;
-    Some(format!(
-        "`--only {other}=…` and `--only {name}=…` both set the axis `{axis}`, and do not add up; \
-         list all values in one option, with commas"
-    ))
+/// Refuses an `--only` whose axis an earlier one has set, perhaps by another name.
+fn check_not_repeated(
+    experiment: &Experiment,
+    earlier: &[AxisValues],
+    name: &str,
+) -> Result<(), ExperimentError> {
+    let Some(index) = experiment.axis_index(name) else { return Ok(()) };
+    let Some(other) = earlier.iter().find(|it| experiment.axis_index(&it.axis) == Some(index))
+    else {
+        return Ok(());
+    };
+    Err(ExperimentError::Field {
+        field: experiment.axes[index].name.clone(),
+        expected: "one `--only` with all its values, separated by commas".to_owned(),
+        got: format!("`--only {}=…` and `--only {name}=…`", other.axis),
+        place: None,
+    })
 }
 
 /// Runs a new experiment.
