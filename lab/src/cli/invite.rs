@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use synod_localnet::join::invitation::{Accepted, Invitation};
+use synod_localnet::join::invitation::Invitation;
 use synod_localnet::join::{NewPeer, create_or_update_peer};
 
 use super::context::Context;
@@ -44,12 +44,7 @@ pub(super) fn invite(context: &Context) -> Result<(), CommandError> {
 }
 
 pub(super) fn join(context: &Context, args: &JoinArgs) -> Result<(), CommandError> {
-    let Accepted { target, missing, .. } = Invitation::accept(&args.invitation)?;
-    if !missing.is_empty() {
-        let missing = missing.join(", ");
-        let text = format!("the invitation lacks {missing}; was it cut short? Defaults are used");
-        write_remark("warning", &text);
-    }
+    let target = Invitation::accept(&args.invitation)?;
     let peer = args.role.peer(context, &target.genesis, target.transport())?;
     let peer = NewPeer { ip: target.own_address()?, ..peer };
     let config = create_or_update_peer(&args.out, target, peer)?;

@@ -45,17 +45,6 @@ pub struct Invitation {
     overlays: OverlaysConfig,
 }
 
-/// An invitation that was read and checked.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Accepted {
-    /// The network to join.
-    pub target: JoinTarget,
-    /// The fields that `synod invite` writes but the file lacks. They get their default values.
-    /// These fields are written last, so the file may have been truncated.
-    pub missing: Vec<String>,
-}
-
 impl Invitation {
     /// Creates an invitation to the network in `dir`.
     pub fn to(dir: &Path) -> Result<Self, LocalnetError> {
@@ -82,7 +71,7 @@ impl Invitation {
     }
 
     /// Reads an invitation file and validates all its fields.
-    pub fn accept(path: &Path) -> Result<Accepted, LocalnetError> {
+    pub fn accept(path: &Path) -> Result<JoinTarget, LocalnetError> {
         let invalid = |reason: String| LocalnetError::Toml { path: path.to_owned(), reason };
         let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
             .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
@@ -112,12 +101,15 @@ impl Invitation {
         }
         let given: serde_json::Value = parse(&text).map_err(|error| unreadable(&error))?;
         let written: toml::Table = written.parse().expect("it was written as TOML");
-        let missing = written.keys().filter(|field| given["overlays"].get(field).is_none());
-        let missing = missing.map(|field| format!("overlays.{field}")).collect();
+        // These fields are written last, and would get their defaults if the file is truncated.
+        if let Some(field) = written.keys().find(|field| given["overlays"].get(field).is_none()) {
+            let reason = format!("it ends before `overlays.{field}`; ask for the whole invitation");
+            return Err(invalid(reason));
+        }
         let reserved_ports = BTreeSet::new();
         let target = JoinTarget { genesis, bootstrap, gossip, payments, overlays, reserved_ports };
         target.check()?;
-        Ok(Accepted { target, missing })
+        Ok(target)
     }
 }
 

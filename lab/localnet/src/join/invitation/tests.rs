@@ -31,7 +31,7 @@ impl Invited {
         self.folder.path().join("guest")
     }
 
-    fn accept(&self, bytes: impl AsRef<[u8]>) -> Result<Accepted, LocalnetError> {
+    fn accept(&self, bytes: impl AsRef<[u8]>) -> Result<JoinTarget, LocalnetError> {
         let path = self.folder.path().join("invitation");
         fs::write(&path, bytes).expect("a writable directory");
         Invitation::accept(&path)
@@ -40,7 +40,7 @@ impl Invited {
     fn join(&self, text: &str) -> Result<PathBuf, LocalnetError> {
         let transport = Transport::Tcp;
         let peer = NewPeer { name: None, light: false, mining: None, transport, ip: LOOPBACK };
-        create_or_update_peer(&self.external_node(), self.accept(text)?.target, peer)
+        create_or_update_peer(&self.external_node(), self.accept(text)?, peer)
     }
 
     /// The external node's configuration and genesis, without its ports, which differ each time.
@@ -158,18 +158,17 @@ fn a_saved_or_mailed_invitation_is_read_alike_or_refused_with_the_cause() {
 }
 
 #[test]
-fn an_invitation_that_lacks_its_last_lines_is_accepted_with_their_names() {
+fn an_invitation_that_lacks_its_last_lines_is_refused() {
     let invited = Invited::new();
-    let missing = |text: &str| invited.accept(text).expect("a valid invitation").missing;
-    assert_eq!(missing(&invited.text), [""; 0]);
     let (beginning, _) = invited.text.split_once("round_ms").expect("the field is written");
-    assert_eq!(missing(beginning), ["overlays.round_ms", "overlays.search"]);
+    let error = invited.accept(beginning).expect_err("it is truncated").to_string();
+    assert!(error.contains("overlays.round_ms"), "{error}");
 }
 
 #[test]
 fn options_that_the_node_would_refuse_leave_no_files() {
     let invited = Invited::new();
-    let target = invited.accept(&invited.text).expect("a valid invitation").target;
+    let target = invited.accept(&invited.text).expect("a valid invitation");
     let name = Some("x".repeat(65));
     let peer =
         NewPeer { name, light: false, mining: None, transport: Transport::Tcp, ip: LOOPBACK };
