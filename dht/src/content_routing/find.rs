@@ -331,10 +331,11 @@ impl ContentRouting {
             Err(failure) => return self.end_search(query, failure, out),
         };
         let may_be_copy = table == Dht::Kademlia && read.quorum.needed() == 1;
-        if (may_be_copy || read.quorum.needed() < read.quorum.replicas()) && !read.is_complete {
+        let all_replicas = read.quorum.widened_to(self.publisher.quorum);
+        if (may_be_copy || read.quorum.needed() < all_replicas.replicas()) && !read.is_complete {
             // The nodes that answered first may have an old copy, have restarted or be hostile, and
             // have only some of the records.
-            search.read = Some((table, Read { is_complete: true, ..read }));
+            search.read = Some((table, Read { is_complete: true, quorum: all_replicas, ..read }));
         } else if let Some(last) =
             entries.get(ENTRIES_MAX - 1).filter(|last| Some(last.publisher) > read.after)
         {

@@ -71,7 +71,7 @@ pub(super) struct Publisher {
     /// This peer's public key and addresses, which are the content of each record.
     contact: Contact,
     pub(super) rules: ProviderRules,
-    quorum: Quorum,
+    pub(super) quorum: Quorum,
     /// The shared items by their hash: one for each name of the content.
     items: BTreeMap<Bytes<32>, Vec<Item>>,
     /// The number of shared items for each key.

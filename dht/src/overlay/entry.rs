@@ -89,6 +89,11 @@ impl Quorum {
         Ok(Self { replicas, needed })
     }
 
+    /// The same number of answers, out of at least as many replicas as `other` has.
+    pub(crate) fn widened_to(self, other: Self) -> Self {
+        Self { replicas: self.replicas.max(other.replicas), ..self }
+    }
+
     /// Returns the number of replicas.
     pub const fn replicas(self) -> u8 {
         self.replicas

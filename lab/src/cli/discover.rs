@@ -106,8 +106,8 @@ pub(super) struct FindArgs {
     /// The number of results after which a search can stop
     #[arg(long, default_value_t = 1, value_name = "N")]
     wanted: u16,
-    /// With chord and kademlia-lab: the number of replicas of a record to query [default: 3, or all
-    /// if there are fewer]
+    /// With chord and kademlia-lab: the number of replicas of a record to query first. If they have
+    /// too few results, all are queried [default: 3, or all if there are fewer]
     #[arg(long, value_name = "N")]
     replicas: Option<u8>,
     /// The number of replicas that must answer [default: 1, or 2 with chord in a network that has

@@ -110,8 +110,8 @@ pub struct FindRequest {
     /// The number of different hits that end the search (default 1).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<u16>,
-    /// The number of replicas of a record to query, with `chord` and `kademlia-lab`. By default 3,
-    /// or as many as the network has if these are fewer.
+    /// The number of replicas of a record to query first, with `chord` and `kademlia-lab`. If they
+    /// have too few results, all are queried. By default 3, or all if there are fewer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replicas: Option<u8>,
     /// The number of replicas that must answer. By default 1, or 2 with `chord` in a network that

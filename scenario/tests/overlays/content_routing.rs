@@ -360,6 +360,21 @@ fn all_publishers_of_a_word_are_found_and_a_search_ends_when_it_has_enough() {
 }
 
 #[test]
+fn a_search_asks_all_replicas_before_it_reports_a_miss() {
+    let mut network = Network::new(8);
+    let mut asked_for = |replicas| {
+        let mode = SearchMode::Table(Dht::Chord, quorum(1, replicas));
+        assert_eq!(network.find_timed(0, mode, &words("fox"), 1).0, Err(Failure::NotFound));
+        let Some(Event::Found { cost, .. }) = network.0.experiment().events.last() else {
+            panic!("the search has ended");
+        };
+        cost.asked
+    };
+    let [one, all] = [1, 3].map(&mut asked_for);
+    assert_eq!(all - one, 2, "only the first of its two reads asks fewer replicas");
+}
+
+#[test]
 fn a_search_with_enough_hits_does_not_wait_for_a_silent_holder() {
     let mut network = Network::new(8);
     (1..=2).for_each(|peer| _ = network.add(peer, "fox"));
