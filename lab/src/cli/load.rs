@@ -184,9 +184,7 @@ async fn measure(context: &Context, args: &LoadArgs) -> Result<Exit, CommandErro
         measured.note_stopped(&network, &were_running);
     }
     context.shell.result(&measured, || text(context, &measured));
-    if !context.shell.json {
-        measured.warn();
-    }
+    measured.warn();
     if let Some((files, timeline)) = timeline_files.zip(report.timeline.clone()) {
         // It is not opened again, because it may have switched to a protocol that is not loaded.
         let faults = match network.zip(start.get()) {
