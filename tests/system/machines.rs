@@ -271,8 +271,9 @@ async fn an_invited_node_follows_the_chain_and_the_machines_end_with_a_killed_up
     let succeeds = |line: &str| racks.command(line).output().is_ok_and(|it| it.status.success());
     let up = start("up --hosts hosts.txt --block-time 500ms");
     wait("a block", async || succeeds("block show 1")).await;
-    let last_place = || Placement::last(&racks.0.path().join("net")).expect("a valid roster");
-    wait("the hosts to be noted", async || !last_place().is_here()).await;
+    // This process has another secret than the racks' user, so it refuses the noted hosts.
+    wait("the hosts to be noted", async || Placement::last(&racks.0.path().join("net")).is_err())
+        .await;
 
     let invitation = racks.run("invite").to_string();
     let write = |text| fs::write(racks.0.path().join("invitation"), text).expect("our folder");
@@ -359,7 +360,7 @@ async fn the_programs_in_a_network_of_somebody_else_are_not_started() {
     racks.wait_empty("rack1").await;
     racks.rename("state", "state-of-the-author");
     racks.write_script("ssh", TELLTALE);
-    racks.assert_fails("fault restart rack1", 4, "only programs that you have named yourself");
+    racks.assert_fails("fault restart rack1", 4, "only to hosts that you have named yourself");
     assert_eq!(racks.run("down")["uncollected"][0]["peers"], json!(["peer1"]));
     racks.assert_fails("up --detach", 2, NOT_GIVEN);
     assert!(racks.find("started").is_empty());
@@ -409,9 +410,9 @@ fn the_programs_in_results_of_somebody_else_are_not_started() {
     assert!(is_started(&resume, 5, ""));
     racks.rename("state", "state-of-the-author");
     assert!(!is_started(&resume, 2, NOT_GIVEN));
-    // Earlier releases have stored their hosts without an approval.
+    // A host without a program would still get a login with the user's keys.
     fs::write(&saved, "rack1\n").expect("our file");
-    assert!(is_started(&resume, 5, ""));
+    assert!(!is_started(&resume, 2, NOT_GIVEN));
 }
 
 /// A program that leaves a file, and fails.

@@ -1,9 +1,8 @@
 //! Distinguishes the hosts and Slurm options that this user has given from somebody else's.
 //!
 //! The folders of networks and results store these settings, and people pass such folders around. A
-//! setting can name a program to run, as a host's `program=` and `sbatch --wrap` do. It is
-//! therefore stored with an [`Approval`], which only the user's own secret can produce. Settings
-//! that name no program need no approval; files of earlier releases have no approvals.
+//! setting logs in to hosts or books machines as the user, and can name a program to run. It is
+//! therefore stored with an [`Approval`], which only the user's own secret can produce.
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -13,8 +12,6 @@ use sha2::{Digest as _, Sha256};
 use synod_files::{Durability, PRIVATE_MODE};
 use synod_machine::Bytes;
 
-use super::hosts::{Host, is_name};
-use super::placement::Placement;
 use super::roster::random;
 
 /// The proof that this user has given a value on a command line.
@@ -46,31 +43,6 @@ impl Approval {
     }
 }
 
-/// Whether a host starts nothing but this program. Also checks the name, because the hosts in a
-/// roster have not passed through the parser of host files.
-pub(super) fn is_harmless_host(host: &Host) -> bool {
-    host.program.is_none() && is_name(&host.name)
-}
-
-/// Whether a placement starts nothing but this program.
-pub(super) fn is_harmless(placement: &Placement) -> bool {
-    match placement {
-        Placement::Here => true,
-        Placement::Hosts(hosts) => hosts.iter().all(is_harmless_host),
-        Placement::Slurm(options) => options.iter().all(|option| asks_for_resources(option)),
-    }
-}
-
-/// Whether an option of `sbatch` only requests resources. The value must be in the same word as the
-/// option, or the next word could be taken for the job's script.
-fn asks_for_resources(option: &str) -> bool {
-    const BEGINNINGS: &str = "--account= --constraint= --cpus-per-task= --exclude= --mem= \
-        --mem-per-cpu= --nodelist= --nodes= --partition= --qos= --reservation= --signal= --time= \
-        -A -C -N -c -p -q -t -w -x";
-    let has_value = |start| option.strip_prefix(start).is_some_and(|value| !value.is_empty());
-    option == "--exclusive" || BEGINNINGS.split(' ').any(has_value)
-}
-
 /// The path of the user's secret. Relative paths in the environment are ignored, because they could
 /// lead into somebody else's folder.
 fn secret_path() -> Option<PathBuf> {
@@ -95,15 +67,6 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
-
-    #[test]
-    fn only_options_that_ask_for_resources_need_no_approval() {
-        let slurm = |line: &str| Placement::Slurm(line.split(' ').map(str::to_owned).collect());
-        assert!(is_harmless(&slurm("--nodes=10 -t60 --exclusive")));
-        for line in ["--nodes=2 --wrap=id", "--export=BASH_ENV=x", "-N", "job.sh", "--output=x"] {
-            assert!(!is_harmless(&slurm(line)), "{line}");
-        }
-    }
 
     #[test]
     fn an_approval_depends_on_the_value_and_on_a_secret_that_stays() {

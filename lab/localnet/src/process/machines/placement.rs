@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols::Fingerprint;
 
-use super::approval::{Approval, is_harmless};
+use super::approval::Approval;
 use super::hosts::Host;
 use super::roster::{self, Roster};
 use crate::description::pace::Feature;
@@ -32,8 +32,8 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Where the network in `dir` last ran. Fails if the stored hosts or Slurm options could start
-    /// another program and this user has not approved them.
+    /// Where the network in `dir` last ran. Fails unless this user has approved the stored hosts
+    /// or Slurm options.
     pub fn last(dir: &Path) -> Result<Self, LocalnetError> {
         let Some(roster) = Roster::load(dir)? else { return Ok(Self::Here) };
         if roster.is_placement_approved() {
@@ -55,8 +55,8 @@ impl Placement {
         files::write(&results.join(APPROVAL), &approval)
     }
 
-    /// The file of hosts in a folder of results, if there is one. Fails if a host names a program,
-    /// unless this user has [saved](Self::save_hosts) the hosts.
+    /// The file of hosts in a folder of results, if there is one. Fails unless this user has
+    /// [saved](Self::save_hosts) the hosts.
     pub fn saved_hosts(results: &Path) -> Result<Option<PathBuf>, LocalnetError> {
         let file = results.join(HOSTS);
         if !file.exists() {
@@ -66,7 +66,7 @@ impl Placement {
         let text = files::read(&results.join(APPROVAL)).unwrap_or_default();
         let is_approved =
             synod_formats::from_json(&text).is_ok_and(|it: Approval| it.covers(&hosts));
-        if is_approved || is_harmless(&hosts) {
+        if is_approved {
             return Ok(Some(file));
         }
         let message = format!(

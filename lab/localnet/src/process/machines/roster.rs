@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use synod_experiment::slurm::SlurmJob;
 use synod_machine::Bytes;
 
-use super::approval::{Approval, is_harmless, is_harmless_host};
+use super::approval::Approval;
 use super::channel::Key;
 use super::clock::ClockOffset;
 use super::hosts::Host;
@@ -56,14 +56,13 @@ impl Machine {
         Self { name, supervisor, host, approval }
     }
 
-    /// The host on which to restart the supervisor. Fails if the host names a program that this
-    /// user has not approved.
+    /// The host on which to restart the supervisor. Fails unless this user has approved it.
     pub(crate) fn approved_host(&self) -> Result<Option<&Host>, LocalnetError> {
         let Some(host) = &self.host else { return Ok(None) };
-        if is_harmless_host(host) || self.approval.is_some_and(|approval| approval.covers(host)) {
+        if self.approval.is_some_and(|approval| approval.covers(host)) {
             return Ok(Some(host));
         }
-        let reason = "it does not answer, and synod starts only programs that you have named \
+        let reason = "it does not answer, and synod logs in only to hosts that you have named \
                       yourself; run `synod down`, and `synod up --hosts FILE`";
         Err(LocalnetError::machine(&self.name, reason))
     }
@@ -133,9 +132,9 @@ impl Roster {
         self.placement = placement;
     }
 
-    /// Whether this user has approved the placement, or it starts only this program.
+    /// Whether this user has approved the placement, or it is this machine.
     pub(super) fn is_placement_approved(&self) -> bool {
-        is_harmless(&self.placement) || self.approval.is_some_and(|it| it.covers(&self.placement))
+        self.placement.is_here() || self.approval.is_some_and(|it| it.covers(&self.placement))
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&Machine> {
