@@ -73,7 +73,7 @@ impl Login {
 }
 
 /// Options that override a user's settings for interactive sessions, much as `scp` does.
-const OPTIONS: [&str; 9] = [
+const OPTIONS: [&str; 11] = [
     // Many hosts at once cannot share a terminal to ask for passwords.
     "BatchMode=yes",
     "ClearAllForwardings=yes",
@@ -81,6 +81,9 @@ const OPTIONS: [&str; 9] = [
     // logins still need it.
     "ControlMaster=no",
     "ForkAfterAuthentication=no",
+    // `ClearAllForwardings` clears only ports and tunnels.
+    "ForwardAgent=no",
+    "ForwardX11=no",
     "LogLevel=INFO",
     "PermitLocalCommand=no",
     "RemoteCommand=none",
