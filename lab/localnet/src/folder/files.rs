@@ -74,11 +74,12 @@ pub(crate) fn sync(path: &Path) -> Result<(), LocalnetError> {
 pub struct ScratchDir(PathBuf);
 
 impl ScratchDir {
-    /// Creates a directory whose name contains `purpose`.
+    /// Creates a directory with a random name that contains `purpose`. Only its owner can enter it.
     pub fn new(purpose: &str) -> Result<Self, LocalnetError> {
         let random = getrandom::u32().map_err(|_| LocalnetError::NoRandomness)?;
         let path = std::env::temp_dir().join(format!("synod-{purpose}-{random:08x}"));
-        create_dir(&path)?;
+        let created = fs::DirBuilder::new().mode(0o700).create(&path);
+        created.map_err(|error| LocalnetError::io(&path, error))?;
         Ok(Self(path))
     }
 

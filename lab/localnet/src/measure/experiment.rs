@@ -16,6 +16,7 @@ use synod_machine::Time;
 use synod_scenario::config::Bundle;
 
 use crate::error::LocalnetError;
+use crate::folder::files::ScratchDir;
 use crate::folder::names::LOG;
 use crate::folder::scenario::RealScenario;
 use crate::measure::figures::Measured;
@@ -30,8 +31,6 @@ pub struct RealPeers {
     pub program: PathBuf,
     /// The [digest](file_digest) that its file must keep.
     pub digest: String,
-    /// The directory for each run's temporary folder with keys, stores and logs.
-    pub dir: PathBuf,
     /// The directory where each run's logs are kept, if any.
     pub logs: Option<PathBuf>,
     /// The machines of each network.
@@ -131,7 +130,8 @@ impl RealPeers {
         stop: &AtomicBool,
     ) -> Result<Option<Measured>, String> {
         let name = format!("{:04}-{seed}", cell.number);
-        let dir = self.dir.join(&name);
+        let scratch = ScratchDir::new("experiment").map_err(|error| error.to_string())?;
+        let dir = scratch.path().join(&name);
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let measured = runtime.map_err(|error| error.to_string())?.block_on(async {
@@ -175,9 +175,6 @@ impl RealPeers {
         });
         let logs_copied =
             self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
-        // Ignore errors: the operating system cleans its temporary directory eventually.
-        let _ = fs::remove_dir_all(&dir);
-        let _ = fs::remove_dir(&self.dir);
         let measured = measured.map_err(|error| error.to_string())?;
         logs_copied.map_err(|error| format!("keeping the nodes' logs: {error}"))?;
         Ok(measured)

@@ -102,9 +102,8 @@ impl Execution {
             Some(_) => return Err(CommandError::usage("`--hosts` needs `--real`, without Slurm")),
             None => Placement::Here,
         };
-        let dir = std::env::temp_dir().join(format!("synod-experiment-{}", std::process::id()));
         let digest = is_real.then(program_digest).transpose()?;
-        let real = digest.map(|digest| RealPeers { program, digest, dir, logs: None, placement });
+        let real = digest.map(|digest| RealPeers { program, digest, logs: None, placement });
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         Ok(Self {
             real,

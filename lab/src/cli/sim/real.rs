@@ -1,12 +1,12 @@
 //! `synod sim run --real`: runs a scenario with real nodes and in the simulator, and shows both
 //! results side by side.
 
-use std::fs;
 use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_localnet::description::settings::Gossip;
+use synod_localnet::folder::files::ScratchDir;
 use synod_localnet::measure::{self, MeasuredSpan, Options};
 use synod_localnet::process::machines::Placement;
 use synod_scenario::metrics::ChainMetric;
@@ -105,10 +105,10 @@ pub(super) async fn run(
             &format!("the real run takes about {}; {advice}", format_duration(expected)),
         );
     }
-    let folder = std::env::temp_dir().join(format!("synod-real-{}", std::process::id()));
+    let scratch = ScratchDir::new("real")?;
     let options = Options {
         program: program()?,
-        dir: folder.clone(),
+        dir: scratch.path().join("net"),
         placement: Placement::Here,
         stop: stop_flag(),
     };
@@ -119,9 +119,8 @@ pub(super) async fn run(
             .await;
     spinner.finish_and_clear();
     // After a failure the folder stays, because the error refers to the logs in it.
-    if measured.is_ok() || is_interrupted() {
-        // If the folder cannot be removed, it stays among the system's temporary files.
-        let _ = fs::remove_dir_all(&folder);
+    if measured.is_err() && !is_interrupted() {
+        scratch.keep();
     }
     let real = measured?;
     let comparison = RunComparison {
