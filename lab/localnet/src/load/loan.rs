@@ -6,9 +6,10 @@
 //! [return](super::repay) it if the load is killed.
 
 use std::pin::pin;
+use std::time::Duration;
 
 use synod_ledger::{Amount, OutPoint, PaymentBuilder, SecretKey, Tx};
-use synod_load::{DEPTH_MAX, LoadPlan, OwnCoin, unless_stopped};
+use synod_load::{DEPTH_MAX, LoadPlan, OwnCoin};
 use synod_node::api::types::CoinInfo;
 use tokio::sync::watch;
 
@@ -103,14 +104,11 @@ impl<'a> Loan<'a> {
     }
 
     /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. Asks a node
-    /// about each key, which is slow. Returns `None` if no node answers, or after a signal; a later
-    /// command then does it.
+    /// about each key, which is slow. Returns `None` if no node answers.
     pub(super) async fn recover(&mut self) -> Option<Amount> {
-        let recovering = async {
-            let witness = self.targets.witness().await.ok()?;
-            repay::repay(&mut self.debts, &witness, self.targets, self.plan.settle).await.ok()
-        };
-        Some(unless_stopped(recovering, self.stop.clone()).await??.unreturned)
+        let witness = self.targets.witness().await.ok()?;
+        let repaid = repay::repay(&mut self.debts, &witness, self.targets, Duration::ZERO).await;
+        Some(repaid.ok()?.unreturned)
     }
 
     /// Records that nodes have accepted the return of all UTXOs.

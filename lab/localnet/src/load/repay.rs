@@ -125,7 +125,9 @@ async fn is_lending_over(lender: Address, peer: &ReachablePeer, targets: &Target
     let check = async |target: &Target| {
         let asking = target.client.address(lender, AddressQuery { coins: Some(1) });
         let Ok(Ok(info)) = timeout(ANSWER_TIME_MAX, asking).await else { return false };
-        info.pending_out == Amount::ZERO && peer.has_followed(info.tip).await.unwrap_or(false)
+        // `pending_out` lacks what spends unconfirmed UTXOs, but the change shows it.
+        let has_pending = info.pending_out > Amount::ZERO || info.pending_in > Amount::ZERO;
+        !has_pending && peer.has_followed(info.tip).await.unwrap_or(false)
     };
     join_all(targets.present.iter().map(check)).await.into_iter().all(|is_over| is_over)
 }
