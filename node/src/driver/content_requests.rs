@@ -65,9 +65,7 @@ impl Driver {
         let (pending, command) = match request {
             ContentRequest::Add { item, bytes, reply } => {
                 let command = DiscoveryCommand::Add { ticket: query.0, item: item.clone(), bytes };
-                let replaced =
-                    self.shared_items(item.hash).into_iter().find(|it| it.name == item.name);
-                (PendingQuery::Add { replaced, item, reply }, command)
+                (PendingQuery::Add { replaced: self.replaced_by(&item), item, reply }, command)
             }
             ContentRequest::Fetch { item, holders, reply } => {
                 let holders = self.nodes(holders);
@@ -144,6 +142,10 @@ impl Driver {
     pub(super) fn shared_items(&self, hash: Bytes<32>) -> Vec<Item> {
         let routing = self.host.protocol().content_routing();
         routing.map_or_else(Vec::new, |it| it.content().items_of(&hash).cloned().collect())
+    }
+
+    fn replaced_by(&self, item: &Item) -> Option<Item> {
+        self.shared_items(item.hash).into_iter().find(|shared| shared.name == item.name)
     }
 
     /// Stops sharing some content, under all its names.
