@@ -97,7 +97,7 @@ fn a_node_that_cannot_write_its_store_or_its_log_fails_the_load_and_says_why() {
     let up = Command::new("sh").arg("-c").arg(script).arg(program()).arg(&net.path).output();
     assert!(up.as_ref().is_ok_and(|up| up.status.success()), "{up:?}");
 
-    let line = "load --rate 200 --transaction-bytes 45000 --duration 3s --settle 1s --json";
+    let line = "load --rate 200 --transaction-bytes 2000 --duration 3s --settle 1s --json";
     let load = synod_in(&net.path, &Vec::from_iter(line.split(' ')));
     assert_eq!(load.status.code(), Some(6), "{load:?}");
     let report: Value = serde_json::from_slice(&load.stdout).expect("a report");

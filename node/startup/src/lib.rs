@@ -267,7 +267,11 @@ pub fn run(
             ) if source.is_damage() => Err(report_damage(&data, source)),
             result => result,
         };
-    let reason = result.as_ref().err().map(|error| format!("{error}; {}", error.hint()));
+    let reason = result.as_ref().err().map(|error| match error {
+        // Readers of the report say themselves that the node has stopped.
+        StartError::Driver(cause) => format!("{cause}; {}", error.hint()),
+        error => format!("{error}; {}", error.hint()),
+    });
     if let Ok(report) = report {
         // The caller reports the error too.
         let _ = report.write(&reason.unwrap_or_default());

@@ -51,10 +51,8 @@ pub(in crate::cli) fn serve(
     };
     let bootstrap = files.config.bootstrap.clone();
     synod_node_startup::run(files, Arc::new(read_again), &mut |run| {
-        if context.shell.json {
-            context.shell.json_line(run);
-        } else if origin == Origin::File {
-            context.shell.print(&ready_line(run));
+        if context.shell.json || origin == Origin::File {
+            context.shell.progress(run, || ready_line(run));
         }
         if !bootstrap.is_empty() {
             // The node calls this on its runtime.
