@@ -171,19 +171,17 @@ fn has_named_pairs(sample: &[Row<'_>]) -> bool {
 }
 
 /// Whether the header names both ends of a link. In a square table, such names are places: they
-/// begin rows, or go on as `node1,node2,node3` does.
+/// begin rows, or are numbered, as in `node1,node2`, without a latency beside them.
 fn names_ends(table: &Table<'_>) -> bool {
     let Some(header) = &table.header else { return false };
     let is_named = |role: usize| header.contents().any(table.format.roles[role].is_name);
     let is_place = |name: &str| {
         is_name(name) && header.cells.iter().skip(1).any(|other| folded(other) == folded(name))
     };
-    let has_third = header
-        .contents()
-        .any(|name| words(name).last().is_some_and(|word| word.ends_with('3') || word == "c"));
+    let has_source = header.contents().any(|name| has_word(name, SOURCE_WORDS));
     is_named(0)
         && is_named(1)
-        && (is_named(2) || !has_third)
+        && (is_named(2) || has_source)
         && !table.sample().iter().any(|row| is_place(row.cell(0)))
 }
 
@@ -193,9 +191,10 @@ fn names_pairs(header: &Row<'_>) -> bool {
         has_word(name, LATENCY_WORDS) || words(name).last().is_some_and(|word| word == "ms")
     };
     header.cells.iter().skip(2).any(|name| is_latency(name))
-        || (header.filled().len() == 3
-            && has_word(header.cell(0), "from|origin|sender|source|src|u"))
+        || (header.filled().len() == 3 && has_word(header.cell(0), SOURCE_WORDS))
 }
+
+const SOURCE_WORDS: &str = "from|origin|sender|source|src|u";
 
 fn is_whole(cell: &str) -> bool {
     Number::plain(cell).is_some_and(|number| number.fraction == 0)

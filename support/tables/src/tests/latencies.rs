@@ -94,6 +94,7 @@ fn places_may_have_numbers_or_no_names() {
     assert_alike(reading, "from,to,ms\n0,1,100\n0,2,200\n1,2,300", &cases);
     for (text, names) in [
         ("node1,node2\nnode1,0,80\nnode2,80,0", ["node1", "node2"]),
+        ("node1,node2\n0,80\n80,0", ["node1", "node2"]),
         ("EU,NA,80\nNA,EU,80", ["EU", "NA"]),
         ("from,src,dst\nsrc,0,80\ndst,80,0", ["src", "dst"]),
         (",s,t\ns,,\nt,80,", ["s", "t"]),
