@@ -31,11 +31,13 @@ impl<'a> Choices<'a> {
         self.pairs().find(|(other, _)| *other == key).map(|(_, value)| value)
     }
 
-    /// Checks that each choice has one of these keys, or `decimal`, and a value, and is made once.
+    /// Checks that each choice has a value and is made once. Its key is one of these, `decimal` or
+    /// `total`.
     pub(crate) fn check(self, keys: &[&str]) -> Result<(), TableError> {
         let is_right = |(key, value): (&str, &str)| {
             let is_known = match key {
                 DECIMAL => ["comma", "point"].contains(&value),
+                TOTAL => value == "keep",
                 _ => keys.contains(&key) && !value.is_empty(),
             };
             is_known && self.get(key) == Some(value)
@@ -77,6 +79,9 @@ impl<'a> Choices<'a> {
 
 /// The key of the decimal mark.
 pub(crate) const DECIMAL: &str = "decimal";
+
+/// The key that keeps a row whose label is `Total`.
+pub(crate) const TOTAL: &str = "total";
 
 /// The extensions with which a path ends.
 const EXTENSIONS: [&str; 8] =

@@ -5,6 +5,7 @@
 
 use synod_text::{counted, list};
 
+use crate::choices::TOTAL;
 use crate::names::{Role, folded, is_in};
 use crate::number::{begins_like_value, is_gap, is_number};
 use crate::rows::{Row, Separator};
@@ -102,15 +103,24 @@ impl<'a> Columns<'a> {
 
     /// The rows of the table. One is an error if its cells may have slipped, or if it is a total.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
-        let has_labels = self.free().next() == Some(0);
+        let keeps_totals = self.table.choices.get(TOTAL).is_some();
         self.table.rows().map(move |row| {
             let row = row?;
-            if has_labels && is_in(row.cell(0), "sum|total") {
-                return Err(row.error("this is the total of the other rows; remove it"));
+            if !keeps_totals && self.is_total(&row) {
+                let hint = self.table.choices.hint(TOTAL, "keep");
+                let reason =
+                    format!("this is the total of the other rows; remove it, or write {hint}");
+                return Err(row.error(reason));
             }
             self.check_width(&row)?;
             Ok(row)
         })
+    }
+
+    /// Whether a row begins with the label of a total, in a column without a role.
+    pub(crate) fn is_total(&self, row: &Row<'_>) -> bool {
+        let Some(first) = row.cells.iter().position(|cell| !cell.is_empty()) else { return false };
+        self.taken.iter().all(|(_, taken)| *taken != first) && is_in(row.cell(first), "sum|total")
     }
 
     /// Names the titles and the columns that are left out.
@@ -180,7 +190,9 @@ impl<'a> Columns<'a> {
             (None, Some(first)) if is_chosen => first.filled().len(),
             (None, _) => last + 1,
         };
-        if row.filled().len() <= width {
+        // In an edge list, several tabs may align a column.
+        let is_aligned = role == "target" && table.separator == Separator::Tab;
+        if row.filled().len() <= width || is_aligned && row.contents().count() <= width {
             return Ok(());
         }
         let is_split = |&(_, column): &(&str, usize)| {

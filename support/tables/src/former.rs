@@ -9,7 +9,7 @@ mod fit;
 use std::collections::BTreeSet;
 
 use self::fit::Fit;
-use crate::choices::DECIMAL;
+use crate::choices::{DECIMAL, TOTAL};
 use crate::columns::Columns;
 use crate::latencies::layout::{HEADER, Layout};
 use crate::marks::Numbers;
@@ -45,7 +45,10 @@ pub fn choices(kind: Kind, text: &str, choices: Choices<'_>) -> Vec<String> {
         Kind::Latencies => &LATENCIES,
         Kind::Stakes => &STAKES,
     };
-    let Ok(mut table) = Table::open(text, format, choices) else { return Vec::new() };
+    let Ok(mut table) = Table::open(text, format, choices) else {
+        // A header of two words, above rows such as `1 500`, was one column.
+        return vec![format!("{}=1", format.roles[0].name)];
+    };
     let layout = (kind == Kind::Latencies).then(|| Layout::settle(&mut table));
     let Ok(chosen) = Columns::new(&table, &["rate", "region"]) else { return Vec::new() };
     let mut reading = Reading { table: &table, chosen, taken: Vec::new(), added: Vec::new() };
@@ -61,11 +64,17 @@ pub fn choices(kind: Kind, text: &str, choices: Choices<'_>) -> Vec<String> {
         }
         (Kind::Stakes, _) => Vec::from_iter(reading.take_best("stake", fit::stake)),
     };
+    if kind == Kind::Stakes && table.rows().flatten().any(|row| reading.chosen.is_total(&row)) {
+        reading.added.push(format!("{TOTAL}=keep"));
+    }
     let numbers = Numbers::new(&table, numbers, f64::INFINITY);
     let evidence = numbers.evidence();
     let marks = [("point", evidence.point), ("comma", evidence.comma)];
-    let decimal = marks.into_iter().find(|(_, uses)| uses.as_either && !uses.between_groups);
-    reading.added.extend(decimal.map(|(mark, _)| format!("{DECIMAL}={mark}")));
+    let decimal = marks.into_iter().filter(|(_, uses)| uses.as_either && !uses.between_groups);
+    // With both marks, either choice would change some numbers by a factor of 1,000.
+    if let [(mark, _)] = decimal.collect::<Vec<_>>()[..] {
+        reading.added.push(format!("{DECIMAL}={mark}"));
+    }
     reading.added
 }
 
@@ -191,8 +200,8 @@ impl Reading<'_> {
             && !name.contains([',', '.', '/', '#'])
             && name != "none"
             && (0..self.width()).filter(is_same).count() == 1;
-        let margin = if self.table.header.is_some() { self.table.margin } else { 0 };
-        let choice = if is_usable { name.to_owned() } else { (margin + column + 1).to_string() };
+        let place = if self.table.header.is_some() { self.table.place_of(column) } else { column };
+        let choice = if is_usable { name.to_owned() } else { (place + 1).to_string() };
         self.added.push(format!("{role}={choice}"));
         self.taken.push(column);
         column

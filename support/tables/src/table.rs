@@ -1,9 +1,9 @@
 //! [`Table`]: finds the separator, the titles and the header of a text.
 
 use crate::names::{Role, folded, unit_in, words};
-use crate::number::{Unit, begins_like_value, is_gap, nanos_per};
+use crate::number::{Unit, begins_like_value, is_gap, is_number, nanos_per};
 use crate::rows::{Comments, Row, Rows, Separator};
-use crate::{Choices, TableError};
+use crate::{Choices, TableError, shown};
 
 /// The number of rows that decide the separator.
 const SEPARATOR_ROWS: usize = 100;
@@ -35,8 +35,8 @@ pub(crate) struct Table<'a> {
     title_count: usize,
     /// The number of rows above the data.
     head_count: usize,
-    /// The number of empty columns at the left that are left out.
-    pub(crate) margin: usize,
+    /// The empty columns that are left out, in ascending order.
+    hidden: Vec<usize>,
 }
 
 impl<'a> Table<'a> {
@@ -53,6 +53,22 @@ impl<'a> Table<'a> {
         if separator != Separator::Tab || text.contains('\t') {
             return open(separator);
         }
+        // `1 500` is one number or two, and only a header or a choice can tell.
+        let role = &format.roles[0];
+        if let Ok(by_blanks) = open(Separator::Blanks)
+            && by_blanks.names_one_of_two_numbers()
+            && let Some(header) = &by_blanks.header
+        {
+            if choices.has_second_column() || !(role.is_name)(header.text) {
+                return Ok(by_blanks);
+            }
+            if choices.get(role.name).is_none() {
+                let [one, two] = ["1", "2"].map(|column| choices.hint(role.name, column));
+                let text = shown(header.text);
+                let reason = format!("{text} can be one column or two; write {one}, or {two}");
+                return Err(header.error(reason));
+            }
+        }
         // Whole lines are values. `1,5` is one number, unless the header or a choice has two
         // columns. `time, s` has one.
         let by_commas = open(Separator::Comma)?;
@@ -67,7 +83,7 @@ impl<'a> Table<'a> {
     /// The rows below the header.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Result<Row<'a>, TableError>> {
         let rows = Rows::new(self.text, self.separator, self.format.comments);
-        rows.skip(self.head_count).map(|row| row.map(|row| without_margin(row, self.margin)))
+        rows.skip(self.head_count).map(|row| row.map(|row| without(row, &self.hidden)))
     }
 
     /// The first of these rows.
@@ -134,12 +150,35 @@ impl<'a> Table<'a> {
         self.head_count = self.title_count;
     }
 
-    /// Leaves out the empty columns at the left of a table without a header.
-    pub(crate) fn hide_margin(&mut self) {
-        let indents =
-            self.sample().iter().map(|row| row.cells.iter().position(|it| !it.is_empty()));
-        self.margin = indents.flatten().min().unwrap_or_default();
-        self.top = self.top.drain(..).map(|row| without_margin(row, self.margin)).collect();
+    /// Leaves out the columns that are empty from top to bottom, in a table without a header.
+    pub(crate) fn hide_empty_columns(&mut self) {
+        let Some(first) = self.sample().first() else { return };
+        let mut empty = Vec::from_iter(0..first.filled().len());
+        for row in self.rows().flatten() {
+            empty.retain(|column| row.cell(*column).is_empty());
+            if empty.is_empty() {
+                return;
+            }
+        }
+        let below_titles = self.top.split_off(self.title_count);
+        self.top.extend(below_titles.into_iter().map(|row| without(row, &empty)));
+        self.hidden = empty;
+    }
+
+    /// The place of a column in the text, where the hidden columns count too.
+    pub(crate) fn place_of(&self, column: usize) -> usize {
+        self.hidden.iter().fold(column, |place, hidden| place + usize::from(*hidden <= place))
+    }
+
+    /// Whether a header of two words has the first role's name, above rows of two numbers.
+    fn names_one_of_two_numbers(&self) -> bool {
+        let Some(header) = self.header.as_ref().filter(|it| it.cells.len() == 2) else {
+            return false;
+        };
+        let has_two = |row: &Row<'_>| row.cells.len() == 2 && row.contents().all(is_number);
+        let is_name = self.format.roles[0].is_name;
+        let has_unit = is_name(header.cell(0)) && is_name(header.text);
+        header.contents().any(is_name) && !has_unit && self.sample().iter().all(has_two)
     }
 
     fn with_separator(
@@ -159,7 +198,7 @@ impl<'a> Table<'a> {
             top: top.collect::<Result<_, _>>()?,
             title_count: 0,
             head_count: 0,
-            margin: 0,
+            hidden: Vec::new(),
         };
         let titles = table.top.iter().position(|row| !is_title(row)).unwrap_or_default();
         let header = table.named_header().or_else(|| table.other_header(titles));
@@ -263,8 +302,11 @@ fn bare_unit(cell: &str) -> Option<Unit> {
     Unit::named(&cell.trim_matches(['(', ')', '[', ']']).to_lowercase())
 }
 
-fn without_margin(mut row: Row<'_>, margin: usize) -> Row<'_> {
-    let empty = row.cells.iter().take(margin).take_while(|cell| cell.is_empty()).count();
-    row.cells.drain(..empty);
+fn without<'a>(mut row: Row<'a>, columns: &[usize]) -> Row<'a> {
+    if !columns.is_empty() {
+        let cells = row.cells.into_iter().enumerate();
+        let kept = cells.filter(|(column, _)| columns.binary_search(column).is_err());
+        row.cells = kept.map(|(_, cell)| cell).collect();
+    }
     row
 }

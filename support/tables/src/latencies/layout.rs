@@ -60,7 +60,7 @@ impl Layout {
         table.put_header_back();
         let Some(first) = table.sample().first() else { return Ok(Self::Pairs) };
         if first.contents().any(is_name) {
-            table.hide_margin();
+            table.hide_empty_columns();
         }
         let sample = table.sample();
         let (layout, has_header) = if has_named_pairs(sample) {

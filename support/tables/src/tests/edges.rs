@@ -12,6 +12,7 @@ fn a_ring_is_read_as_other_programs_write_it() {
     let cases = [
         ("# a ring\n0 1\n\n 2\t0 # the \"last\r\n1,2", ""),
         ("0\t\t1\n\t1\t2\n2\t0", ""),
+        ("source\ttarget\n0\t\t1\n1\t\t2\n2\t\t0", ""),
         // NetworkX
         ("0 1 {}\n1 2 {'a': 3, 'b': '50 %'}\n2 0 {}\n", "columns 3, 4, 5 and 6 are not used"),
         // SNAP

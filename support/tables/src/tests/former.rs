@@ -95,8 +95,10 @@ fn stakes_keep_their_column() {
         "rank,balance\n1,4\n2,1",
         "1A,4\n1B,1",
         "Block 512\n4\n1",
+        "name,stake\na,4\nTotal,1",
     ];
     assert_kept(Kind::Stakes, "4\n1", &stored);
+    assert_kept(Kind::Stakes, "1500\n2300", &["validator stake\n1 500\n2 300"]);
 }
 
 #[test]

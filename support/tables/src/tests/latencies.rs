@@ -23,6 +23,8 @@ fn all_forms_of_the_same_measurements_read_alike() {
         ("   a    b  c\na  0 80.5 30\nb 90    0  ?\nc  ?   50  0\n", ""),
         ("\"a\" \"b\" \"c\"\n\"a\" 0 80.5 30\n\"b\" 90 0 NA\n\"c\" NA 50 0", ""),
         ("a,0,80.5,30\nb,90,0\nc,,50\n", ""),
+        ("a,b,,80.5\nb,a,,90\na,c,,30\nc,b,,50\n", ""),
+        ("ms,,a,b,c\na,,0,80.5,30\nb,,90,0,\nc,,,50,0\n", ""),
         ("RTT (s),a,b,c\na,0,.0805,0.03\nb,0.09,0,\nc,,50 ms,0", ""),
         (
             "US sites,a,b,c,Mean\na,0,80.5,30,55\nb,90,0,,90\nc,,50,0,50",

@@ -18,6 +18,7 @@ fn stakes_are_read_in_any_unit_and_beside_other_columns() {
         ("a,40\nb,15\nc,1", "column 1 is not used"),
     ];
     assert_alike(reading, "40\n15\n1", &cases);
+    assert_alike(reading, "500\n300", &[("id stake\n1 500\n2 300", "column `id` is not used")]);
 }
 
 #[test]
@@ -47,6 +48,8 @@ fn what_is_no_stake_or_can_be_read_in_two_ways_is_refused() {
         ("validator,self_stake\na,4", "line 1: expected a column called `stake`"),
         ("alice,\nbob,3", "line 1: expected a column called `stake`"),
         ("name,stake\na,4\nTotal,4", "line 3: this is the total"),
+        ("rank,name,stake\n1,a,4\n,Total,4", "line 3: this is the total"),
+        ("validator stake\n1 500\n2 300", "line 1: `validator stake` can be one column or two"),
         ("stake\n4 Mio\n3 Mio", "line 2: expected 1 column"),
         ("stake\n4m", "line 2: expected a stake above 0, got `4m`"),
         ("4 ETH\n3 SOL", "line 2: expected `ETH` in all rows or in none"),
