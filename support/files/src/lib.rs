@@ -44,6 +44,15 @@ pub fn write_new(path: &Path, bytes: &[u8], mode: u32, durability: Durability) -
     sync_name(path, durability)
 }
 
+/// Writes a file whose content can be computed again. A read-only folder is no error.
+pub fn write_if_permitted(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let read_only = [io::ErrorKind::PermissionDenied, io::ErrorKind::ReadOnlyFilesystem];
+    match write(path, bytes, DEFAULT_MODE, Durability::File) {
+        Err(error) if read_only.contains(&error.kind()) => Ok(()),
+        written => written,
+    }
+}
+
 /// Makes the content of a file durable, or the names in a folder.
 pub fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()

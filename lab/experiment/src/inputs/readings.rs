@@ -1,9 +1,8 @@
 //! Keeps the tables of an experiment as the release that stored them read them.
 
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
 
-use synod_files::{DEFAULT_MODE, Durability};
 use synod_scenario::input;
 use synod_scenario::readings::{FILE, Readings};
 
@@ -27,12 +26,6 @@ pub(super) fn open(cells: &[GridCell], folder: &Path) -> io::Result<Readings> {
             readings.add_former(scenario, &|name| cell.read(name))?;
         }
     }
-    let json = readings.to_json();
-    let written = synod_files::write(&path, json.as_bytes(), DEFAULT_MODE, Durability::File);
-    // An archive may be read-only. Its readings are then found again each time.
-    let read_only = [ErrorKind::PermissionDenied, ErrorKind::ReadOnlyFilesystem];
-    match written {
-        Err(error) if !read_only.contains(&error.kind()) => Err(error),
-        Ok(()) | Err(_) => Ok(readings),
-    }
+    synod_files::write_if_permitted(&path, readings.to_json().as_bytes())?;
+    Ok(readings)
 }

@@ -24,7 +24,8 @@ pub(super) fn apply(dir: &Path, scenario: &mut Scenario) -> Result<(), LocalnetE
     } else {
         let added = readings.add_former(scenario, &|name| input::read_data(&dir.join(name)));
         added.map_err(|error| LocalnetError::io(&inputs, error))?;
-        files::write(&path, readings.to_json().as_bytes())?;
+        synod_files::write_if_permitted(&path, readings.to_json().as_bytes())
+            .map_err(|error| LocalnetError::io(&path, error))?;
     }
     readings.apply(scenario);
     Ok(())
