@@ -98,14 +98,16 @@ pub async fn run(
     }
     let (counts, machines) = result?;
     synod_crash::point("load/sent");
-    let mut unreturned = loan.pay_back(&counts.spending.left).await;
+    let loan::PaidBack { mut unreturned, is_confirmed } =
+        loan.pay_back(&counts.spending.left).await;
     let knows_all_coins = counts.unknown == 0
         && counts.refused.is_empty()
         && machines.iter().all(|machine| machine.error.is_none());
-    if knows_all_coins && unreturned == Amount::ZERO {
-        loan.close();
-    } else {
+    if !knows_all_coins || unreturned > Amount::ZERO {
         unreturned = loan.recover().await.unwrap_or(unreturned);
+    } else if is_confirmed {
+        // Pending repayments can be lost with a disk, so a later command closes such a loan.
+        loan.close();
     }
     Ok(LoadReport { machines, unreturned: Some(unreturned), ..LoadReport::of(counts, &plan) })
 }

@@ -58,7 +58,12 @@ async fn try_repay(
 ) -> Result<Repayments, CommandError> {
     let mut wait = BLOCK_WAIT_MAX;
     let (peer, targets) = if let Some(address) = address {
-        (ReachablePeer::at(address).await?, Targets::at(address, address))
+        // One node alone may be behind, or on the other side of a partition.
+        let targets = match context.network() {
+            Ok(network) => Targets::all(&network),
+            Err(_) => Targets::at(address, address),
+        };
+        (ReachablePeer::at(address).await?, targets)
     } else {
         let network = context.network()?;
         if network.description().mines_on_demand() {

@@ -35,6 +35,14 @@ pub(super) struct Loan<'a> {
     stop: watch::Receiver<bool>,
 }
 
+/// The result of [`Loan::pay_back`].
+pub(super) struct PaidBack {
+    /// The sum of the repayments that no node has accepted.
+    pub(super) unreturned: Amount,
+    /// Whether the last of the accepted ones is in a block.
+    pub(super) is_confirmed: bool,
+}
+
 impl<'a> Loan<'a> {
     /// Makes `payers` keys, and records the loan. The wallets take turns as their lenders.
     pub(super) fn new(
@@ -81,26 +89,27 @@ impl<'a> Loan<'a> {
         result.map(|()| coins)
     }
 
-    /// Pays these UTXOs back to their lenders. Returns the sum of the repayments that no node has
-    /// accepted.
-    pub(super) async fn pay_back(&self, coins: &[OwnCoin]) -> Amount {
+    /// Pays these UTXOs back to their lenders.
+    pub(super) async fn pay_back(&self, coins: &[OwnCoin]) -> PaidBack {
         let mut owed: Vec<Tx> = coins.iter().filter_map(|coin| self.repayment(coin)).collect();
         let mut last = None;
         // After a reset, the wallets have their money again.
-        let Ok(targets) = self.targets.now() else { return Amount::ZERO };
+        let Ok(targets) = self.targets.now() else {
+            return PaidBack { unreturned: Amount::ZERO, is_confirmed: true };
+        };
         for target in &targets.present {
             let (mut accepted, others) = repay::submit(&target.client, owed).await;
             last = accepted.pop().or(last);
             owed = others;
         }
+        let mut is_confirmed = true;
         if let Some(tx) = last {
             let wait = ConfirmationWait { confirmations: 1, timeout: self.plan.settle };
             let stopped = pin!(stopped(self.stop.clone()));
-            // The nodes keep the repayments that they have accepted, so the wait may fail. It only
-            // spares the next load the work of confirming them.
-            let _ = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_, _| {}).await;
+            let waiting = wait_unless_interrupted(self.peer, &tx, Some(wait), stopped, |_, _| {});
+            is_confirmed = waiting.await.is_ok();
         }
-        repay::sum(&owed)
+        PaidBack { unreturned: repay::sum(&owed), is_confirmed }
     }
 
     /// Like [`pay_back`](Self::pay_back), for a load that has lost track of its UTXOs. Asks a node
@@ -111,7 +120,7 @@ impl<'a> Loan<'a> {
         Some(repaid.ok()?.unreturned)
     }
 
-    /// Records that nodes have accepted the return of all UTXOs.
+    /// Records that all UTXOs are returned.
     pub(super) fn close(mut self) {
         self.debts.iter_mut().for_each(|debt| debt.record.close());
     }
