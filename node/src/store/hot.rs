@@ -40,6 +40,9 @@ impl Store {
                 files.push(item);
             }
         }
+        // A store of release 0.1.6 can have an item under its hash alone, and again with its name.
+        files.sort_by(|one, other| one.id().cmp(&other.id()));
+        files.dedup_by(|one, other| one.id() == other.id());
         Ok(files)
     }
 
