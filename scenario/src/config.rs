@@ -347,7 +347,7 @@ impl Scenario {
             Some(load) => load.workload(&mut drawn.load, read, &mut warnings)?,
             None => Workload::PLAIN,
         };
-        let coins = self.coins_for(&drawn.load, &workload, &mut warnings);
+        let coins = self.coins_for(&drawn.load, &workload)?;
         let chain = with_stakes.draw_chain(seed, self.chain.coins, workload.bundle)?;
         warnings.extend(self.bundle_warning(&chain));
         if !drawn.replacing.is_empty() && !chain.can_replace() {

@@ -10,9 +10,17 @@ use synod_machine::Time;
 use synod_sim::model::Distribution;
 
 use super::{ChainConfig, Scenario};
-use crate::Load;
 use crate::payer::PEOPLE;
 use crate::plan::Workload;
+use crate::{Load, ScenarioError};
+
+/// The UTXOs of each wallet under a load.
+struct Supply {
+    /// How many it gets.
+    coins: u32,
+    /// How many it needs at least. This is 0 if the user has chosen the number.
+    least: f64,
+}
 
 impl Scenario {
     /// The number of UTXOs of each wallet in the simulator. The default rises to what the load
@@ -22,21 +30,29 @@ impl Scenario {
             let mut load = config.load(&self.stop).ok()?;
             let no_file = |_: &str| Err(io::ErrorKind::NotFound.into());
             let workload = config.workload(&mut load, &no_file, &mut Vec::new()).ok()?;
-            Some(self.coins_for(&load, &workload, &mut Vec::new()))
+            Some(self.supply_for(&load, &workload).coins)
         });
         for_load.unwrap_or_else(|| self.usual_coins())
     }
 
-    /// The number of UTXOs of each wallet for a load whose pace is known.
-    pub(super) fn coins_for(
-        &self,
-        load: &Load,
-        workload: &Workload,
-        warnings: &mut Vec<String>,
-    ) -> u32 {
+    /// The number of UTXOs of each wallet for a load whose pace is known. Refuses a load that needs
+    /// more than the default can rise to, because the run would measure that shortage.
+    pub(super) fn coins_for(&self, load: &Load, workload: &Workload) -> Result<u32, ScenarioError> {
+        let Supply { coins, least } = self.supply_for(load, workload);
+        if f64::from(coins) >= least {
+            return Ok(coins);
+        }
+        let expected = format!(
+            "about {least:.0} UTXOs in each wallet for this load; set it, with enough \
+             `chain.balance`, or use `load.bundle`"
+        );
+        Err(ScenarioError::field("chain.coins", expected, coins))
+    }
+
+    fn supply_for(&self, load: &Load, workload: &Workload) -> Supply {
         let usual = self.usual_coins();
         if self.chain.coins != ChainConfig::default().coins {
-            return usual;
+            return Supply { coins: usual, least: 0.0 };
         }
         let end = self.expected_end();
         let bundle = f64::from(workload.bundle);
@@ -52,18 +68,11 @@ impl Scenario {
         };
         let least = needed(1.0);
         if least <= f64::from(usual) {
-            return usual;
+            return Supply { coins: usual, least };
         }
         let ample = (needed(WAITS) * MARGIN).ceil() as u32;
         let coins = ample.min(self.affordable_coins()).min(COINS_MAX).max(usual);
-        if f64::from(coins) < least {
-            warnings.push(format!(
-                "the load needs about {least:.0} UTXOs in each wallet and gets {coins}, so \
-                 transactions may lack inputs; raise `chain.coins` and `chain.balance`, or use \
-                 `load.bundle`"
-            ));
-        }
-        coins
+        Supply { coins, least }
     }
 
     /// With `load.bundle` or `load.transaction-bytes`, the default is a UTXO for each transaction.
@@ -114,3 +123,22 @@ const REGIONS_DELAY_SECS: f64 = 0.1;
 const WAITS: f64 = 10.0;
 /// Arrivals and senders are random, so some wallets pay more often than expected.
 const MARGIN: f64 = 1.25;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_load_that_needs_more_utxos_than_the_default_rises_to_is_refused() {
+        let draw = |rate: u32| {
+            let text = format!(
+                "name = 'test'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+                 load = {{ rate = {rate}.0, inputs = 3, outputs = 2 }}\nstop.time = '1000 s'"
+            );
+            Scenario::parse(&text).and_then(|it| it.draw_in(1, std::path::Path::new("."))).map(drop)
+        };
+        assert!(draw(1).is_ok());
+        let error = draw(1_000).expect_err("it would use up a million UTXOs").to_string();
+        assert!(error.contains("chain.coins"), "{error}");
+    }
+}
