@@ -94,7 +94,7 @@ impl MemoryNeed {
                 QUERY_BYTES,
             )
             .with("searches.copies", "copies", copies as f64, COPY_BYTES)
-            .with("topology", "links", links as f64, LINK_BYTES)
+            .with("topology", "links", links as f64, link_bytes(scenario))
             .with(coins_field, "coins", coins, GENESIS_COIN_BYTES)
     }
 
@@ -319,10 +319,19 @@ fn size_text(bytes: f64) -> String {
     if bytes < 1e9 { format!("{:.0} MB", bytes / 1e6) } else { format!("{:.1} GB", bytes / 1e9) }
 }
 
+/// The memory of one link.
+fn link_bytes(scenario: &Scenario) -> f64 {
+    let is_default_tcp = scenario.links.transport.is_none() && scenario.has_bandwidth();
+    let is_tcp = is_default_tcp || scenario.links.tcp().is_some();
+    if is_tcp { LINK_BYTES + TCP_LINK_BYTES } else { LINK_BYTES }
+}
+
 /// A simulated node without links and blocks.
 const PEER_BYTES: f64 = 3_000.0;
 /// Both ends of a connection, in the simulator and in the nodes.
 const LINK_BYTES: f64 = 300.0;
+/// What `tcp` adds to a link: 66 MB for the 36,000 links of the comparison `bitcoin`.
+const TCP_LINK_BYTES: f64 = 1_800.0;
 /// An unspent output, which all nodes share.
 const COIN_BYTES: f64 = 100.0;
 /// An output of the genesis, while that is being built.
@@ -386,6 +395,8 @@ mod tests {
         let pbft = "peers = 4\nchain.engine = { kind = 'pbft', validators = 4 }";
         for (fields, field) in [
             ("peers = 8000\nstop.time = '1 s'", "topology"),
+            ("peers = 3000\nstop.time = '1 s'", ""),
+            ("peers = 3000\nstop.time = '1 s'\nlinks.upload = '1 MB/s'", "topology"),
             ("peers = 1000\nstop.time = '36500 d'", "stop"),
             ("peers = 1000\nstop = { time = '36500 d', blocks = 100 }", ""),
             ("peers = 1000\nstop.time = '36500 d'\nmining.hash-rate = 0.0", ""),
