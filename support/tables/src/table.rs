@@ -228,11 +228,13 @@ impl<'a> Table<'a> {
         if !row.contents().any(begins_like_value) || self.format.roles.iter().all(is_named) {
             return Some(titles);
         }
-        // Above a single column, a name differs from a title only in being short.
+        // Above a single column, a name differs from a title in being short and not set apart.
         let last = titles.checked_sub(1).filter(|_| self.format.roles.len() == 1)?;
         let words = words(self.top[last].text);
         let has_unit = words.last().is_some_and(|word| Unit::named(word).is_some());
-        (words.len() <= 2 || has_unit).then_some(last)
+        let is_set_apart = row.line > self.top[last].line + 1
+            && self.top.get(titles + 1).is_some_and(|next| next.line == row.line + 1);
+        ((words.len() <= 2 && !is_set_apart) || has_unit).then_some(last)
     }
 
     /// NumPy and SNAP write their headers as comments, and `#` is the name of a column of ranks.

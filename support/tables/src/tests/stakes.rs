@@ -11,6 +11,7 @@ fn stakes_are_read_in_any_unit_and_beside_other_columns() {
     let cases = [
         ("stakes\n0.4\n0.15\n0.01", ""),
         ("Weight\n4\n1,5\n0,1", ""),
+        ("Our report\n\n40\n15\n1", "line 1 is skipped as a title: `Our report`"),
         ("stake\n40 %\n15%\n1 %", ""),
         (",stake\n0,40\n1,15\n2,1", ""),
         ("validator_index,voting_power\n0,40\n1,15\n2,1", "column `validator_index` is not used"),
