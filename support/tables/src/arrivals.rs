@@ -1,13 +1,12 @@
 //! Reads when transactions arrive: the time of each, or rates with the times from which they hold.
 //! Times are seconds since a start, or Unix timestamps.
 
-use crate::columns::Columns;
 use crate::marks::Numbers;
 use crate::names::{Role, has_word, is_among, is_in, without_unit, words};
 use crate::number::{Number, SECOND, Unit, is_number, nanos_per};
 use crate::rows::Comments;
 use crate::table::{Format, Table};
-use crate::{Choices, TableError, keep, shown};
+use crate::{Choices, TableError, expected, keep, shown};
 
 /// The times of a file.
 #[derive(Clone, Debug, PartialEq)]
@@ -28,33 +27,40 @@ pub fn read(
     count_max: usize,
     rate_max: f64,
 ) -> Result<Times, TableError> {
-    let table = Table::open(text, &FORMAT, choices)?;
+    let mut table = Table::open(text, &FORMAT, choices)?;
     if table.sample().is_empty() {
         return Err(TableError::new(1, "no time; expected one in each line, such as `1.5`"));
     }
-    let mut columns = Columns::new(&table, &[RATE.name])?;
-    check_no_gaps(&table, &columns)?;
-    let column = columns.of_numbers(&TIME)?;
-    let rate_column = rate_column(&table, &mut columns)?;
+    table.take_chosen(&[RATE.name])?;
+    check_no_gaps(&table)?;
+    let column = table.required_numbers(&TIME)?;
+    let rate_column = rate_column(&mut table)?;
     let at_end = || nanos_per(words(table.name(column)).last()?);
     let unit = table.unit(column).map(Unit::nanos).or_else(at_end);
-    let numbers = Numbers::new(&table, vec![column], f64::INFINITY);
+    let time_numbers = Numbers::new(&table, vec![column]);
+    let rate_numbers = Numbers::new(&table, Vec::from_iter(rate_column));
     let mut nanos = Vec::new();
-    for row in columns.rows() {
-        let row = row?;
+    let mut steps = Vec::new();
+    table.read_rows(|row| {
         if nanos.len() == count_max {
-            return Err(row.error(format!("a file has at most {count_max} times")));
+            return Err(format!("a file has at most {count_max} times"));
         }
-        let time = time(row.cell(column), unit, &numbers).map_err(|reason| row.error(reason))?;
-        keep(&mut nanos, time, row.line)?;
-    }
-    let rates = rate_column.map(|column| rates(&table, column, &nanos, rate_max)).transpose()?;
+        let time = time(row.cell(column), unit, &time_numbers)?;
+        if let Some(cell) = rate_column.map(|column| row.cell(column)) {
+            let rate = rate_numbers.read_scaled(cell)?.map(Number::to_f64);
+            let error = || expected(&format!("a rate from 0 to {rate_max} tx/s"), cell);
+            let rate = rate.filter(|rate| *rate <= rate_max).ok_or_else(error)?;
+            keep(&mut steps, Step { nanos: time, line: row.line, rate })?;
+        }
+        keep(&mut nanos, time)
+    })?;
+    let rates = rate_column.map(|_| sorted_rates(steps, choices)).transpose()?;
     nanos.sort_unstable();
     let earliest = nanos[0];
     if earliest / SECOND >= TIMESTAMP_SECS_MIN {
         nanos.iter_mut().for_each(|time| *time -= earliest);
     }
-    Ok(Times { nanos, rates, warnings: columns.warnings() })
+    Ok(Times { nanos, rates, warnings: table.warnings(table.free()) })
 }
 
 /// From here on, a time is a Unix timestamp. It is in 1973, or three years after a start.
@@ -95,11 +101,11 @@ pub(crate) const FORMAT: Format = Format {
 };
 
 /// Refuses a column that has the time since the previous arrival, in place of the times.
-fn check_no_gaps(table: &Table<'_>, columns: &Columns<'_>) -> Result<(), TableError> {
-    let only = columns.free().next().filter(|_| columns.free().count() == 1);
-    let name = columns.get(TIME.name).or(only).map_or("", |column| table.name(column));
+fn check_no_gaps(table: &Table<'_>) -> Result<(), TableError> {
+    let only = table.free().next().filter(|_| table.free().count() == 1);
+    let name = table.column(TIME.name).or(only).map_or("", |column| table.name(column));
     if has_word(name, "delta|gap|gaps|iat|inter|interarrival|interval|intervals") {
-        return Err(columns.error(format!(
+        return Err(table.error(format!(
             "{} names the gaps between arrivals; add them up, and call the column `time`",
             shown(name)
         )));
@@ -108,9 +114,9 @@ fn check_no_gaps(table: &Table<'_>, columns: &Columns<'_>) -> Result<(), TableEr
 }
 
 /// The column of rates, if any. A name that leaves open what a row stands for is refused.
-fn rate_column(table: &Table<'_>, columns: &mut Columns<'_>) -> Result<Option<usize>, TableError> {
-    let is_wide = columns.free().count() > 1;
-    let column = columns.optional(&RATE)?;
+fn rate_column(table: &mut Table<'_>) -> Result<Option<usize>, TableError> {
+    let is_wide = table.free().count() > 1;
+    let column = table.optional(&RATE)?;
     let counts = "count|load|n|orders|requests|trades|transactions|txns|txs";
     let may_be_rate = |name: &&str| {
         let ends_in_unit = words(name).last().is_some_and(|word| nanos_per(word).is_some());
@@ -120,10 +126,10 @@ fn rate_column(table: &Table<'_>, columns: &mut Columns<'_>) -> Result<Option<us
     let unclear = match column {
         // In a list of trades, it is a price.
         Some(column) => Some(table.name(column)).filter(|name| is_wide && is_in(name, "rate")),
-        None => columns.free().map(|column| table.name(column)).find(may_be_rate),
+        None => table.free().map(|column| table.name(column)).find(may_be_rate),
     };
     match unclear.filter(|_| table.choices.get(RATE.name).is_none()) {
-        Some(name) => Err(columns.error(format!(
+        Some(name) => Err(table.error(format!(
             "if {} has transactions per second, write {}; if each row is one transaction, write \
              `rate=none` there",
             shown(name),
@@ -133,31 +139,15 @@ fn rate_column(table: &Table<'_>, columns: &mut Columns<'_>) -> Result<Option<us
     }
 }
 
-/// Reads the rates, and sorts them by `nanos`, which has the time of each row.
-fn rates(
-    table: &Table<'_>,
-    column: usize,
-    nanos: &[u64],
-    rate_max: f64,
-) -> Result<Vec<f64>, TableError> {
-    let numbers = Numbers::new(table, vec![column], rate_max);
-    let mut steps = Vec::new();
-    for (row, &nanos) in table.rows().zip(nanos) {
-        let row = row?;
-        let cell = row.cell(column);
-        let rate = numbers.read_scaled(cell).map_err(|reason| row.error(reason))?;
-        let rate = rate.map(Number::to_f64).filter(|rate| *rate <= rate_max).ok_or_else(|| {
-            row.error(format!("expected a rate from 0 to {rate_max} tx/s, got {}", shown(cell)))
-        })?;
-        keep(&mut steps, Step { nanos, line: row.line, rate }, row.line)?;
-    }
+/// The rates in the order of their times, which must all differ.
+fn sorted_rates(mut steps: Vec<Step>, choices: Choices<'_>) -> Result<Vec<f64>, TableError> {
     steps.sort_unstable_by_key(|step| (step.nanos, step.line));
     if let Some([first, second]) = steps.windows(2).find(|pair| pair[0].nanos == pair[1].nanos) {
         let reason = format!(
             "line {} has a rate for this time, too; keep one, or write {} if each row is one \
              transaction",
             first.line,
-            table.choices.hint(RATE.name, "none")
+            choices.hint(RATE.name, "none")
         );
         return Err(TableError::new(second.line, reason));
     }
@@ -174,12 +164,8 @@ struct Step {
 /// Reads a cell as nanoseconds. `unit` is that of its column.
 fn time(cell: &str, unit: Option<u64>, numbers: &Numbers<'_>) -> Result<u64, String> {
     let (digits, own_unit) = split_unit(cell);
-    let number = numbers.read(digits)?.ok_or_else(|| {
-        format!(
-            "expected a time of at least 0, such as `1.5`, `20 ms` or a Unix timestamp, got {}",
-            shown(cell)
-        )
-    })?;
+    let what = "a time of at least 0, such as `1.5`, `20 ms` or a Unix timestamp";
+    let number = numbers.read(digits)?.ok_or_else(|| expected(what, cell))?;
     let unit = own_unit.or(unit).unwrap_or_else(|| unit_by_size(number));
     let nanos = number.times(unit).and_then(|nanos| u64::try_from(nanos).ok());
     nanos.ok_or_else(|| format!("{} is more than 500 years; check its unit", shown(cell)))

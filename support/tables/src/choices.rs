@@ -1,6 +1,6 @@
 //! [`Choices`]: what a user writes behind the path of a table, as in `ours.csv#latency=p90`.
 
-use crate::{TableError, shown};
+use crate::{TableError, expected};
 
 /// Pairs of a key and a value. Most keys are the roles of columns, such as `stake`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +37,7 @@ impl<'a> Choices<'a> {
         let is_right = |(key, value): (&str, &str)| {
             let is_known = match key {
                 DECIMAL => ["comma", "point"].contains(&value),
+                HEADER => keys.contains(&key) && value == "yes",
                 TOTAL => value == "keep",
                 _ => keys.contains(&key) && !value.is_empty(),
             };
@@ -45,13 +46,11 @@ impl<'a> Choices<'a> {
         if self.pairs().all(is_right) {
             return Ok(());
         }
-        let reason = format!(
-            "expected at most one each of `{}=…` and `decimal=point` or `decimal=comma` behind \
-             the path, got {}",
-            keys.join("=…`, `"),
-            shown(self.0)
+        let keys = format!("`{}=…`", keys.join("=…`, `")).replace("header=…", "header=yes");
+        let what = format!(
+            "at most one each of {keys} and `decimal=point` or `decimal=comma` behind the path"
         );
-        Err(TableError::new(1, reason))
+        Err(TableError::new(1, expected(&what, self.0)))
     }
 
     /// The decimal mark that the user has chosen.
@@ -79,6 +78,9 @@ impl<'a> Choices<'a> {
 
 /// The key of the decimal mark.
 pub(crate) const DECIMAL: &str = "decimal";
+
+/// The key that says that a first row of numbers names the places of latencies.
+pub(crate) const HEADER: &str = "header";
 
 /// The key that keeps a row whose label is `Total`.
 pub(crate) const TOTAL: &str = "total";

@@ -9,12 +9,11 @@ mod fit;
 use std::collections::BTreeSet;
 
 use self::fit::Fit;
-use crate::choices::{DECIMAL, TOTAL};
-use crate::columns::Columns;
-use crate::latencies::layout::{HEADER, Layout};
-use crate::marks::Numbers;
+use crate::choices::{DECIMAL, HEADER, TOTAL};
+use crate::latencies::layout::Layout;
+use crate::marks::{Clue, Numbers};
 use crate::names::{Role, SOURCE, TARGET, folded, has_word, words};
-use crate::number::{begins_like_value, is_gap, is_number};
+use crate::number::{Mark, begins_like_value, is_gap, is_number};
 use crate::table::{Format, Table};
 use crate::{Choices, arrivals, edges, latencies, stakes};
 
@@ -50,27 +49,31 @@ pub fn choices(kind: Kind, text: &str, choices: Choices<'_>) -> Vec<String> {
         return vec![format!("{}=1", format.roles[0].name)];
     };
     let layout = (kind == Kind::Latencies).then(|| Layout::settle(&mut table));
-    let Ok(chosen) = Columns::new(&table, &["rate", "region"]) else { return Vec::new() };
-    let mut reading = Reading { table: &table, chosen, taken: Vec::new(), added: Vec::new() };
-    let numbers = match (kind, layout) {
+    if table.take_chosen(&["rate", "region"]).is_err() {
+        return Vec::new();
+    }
+    let mut reading = Reading { table: &table, taken: Vec::new(), added: Vec::new() };
+    let numbers = match (kind, &layout) {
         (Kind::Arrivals, _) => reading.arrivals(),
         (Kind::Edges, _) => reading.edges(),
         (Kind::Latencies, Some(Ok(Layout::Pairs))) => reading.pairs(),
         (Kind::Latencies, layout) => {
-            if layout.is_some_and(|layout| layout.is_err()) {
+            if matches!(layout, Some(Err(_))) {
                 reading.added.push(format!("{HEADER}=yes"));
             }
             (0..=reading.width()).collect()
         }
         (Kind::Stakes, _) => Vec::from_iter(reading.take_best("stake", fit::stake)),
     };
-    if kind == Kind::Stakes && table.rows().flatten().any(|row| reading.chosen.is_total(&row)) {
+    let is_square = matches!(layout, Some(Ok(Layout::Square { .. }) | Err(_)));
+    if (kind == Kind::Stakes || is_square) && table.rows().flatten().any(|row| table.is_total(&row))
+    {
         reading.added.push(format!("{TOTAL}=keep"));
     }
-    let numbers = Numbers::new(&table, numbers, f64::INFINITY);
-    let evidence = numbers.evidence();
-    let marks = [("point", evidence.point), ("comma", evidence.comma)];
-    let decimal = marks.into_iter().filter(|(_, uses)| uses.as_either && !uses.between_groups);
+    let numbers = Numbers::new(&table, numbers);
+    let decimal = [("point", '.'), ("comma", ',')].into_iter().filter(|&(_, mark)| {
+        numbers.has(Clue::Last(Mark::Either(mark))) && !numbers.has(Clue::BetweenGroups(mark))
+    });
     // With both marks, either choice would change some numbers by a factor of 1,000.
     if let [(mark, _)] = decimal.collect::<Vec<_>>()[..] {
         reading.added.push(format!("{DECIMAL}={mark}"));
@@ -94,7 +97,6 @@ const STAKES: Format = Format { roles: &[STAKE], ..stakes::FORMAT };
 /// The columns that were taken. The method for each kind returns those that have numbers.
 struct Reading<'a> {
     table: &'a Table<'a>,
-    chosen: Columns<'a>,
     taken: Vec<usize>,
     added: Vec<String>,
 }
@@ -116,9 +118,9 @@ impl Reading<'_> {
             fit::names_rates(table.name(*column))
                 && !(is_bare(*column) && (is_wide || has_equal_times(*column)))
         };
-        let mut rate = self.chosen.get("rate");
+        let mut rate = self.table.column("rate");
         if table.choices.get("rate").is_none() {
-            let named = self.chosen.free().find(is_rate);
+            let named = self.table.free().find(is_rate);
             match named {
                 Some(column) => rate = Some(self.take("rate", column)),
                 None => self.added.push("rate=none".to_owned()),
@@ -183,14 +185,14 @@ impl Reading<'_> {
             let breaks_tie = fit == Fit::Doubtful && is_timestamp;
             (fit != Fit::Other, fit >= Fit::Known, is_named, has_values, fit, breaks_tie)
         };
-        let free: Vec<usize> = self.chosen.free().filter(|it| !self.taken.contains(it)).collect();
-        let best = self.chosen.get(role).or(free.into_iter().rev().max_by_key(rank))?;
+        let free: Vec<usize> = self.table.free().filter(|it| !self.taken.contains(it)).collect();
+        let best = self.table.column(role).or(free.into_iter().rev().max_by_key(rank))?;
         Some(self.take(role, best))
     }
 
     /// Records the column of a role, unless the user has chosen one. Returns the role's column.
     fn take(&mut self, role: &str, column: usize) -> usize {
-        if let Some(chosen) = self.chosen.get(role) {
+        if let Some(chosen) = self.table.column(role) {
             return chosen;
         }
         // A name also shows which row is the header, but not every name can be a choice.

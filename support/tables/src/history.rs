@@ -8,9 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::Collect;
 
-use self::status::{Status, StatusColumn};
+use self::status::Status;
 use self::times::Clock;
-use crate::columns::Columns;
 use crate::names::{Role, is_among, is_in, normalised, without_unit, words};
 use crate::number::{Number, Unit, is_gap};
 use crate::rows::{Comments, Row, begins_with_failed_formula};
@@ -54,47 +53,46 @@ pub struct Call {
 
 /// Reads a table of at most `calls_max` calls.
 pub fn read(text: &str, choices: Choices<'_>, calls_max: usize) -> Result<Calls, TableError> {
-    let table = Table::open(text, &FORMAT, choices)?;
-    let mut taken = Columns::new(&table, &[status::ROLE])?;
-    let columns = columns(&table, &mut taken)?;
-    let status = StatusColumn::take(&table, &mut taken)?;
+    let mut table = Table::open(text, &FORMAT, choices)?;
+    table.take_chosen(&[status::ROLE])?;
+    let columns = columns(&mut table)?;
+    let status_column = status::column(&mut table)?;
     let clock = Clock::new(&table, [columns[4], columns[5]]);
     let mut all = Calls::default();
     let mut spans = Vec::new();
     let mut count = 0;
-    for row in taken.rows() {
-        let row = row?;
-        let error = |reason| row.error(reason);
-        let call = call(&row, columns).map_err(error)?;
-        let status = status.map_or(Ok(Status::Ok), |it| it.read(&row)).map_err(error)?;
-        let span = match status {
+    table.read_rows(|row| {
+        let call = call(row, columns)?;
+        let status = status_column.map(|column| status::read(table.name(column), row.cell(column)));
+        let span = match status.unwrap_or(Ok(Status::Ok))? {
             Status::Fail => None,
-            Status::Info => Some((clock.span(&row).map_err(error)?.0, None)),
-            Status::Ok => Some(clock.span(&row).map_err(error)?),
+            Status::Info => Some((clock.span(row)?.0, None)),
+            Status::Ok => Some(clock.span(row)?),
         };
         // A read without an answer says nothing.
         if !call.is_write && span.is_none_or(|(_, end)| end.is_none()) {
-            continue;
+            return Ok(());
         }
         count += 1;
         if count > calls_max {
-            return Err(error(format!("a history has at most {calls_max} operations")));
+            return Err(format!("a history has at most {calls_max} operations"));
         }
         match span {
             None => all.failed_writes.extend(call.value.map(|value| (call.key, value))),
             Some(_) if call.is_write && call.value.is_none() => {
-                return Err(row.error("a write needs a value"));
+                return Err("a write needs a value".to_owned());
             }
             Some(span) => {
                 all.calls.push(call);
                 spans.push(span);
             }
         }
-    }
+        Ok(())
+    })?;
     all.origin = times::assign(&mut all.calls, &spans);
     check_names(&all.calls)?;
     match_values(&mut all.calls)?;
-    all.warnings = taken.warnings();
+    all.warnings = table.warnings(table.free());
     Ok(all)
 }
 
@@ -137,34 +135,27 @@ fn is_name(name: &str, names: &str) -> bool {
     is_among(&words, &[&["|time|ts", names, "|at|id|time|timestamp|ts"]])
 }
 
-fn columns(table: &Table<'_>, taken: &mut Columns<'_>) -> Result<[usize; 6], TableError> {
+fn columns(table: &mut Table<'_>) -> Result<[usize; 6], TableError> {
     // `type` is the operation, unless that has another column: Jepsen has the status there.
     let of_type = Role { name: COLUMNS[1], is_name: |name| is_in(name, "type") };
-    let has_operation = taken.free().any(|column| (FORMAT.roles[1].is_name)(table.name(column)));
+    let has_operation = table.free().any(|column| (FORMAT.roles[1].is_name)(table.name(column)));
     let mut columns = [0; 6];
     for (position, role) in FORMAT.roles.iter().enumerate() {
         let role = if role.name == of_type.name && !has_operation { &of_type } else { role };
-        columns[position] = taken.at(role, position)?;
+        columns[position] = table.required(role, &[position])?;
     }
     Ok(columns)
 }
 
 /// The call in a row, without its times.
 fn call(row: &Row<'_>, columns: [usize; 6]) -> Result<Call, String> {
-    let expected = || COLUMNS.join(", ");
+    let all = || format!("the columns {}", COLUMNS.join(", "));
     if columns.iter().any(|column| *column >= row.cells.len()) {
-        return Err(format!(
-            "too few cells for the columns {}; write - for an empty one",
-            expected()
-        ));
+        return Err(format!("too few cells for {}; write - for an empty one", all()));
     }
     let [process, operation, key, value, ..] = columns.map(|column| row.cell(column));
     let is_write = is_write(operation).ok_or_else(|| {
-        let operation = shown(operation);
-        format!(
-            "the operation is {operation}; expected read or write, in the columns {}",
-            expected()
-        )
+        format!("the operation is {}; expected read or write, in {}", shown(operation), all())
     })?;
     let is_failed = |cell: &&str| begins_with_failed_formula(cell);
     let value_if_any = Some(value).filter(|value| is_write || !is_gap(value));

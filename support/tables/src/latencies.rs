@@ -3,7 +3,6 @@
 
 mod json;
 pub(crate) mod layout;
-mod pairs;
 mod square;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,12 +10,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use synod_collections::Collect;
 
 use self::layout::Layout;
-use crate::marks::{Numbers, PLAUSIBLE_MS_MAX};
+use crate::choices::HEADER;
+use crate::marks::Numbers;
 use crate::names::{Role, SOURCE, TARGET, folded, has_word, is_among, without_unit, words};
 use crate::number::{Unit, is_gap, is_number};
 use crate::rows::{Comments, Row, begins_with_failed_formula};
 use crate::table::{Format, Table};
-use crate::{Choices, TableError, shown};
+use crate::{Choices, TableError, expected, shown};
 
 /// The maximum number of places of a run. The index of a place must fit into one byte.
 pub const PLACES_MAX: usize = 255;
@@ -50,8 +50,8 @@ pub fn read(text: &str, choices: Choices<'_>, wanted: &[String]) -> Result<Laten
     } else {
         let mut table = Table::open(text, &FORMAT, choices)?;
         match Layout::settle(&mut table)? {
-            Layout::Pairs => pairs::read(&table, &mut all)?,
-            Layout::Square(square) => square::read(&table, square, &mut all)?,
+            Layout::Pairs => read_pairs(&mut table, &mut all)?,
+            Layout::Square { has_row_names } => square::read(&table, has_row_names, &mut all)?,
         }
     }
     if all.millis.is_empty() {
@@ -79,7 +79,7 @@ impl Latencies {
     /// The index of a place, which is added if it is new. `None` if no run can use it.
     fn place(&mut self, name: &str) -> Result<Option<usize>, String> {
         if name.is_empty() || begins_with_failed_formula(name) {
-            return Err(format!("expected the name of a place, got {}", shown(name)));
+            return Err(expected("the name of a place", name));
         }
         let key = folded(name);
         if let Some(index) = self.indices.get(&key) {
@@ -118,9 +118,8 @@ impl Latencies {
         };
         let number = numbers.read_time(cell, unit, Unit::MILLISECONDS).map_err(error)?;
         let millis = number.map(|it| it.to_f64()).filter(|millis| *millis <= LATENCY_MS_MAX);
-        let millis = millis.ok_or_else(|| {
-            error(format!("expected 0 to {LATENCY_MS_MAX} milliseconds, got {}", shown(cell)))
-        })?;
+        let what = || format!("0 to {LATENCY_MS_MAX} milliseconds");
+        let millis = millis.ok_or_else(|| error(expected(&what(), cell)))?;
         if (millis > 0.0 || pair.0 == pair.1)
             && *self.millis.entry(pair).or_insert(millis) != millis
         {
@@ -141,6 +140,25 @@ impl Latencies {
     }
 }
 
+/// Reads a list of pairs: two places and their latency in each row.
+fn read_pairs(table: &mut Table<'_>, all: &mut Latencies) -> Result<(), TableError> {
+    table.take_chosen(&[])?;
+    let from = table.required(&SOURCE, &[0])?;
+    let to = table.required(&TARGET, &[1])?;
+    let latency = table.required(&LATENCY, &[2])?;
+    let unit = unit_or_default(table, table.unit(latency))?;
+    let numbers = Numbers::of_latencies(table, vec![latency], unit);
+    all.note_direction(table.name(latency));
+    all.warnings = table.warnings(table.free());
+    table.read_rows(|row| {
+        if row.cell(from).is_empty() || row.cell(to).is_empty() {
+            return Err(expected("two names and a latency", row.text));
+        }
+        let pair = all.place(row.cell(from))?.zip(all.place(row.cell(to))?);
+        pair.map_or(Ok(()), |pair| all.add(pair, row.cell(latency), &numbers, unit))
+    })
+}
+
 const LATENCY: Role = Role {
     name: "latency",
     is_name: |name| {
@@ -158,7 +176,7 @@ const LATENCY: Role = Role {
 
 pub(crate) const FORMAT: Format = Format {
     roles: &[SOURCE, TARGET, LATENCY],
-    options: &[layout::HEADER],
+    options: &[HEADER],
     comments: Comments::Hash,
     is_data: |row| {
         // The comma in `berlin lagos 80,5` separates no cells.
@@ -178,11 +196,6 @@ pub(crate) fn is_json(text: &str) -> bool {
     let is_content = |line: &&str| !line.is_empty() && !line.starts_with(['/', '`']);
     let first = text.lines().map(str::trim_start).find(is_content);
     first.is_some_and(|line| line.starts_with(['{', '[']))
-}
-
-/// The reader of the latencies in these columns, whose unit is `unit`.
-fn numbers<'a>(table: &'a Table<'a>, columns: Vec<usize>, unit: Unit) -> Numbers<'a> {
-    Numbers::new(table, columns, PLAUSIBLE_MS_MAX / unit.millis())
 }
 
 pub(crate) fn is_name(cell: &str) -> bool {

@@ -53,16 +53,16 @@ pub fn has_memory_for(bytes: usize) -> bool {
     has_memory
 }
 
-/// Keeps the item of a line, unless the memory is used up.
-fn keep<T>(items: &mut Vec<T>, item: T, line: u64) -> Result<(), TableError> {
-    if items.try_reserve(1).is_err() {
-        return Err(TableError::new(
-            line,
-            "the rows up to here fill the memory; use a smaller file",
-        ));
-    }
+/// Keeps the item of a row, unless the memory is used up.
+fn keep<T>(items: &mut Vec<T>, item: T) -> Result<(), String> {
+    items.try_reserve(1).map_err(|_| "the rows up to here fill the memory; use a smaller file")?;
     items.push(item);
     Ok(())
+}
+
+/// The reason why a cell or a line is refused.
+fn expected(what: &str, got: &str) -> String {
+    format!("expected {what}, got {}", shown(got))
 }
 
 /// The beginning of a user's text in backticks, as messages show it.

@@ -4,65 +4,49 @@
 //! Otherwise such a number is refused.
 
 use std::cell::OnceCell;
+use std::collections::BTreeSet;
 
 use synod_text::without_trailing_zeros;
 
 use crate::choices::DECIMAL;
 use crate::number::{DIGITS_MAX, Mark, Number, Spelling, Unit, split_scale};
 use crate::rows::Separator;
+use crate::shown;
 use crate::table::Table;
-use crate::{Choices, shown};
 
 /// A longer latency is absurd: `12,345` is 12.345 ms.
-pub(crate) const PLAUSIBLE_MS_MAX: f64 = 10_000.0;
+const PLAUSIBLE_MS_MAX: f64 = 10_000.0;
 
 /// Reads the numbers in some columns of a table. Each method returns `None` for a cell that is no
 /// number of at least 0, and an error for one with two readings.
 pub(crate) struct Numbers<'a> {
-    table: Option<&'a Table<'a>>,
+    table: &'a Table<'a>,
     columns: Vec<usize>,
-    chosen_mark: Option<char>,
-    /// A larger number would be absurd in these columns.
-    plausible_max: f64,
-    /// Found by a pass over the table, when the first number needs it.
-    evidence: OnceCell<Evidence>,
+    /// The unit of the columns, if they have latencies.
+    latency_unit: Option<Unit>,
+    /// Found by a pass over the table, when the first number needs them.
+    clues: OnceCell<BTreeSet<Clue>>,
 }
 
-/// What the numbers of a table show about points and about commas.
-#[derive(Default)]
-pub(crate) struct Evidence {
-    pub(crate) point: Uses,
-    pub(crate) comma: Uses,
-    /// Whether some number from 1 to 999 has no mark, as it would beside grouped ones.
-    has_small_whole: bool,
-}
-
-/// How some number of a table uses a mark.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Uses {
-    as_decimal: bool,
-    pub(crate) between_groups: bool,
-    /// As in `1.290`.
-    pub(crate) as_either: bool,
+/// What some number of a table shows about a point or a comma.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Clue {
     /// As in `12.345`, if 12345 is absurd.
-    as_either_but_absurd: bool,
+    AbsurdInGroups(char),
+    BetweenGroups(char),
+    /// The last mark of a number.
+    Last(Mark),
+    /// A number from 1 to 999 has no mark, as it would beside grouped ones.
+    SmallWhole,
 }
 
 impl<'a> Numbers<'a> {
-    pub(crate) fn new(table: &'a Table<'a>, columns: Vec<usize>, plausible_max: f64) -> Self {
-        let numbers = Self::without_table(table.choices.decimal_mark(), plausible_max);
-        Self { table: Some(table), columns, ..numbers }
+    pub(crate) const fn new(table: &'a Table<'a>, columns: Vec<usize>) -> Self {
+        Self { table, columns, latency_unit: None, clues: OnceCell::new() }
     }
 
-    /// For numbers that stand alone, such as those in JSON.
-    pub(crate) const fn without_table(chosen_mark: Option<char>, plausible_max: f64) -> Self {
-        Self {
-            table: None,
-            columns: Vec::new(),
-            chosen_mark,
-            plausible_max,
-            evidence: OnceCell::new(),
-        }
+    pub(crate) fn of_latencies(table: &'a Table<'a>, columns: Vec<usize>, unit: Unit) -> Self {
+        Self { latency_unit: Some(unit), ..Self::new(table, columns) }
     }
 
     /// Reads a cell without a unit.
@@ -92,21 +76,36 @@ impl<'a> Numbers<'a> {
         self.value(cell, &spelling, spelling.unit.unwrap_or(from).0 - to.0).map(Some)
     }
 
-    pub(crate) fn evidence(&self) -> &Evidence {
-        self.evidence.get_or_init(|| {
-            let mut evidence = Evidence::default();
-            for row in self.table.iter().flat_map(|table| table.rows()).flatten() {
-                for cell in self.columns.iter().map(|column| row.cell(*column)) {
-                    // `4.5M` and `1,200,000 SUI` show their marks, too.
-                    let digits = cell.trim_end_matches(|it: char| it.is_alphabetic() || it == ' ');
-                    let marked = || Spelling::of(digits).filter(|_| digits.contains(['.', ',']));
-                    if let Some(spelling) = Spelling::of(cell).or_else(marked) {
-                        evidence.add(&spelling, self.is_absurd_in_groups(&spelling));
-                    }
+    /// Whether some number in the columns gives this clue.
+    pub(crate) fn has(&self, clue: Clue) -> bool {
+        let all_clues = || {
+            let mut clues = BTreeSet::new();
+            for row in self.table.rows().flatten() {
+                for column in &self.columns {
+                    self.add_clues(row.cell(*column), &mut clues);
                 }
             }
-            evidence
-        })
+            clues
+        };
+        self.clues.get_or_init(all_clues).contains(&clue)
+    }
+
+    fn add_clues(&self, cell: &str, clues: &mut BTreeSet<Clue>) {
+        // `4.5M` and `1,200,000 SUI` show their marks, too.
+        let digits = cell.trim_end_matches(|it: char| it.is_alphabetic() || it == ' ');
+        let marked = || Spelling::of(digits).filter(|_| digits.contains(['.', ',']));
+        let Some(spelling) = Spelling::of(cell).or_else(marked) else { return };
+        clues.insert(Clue::Last(spelling.mark));
+        for mark in ['.', ','].into_iter().filter(|mark| spelling.mantissa.contains(*mark)) {
+            if ![Mark::Decimal(mark), Mark::Either(mark)].contains(&spelling.mark) {
+                clues.insert(Clue::BetweenGroups(mark));
+            } else if spelling.mark == Mark::Either(mark) && self.is_absurd_in_groups(&spelling) {
+                clues.insert(Clue::AbsurdInGroups(mark));
+            }
+        }
+        if spelling.mark == Mark::None && (1.0..1000.0).contains(&in_groups(&spelling)) {
+            clues.insert(Clue::SmallWhole);
+        }
     }
 
     /// The number in a cell, times ten to the power of `shift`.
@@ -126,34 +125,29 @@ impl<'a> Numbers<'a> {
 
     /// Whether a mark before three digits is a decimal mark, if that is certain.
     fn is_decimal(&self, mark: char, spelling: &Spelling<'_>) -> Option<bool> {
-        if let Some(chosen) = self.chosen_mark {
+        if let Some(chosen) = self.table.choices.decimal_mark() {
             return Some(mark == chosen);
         }
-        let Evidence { point, comma, has_small_whole } = self.evidence();
-        let (this, other) = if mark == '.' { (point, comma) } else { (comma, point) };
-        if this.between_groups {
-            return (!this.as_decimal).then_some(false);
+        let is_decimal = self.has(Clue::Last(Mark::Decimal(mark)));
+        if self.has(Clue::BetweenGroups(mark)) {
+            return (!is_decimal).then_some(false);
         }
-        if this.as_decimal || other.as_decimal {
-            return (!other.as_decimal).then_some(true);
+        if self.has(Clue::Last(Mark::Decimal(if mark == '.' { ',' } else { '.' }))) {
+            return None;
         }
         // Spreadsheets that group with points separate with semicolons or tabs.
-        let has_decimal_points = match self.table.map(|table| table.separator) {
-            None | Some(Separator::Blanks | Separator::Comma) => true,
-            Some(Separator::Semicolon) => false,
-            Some(Separator::Tab) => !has_small_whole,
+        let has_decimal_points = match self.table.separator {
+            Separator::Blanks | Separator::Comma => true,
+            Separator::Semicolon => false,
+            Separator::Tab => !self.has(Clue::SmallWhole),
         };
-        let is_absurd = this.as_either_but_absurd || self.is_absurd_in_groups(spelling);
-        (is_absurd || (mark == '.' && has_decimal_points)).then_some(true)
+        let is_absurd = self.has(Clue::AbsurdInGroups(mark)) || self.is_absurd_in_groups(spelling);
+        (is_decimal || is_absurd || (mark == '.' && has_decimal_points)).then_some(true)
     }
 
     fn is_absurd_in_groups(&self, spelling: &Spelling<'_>) -> bool {
-        let max = match spelling.unit {
-            // Of the tables with a bound, only those of latencies have units in their cells.
-            Some(unit) if self.plausible_max.is_finite() => PLAUSIBLE_MS_MAX / unit.millis(),
-            Some(_) | None => self.plausible_max,
-        };
-        in_groups(spelling) > max
+        let Some(unit) = self.latency_unit else { return false };
+        in_groups(spelling) > PLAUSIBLE_MS_MAX / spelling.unit.unwrap_or(unit).millis()
     }
 
     fn both_readings(&self, cell: &str, spelling: &Spelling<'_>, mark: char) -> String {
@@ -161,30 +155,12 @@ impl<'a> Numbers<'a> {
         let decimal = spelling.mantissa.replace(mark, ".");
         let decimal = without_trailing_zeros(&decimal);
         let [this, other] = if mark == '.' { ["point", "comma"] } else { ["comma", "point"] };
-        let choices = self.table.map_or(Choices::NONE, |table| table.choices);
         format!(
             "{} can be {grouped} or {decimal}; write {} for {grouped}, or `{DECIMAL}={this}` for \
              {decimal}",
             shown(cell),
-            choices.hint(DECIMAL, other)
+            self.table.choices.hint(DECIMAL, other)
         )
-    }
-}
-
-impl Evidence {
-    fn add(&mut self, spelling: &Spelling<'_>, is_absurd_in_groups: bool) {
-        for (mark, uses) in [('.', &mut self.point), (',', &mut self.comma)] {
-            if spelling.mark == Mark::Decimal(mark) {
-                uses.as_decimal = true;
-            } else if spelling.mark == Mark::Either(mark) {
-                uses.as_either = true;
-                uses.as_either_but_absurd |= is_absurd_in_groups;
-            } else if spelling.mantissa.contains(mark) {
-                uses.between_groups = true;
-            }
-        }
-        self.has_small_whole |=
-            spelling.mark == Mark::None && (1.0..1000.0).contains(&in_groups(spelling));
     }
 }
 

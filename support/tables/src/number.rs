@@ -33,7 +33,7 @@ pub(crate) struct Spelling<'a> {
 }
 
 /// The decimal mark of a number.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     Decimal(char),
     /// A decimal mark, or one between groups, as in `1.290`.

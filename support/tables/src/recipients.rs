@@ -1,12 +1,11 @@
 //! Reads the recipients of a transaction: a wallet or an address, and an amount, in each row.
 
-use crate::columns::Columns;
 use crate::marks::Numbers;
 use crate::names::{Role, has_word, is_among, is_in, without_unit, words};
-use crate::number::is_number;
+use crate::number::{Number, is_number};
 use crate::rows::Comments;
 use crate::table::{Format, Table};
-use crate::{Choices, TableError, shown};
+use crate::{Choices, TableError, expected, shown};
 
 /// The recipients of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,40 +29,41 @@ pub struct Recipient {
 
 /// Reads from 1 to `count_max` recipients.
 pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Recipients, TableError> {
-    let table = Table::open(text, &FORMAT, choices)?;
+    let mut table = Table::open(text, &FORMAT, choices)?;
     if table.sample().is_empty() {
         return Err(TableError::new(1, "no recipient; expected rows such as `bob,2.5`"));
     }
-    let mut columns = Columns::new(&table, &[])?;
+    table.take_chosen(&[])?;
     if table.header.is_none() {
         check_rows_are_alike(&table)?;
     }
-    let amount_column = columns.of_numbers(&AMOUNT)?;
-    let to_column = columns.last(&TO)?;
+    let amount_column = table.required_numbers(&AMOUNT)?;
+    let others = Vec::from_iter(table.free());
+    let to_column = table.required(&TO, &others)?;
     if has_word(table.name(amount_column), OTHER_UNITS) {
         let name = shown(table.name(amount_column));
-        return Err(columns.error(format!("expected amounts in coins, got {name}; convert them")));
+        return Err(table.error(format!("expected amounts in coins, got {name}; convert them")));
     }
-    let numbers = Numbers::new(&table, vec![amount_column], f64::INFINITY);
+    let numbers = Numbers::new(&table, vec![amount_column]);
     let mut rows = Vec::new();
-    for row in columns.rows() {
-        let row = row?;
+    table.read_rows(|row| {
         if rows.len() == count_max {
-            return Err(row.error(format!("a transaction has at most {count_max} recipients")));
+            return Err(format!("a transaction has at most {count_max} recipients"));
         }
         let cell = row.cell(amount_column);
-        let number = numbers.read(without_coins(cell)).map_err(|reason| row.error(reason))?;
-        let exact = number.filter(|it| it.fraction.is_multiple_of(FRACTION_PER_UNIT));
-        let units = exact.and_then(|it| u64::try_from(it.times(UNITS_PER_COIN)?).ok());
-        let Some(units) = units.filter(|units| *units > 0) else {
-            let got = shown(cell);
-            return Err(row.error(format!(
-                "expected coins above 0 with at most 8 decimal places, got {got}"
-            )));
-        };
+        let units = numbers.read(without_coins(cell))?.and_then(units);
+        let units =
+            units.ok_or_else(|| expected("coins above 0 with at most 8 decimal places", cell))?;
         rows.push(Recipient { line: row.line, to: row.cell(to_column).to_owned(), units });
-    }
-    Ok(Recipients { rows, warnings: columns.warnings() })
+        Ok(())
+    })?;
+    Ok(Recipients { rows, warnings: table.warnings(table.free()) })
+}
+
+/// An amount in base units, if it is a whole number of them and above 0.
+fn units(coins: Number) -> Option<u64> {
+    let units = u64::try_from(coins.times(UNITS_PER_COIN)?).ok()?;
+    (units > 0 && coins.fraction.is_multiple_of(FRACTION_PER_UNIT)).then_some(units)
 }
 
 const UNITS_PER_COIN: u64 = 100_000_000;
@@ -107,9 +107,7 @@ fn check_rows_are_alike(table: &Table<'_>) -> Result<(), TableError> {
     let width = table.sample()[0].contents().count();
     let wider = table.rows().flatten().find(|row| row.contents().count() > width);
     match table.titles().first().or(wider.as_ref()) {
-        Some(row) => {
-            Err(row.error(format!("expected a recipient and an amount, got {}", shown(row.text))))
-        }
+        Some(row) => Err(row.error(expected("a recipient and an amount", row.text))),
         None => Ok(()),
     }
 }

@@ -15,12 +15,13 @@ const CELL_BYTES_MAX: usize = 1 << 20;
 
 /// What separates cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
 pub(crate) enum Separator {
     /// Any number of spaces and tabs.
-    Blanks,
-    Comma,
-    Semicolon,
-    Tab,
+    Blanks = b' ',
+    Comma = b',',
+    Semicolon = b';',
+    Tab = b'\t',
 }
 
 /// What is a comment.
@@ -82,18 +83,12 @@ pub(crate) struct Rows<'a> {
 
 impl<'a> Rows<'a> {
     pub(crate) fn new(text: &'a str, separator: Separator, comments: Comments) -> Self {
-        let delimiter = match separator {
-            Separator::Blanks => b' ',
-            Separator::Comma => b',',
-            Separator::Semicolon => b';',
-            Separator::Tab => b'\t',
-        };
         Self {
             rest: text.trim_start_matches(BYTE_ORDER_MARK),
             line: 1,
             separator,
             comments,
-            csv: ReaderBuilder::new().delimiter(delimiter).terminator(LINE_END).build(),
+            csv: ReaderBuilder::new().delimiter(separator as u8).terminator(LINE_END).build(),
             buffer: vec![0; text.len().min(CELL_BYTES_MAX) + 1],
         }
     }

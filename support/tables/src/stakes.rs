@@ -5,13 +5,12 @@ use std::cmp::Reverse;
 use synod_collections::SharedSort;
 use synod_text::{counted, percent};
 
-use crate::columns::Columns;
 use crate::marks::Numbers;
 use crate::names::{Role, is_among, is_in, without_unit};
 use crate::number::{Number, is_gap, is_number, split_scale};
 use crate::rows::Comments;
 use crate::table::{Format, Table};
-use crate::{Choices, TableError, shown};
+use crate::{Choices, TableError, expected, shown};
 
 /// The stakes of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,33 +28,30 @@ pub struct Stakes {
 
 /// Reads at most `count_max` stakes. The choice `largest=N` takes the largest of any number.
 pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Stakes, TableError> {
-    let table = open(text, choices)?;
+    let mut table = open(text, choices)?;
     let largest = largest(choices, count_max)?;
-    let mut columns = Columns::new(&table, &[REGION])?;
-    let column = columns.of_numbers(&STAKE)?;
+    table.take_chosen(&[REGION])?;
+    let column = table.required_numbers(&STAKE)?;
     let (_, first_unit) = split_unit(table.sample()[0].cell(column));
-    let numbers = Numbers::new(&table, vec![column], f64::INFINITY);
+    let numbers = Numbers::new(&table, vec![column]);
     let mut entries = Vec::new();
     let mut count = 0;
     let mut total = 0.0;
-    for row in columns.rows() {
-        let row = row?;
+    table.read_rows(|row| {
         if largest.is_none() && entries.len() == count_max {
-            return Err(row.error(format!(
+            return Err(format!(
                 "a chain has at most {count_max} validators; cut the table with `#largest=N` \
                  behind the path"
-            )));
+            ));
         }
         let cell = row.cell(column);
         let (number, unit) = split_unit(cell);
         if unit != first_unit {
             let unit = shown(if first_unit.is_empty() { unit } else { first_unit });
-            let got = shown(cell);
-            return Err(row.error(format!("expected {unit} in all rows or in none, got {got}")));
+            return Err(expected(&format!("{unit} in all rows or in none"), cell));
         }
-        let stake = numbers.read_scaled(number).map_err(|reason| row.error(reason))?;
-        let stake = stake.ok_or_else(|| row.error(no_stake(cell)))?;
-        let region = columns.get(REGION).map(|column| row.cell(column).to_owned());
+        let stake = numbers.read_scaled(number)?.ok_or_else(|| expected(A_STAKE, cell))?;
+        let region = table.column(REGION).map(|column| row.cell(column).to_owned());
         entries.push(Entry { line: row.line, stake, region });
         count += 1;
         total += stake.to_f64();
@@ -63,8 +59,9 @@ pub fn read(text: &str, choices: Choices<'_>, count_max: usize) -> Result<Stakes
         if let Some(largest) = largest.filter(|largest| entries.len() >= 2 * largest) {
             keep_largest(&mut entries, largest);
         }
-    }
-    let mut warnings = columns.warnings();
+        Ok(())
+    })?;
+    let mut warnings = table.warnings(table.free());
     if let Some(largest) = largest {
         keep_largest(&mut entries, largest);
         let kept: f64 = entries.iter().map(|entry| entry.stake.to_f64()).sum();
@@ -91,20 +88,18 @@ impl Entry {
     fn check(&self) -> Result<(), TableError> {
         let error = |reason| Err(TableError { line: self.line, reason });
         if self.stake.whole == 0 && self.stake.fraction == 0 {
-            return error(no_stake("0"));
+            return error(expected(A_STAKE, "0"));
         }
         match &self.region {
             Some(cell) if is_gap(cell) && !cell.eq_ignore_ascii_case(NORTH_AMERICA) => {
-                error(format!("expected the name of a region, got {}", shown(cell)))
+                error(expected("the name of a region", cell))
             }
             Some(_) | None => Ok(()),
         }
     }
 }
 
-fn no_stake(cell: &str) -> String {
-    format!("expected a stake above 0, got {}", shown(cell))
-}
+const A_STAKE: &str = "a stake above 0";
 
 /// The role of the column with each validator's region.
 const REGION: &str = "region";
@@ -149,13 +144,9 @@ fn open<'a>(text: &'a str, choices: Choices<'a>) -> Result<Table<'a>, TableError
 /// The number of rows to which the user cuts the table.
 fn largest(choices: Choices<'_>, max: usize) -> Result<Option<usize>, TableError> {
     let Some(text) = choices.get("largest") else { return Ok(None) };
-    match text.parse() {
-        Ok(count) if (1..=max).contains(&count) => Ok(Some(count)),
-        Ok(_) | Err(_) => {
-            let got = shown(text);
-            Err(TableError::new(1, format!("expected 1 to {max} rows in `largest=…`, got {got}")))
-        }
-    }
+    let count = text.parse().ok().filter(|count| (1..=max).contains(count));
+    let what = format!("1 to {max} rows in `largest=…`");
+    count.map(Some).ok_or_else(|| TableError::new(1, expected(&what, text)))
 }
 
 fn keep_largest(entries: &mut Vec<Entry>, count: usize) {

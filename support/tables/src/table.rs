@@ -1,5 +1,7 @@
 //! [`Table`]: finds the separator, the titles and the header of a text.
 
+use std::collections::BTreeMap;
+
 use crate::names::{Role, folded, unit_in, words};
 use crate::number::{Unit, begins_like_value, is_gap, is_number, nanos_per};
 use crate::rows::{Comments, Row, Rows, Separator};
@@ -28,6 +30,8 @@ pub(crate) struct Table<'a> {
     pub(crate) choices: Choices<'a>,
     pub(crate) separator: Separator,
     pub(crate) header: Option<Row<'a>>,
+    /// The roles of the columns that are taken.
+    pub(crate) roles: BTreeMap<usize, &'static str>,
     /// The units in the row below the header, if that has nothing else.
     units: Vec<Option<Unit>>,
     /// The first rows of the text.
@@ -86,9 +90,14 @@ impl<'a> Table<'a> {
         rows.skip(self.head_count).map(|row| row.map(|row| without(row, &self.hidden)))
     }
 
-    /// The first of these rows.
+    /// The first rows below the header.
     pub(crate) fn sample(&self) -> &[Row<'a>] {
         &self.top[self.head_count..]
+    }
+
+    /// The cells of a column in these rows.
+    pub(crate) fn cells(&self, column: usize) -> impl Iterator<Item = &str> {
+        self.sample().iter().map(move |row| row.cell(column))
     }
 
     /// The rows above the header.
@@ -123,24 +132,31 @@ impl<'a> Table<'a> {
 
     /// Makes the first row below the titles the header, with the row of units that may follow it.
     pub(crate) fn take_header(&mut self) {
-        let Some(mut header) = self.top.get(self.title_count).cloned() else { return };
+        let Some(header) = self.top.get(self.title_count) else { return };
+        self.header = Some(header.clone());
         self.head_count = self.title_count + 1;
-        if let Some(below) = self.top.get(self.head_count) {
-            // In a square table, a place may be called `s`.
-            let is_place = !below.cell(0).is_empty()
-                && header.cells.iter().skip(1).any(|name| name == below.cell(0));
-            // R writes no name above the names of its rows.
-            let lacks_corner = matches!(self.separator, Separator::Blanks | Separator::Tab)
-                && below.text.starts_with('"')
-                && below.cells.len() == header.cells.len() + 1;
-            if has_only_units(below) && !is_place {
-                self.units = below.cells.iter().map(|cell| bare_unit(cell)).collect();
-                self.head_count += 1;
-            } else if lacks_corner {
-                header.cells.insert(0, "".into());
-            }
+        let Some(below) = self.top.get(self.head_count) else { return };
+        // In a square table, a place may be called `s`.
+        let is_place = !below.cell(0).is_empty()
+            && header.cells.iter().skip(1).any(|name| name == below.cell(0));
+        // R writes no name above the names of its rows.
+        let lacks_corner = matches!(self.separator, Separator::Blanks | Separator::Tab)
+            && below.text.starts_with('"')
+            && below.cells.len() == header.cells.len() + 1;
+        if has_only_units(below) && !is_place {
+            self.units = below.cells.iter().map(|cell| bare_unit(cell)).collect();
+            self.head_count += 1;
+        } else if lacks_corner {
+            self.add_corner();
         }
-        self.header = Some(header);
+    }
+
+    /// Adds the empty cell that the header lacks above the names of the rows.
+    pub(crate) fn add_corner(&mut self) {
+        if let Some(header) = &mut self.header {
+            header.cells.insert(0, "".into());
+            self.units.insert(0, None);
+        }
     }
 
     /// Makes the header a row again.
@@ -194,6 +210,7 @@ impl<'a> Table<'a> {
             choices,
             separator,
             header: None,
+            roles: BTreeMap::new(),
             units: Vec::new(),
             top: top.collect::<Result<_, _>>()?,
             title_count: 0,

@@ -1,9 +1,7 @@
 //! The column that says how a call ended, with the three outcomes of Jepsen's histories.
 
-use crate::columns::Columns;
 use crate::names::{Role, is_among, is_in, words};
 use crate::number::is_gap;
-use crate::rows::Row;
 use crate::table::Table;
 use crate::{TableError, shown};
 
@@ -20,51 +18,36 @@ pub(super) enum Status {
     Ok,
 }
 
-/// A column of statuses.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StatusColumn {
-    column: usize,
-    /// What `true` means, if the name of the column is a question, such as `failed`.
-    if_true: Option<Status>,
+/// Takes the column of statuses, if there is one. Without a header, it is the seventh, unless that
+/// has something else.
+pub(super) fn column(table: &mut Table<'_>) -> Result<Option<usize>, TableError> {
+    let is_status = |cell: &str| known(cell).is_some() || is_in(cell, "error|invoke|:invoke");
+    let has_seventh = table.header.is_none()
+        && table.choices.get(ROLE).is_none()
+        && table.rows().flatten().any(|row| is_status(row.cell(6)));
+    if has_seventh { table.required(&STATUS, &[6]).map(Some) } else { table.optional(&STATUS) }
 }
 
-impl StatusColumn {
-    /// Takes the column of statuses, if there is one. Without a header, it is the seventh, unless
-    /// that has something else.
-    pub(super) fn take(
-        table: &Table<'_>,
-        taken: &mut Columns<'_>,
-    ) -> Result<Option<Self>, TableError> {
-        let is_status = |cell: &str| known(cell).is_some() || is_in(cell, "error|invoke|:invoke");
-        let has_seventh = table.header.is_none()
-            && table.choices.get(ROLE).is_none()
-            && table.rows().flatten().any(|row| is_status(row.cell(6)));
-        let column =
-            if has_seventh { Some(taken.at(&STATUS, 6)?) } else { taken.optional(&STATUS)? };
-        Ok(column.map(|column| {
-            let name = words(table.name(column)).pop().unwrap_or_default();
-            let if_true = is_in(&name, SUCCESSES).then_some(Status::Ok);
-            Self { column, if_true: if_true.or(is_in(&name, FAILURES).then_some(Status::Fail)) }
-        }))
-    }
+/// Reads a cell in the column with this name. An empty cell marks nothing, so the call is `ok`.
+pub(super) fn read(name: &str, cell: &str) -> Result<Status, String> {
+    let status = known(cell).or(is_gap(cell).then_some(Status::Ok)).or_else(|| answer(name, cell));
+    status.ok_or_else(|| {
+        format!(
+            "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` if \
+             it may have; `#status=none` behind the path ignores the column",
+            shown(cell)
+        )
+    })
+}
 
-    /// The status of a row's call. An empty cell marks nothing, so the call is `ok`.
-    pub(super) fn read(self, row: &Row<'_>) -> Result<Status, String> {
-        let cell = row.cell(self.column);
-        let status = match self.if_true {
-            Some(status) if is_in(cell, "1|true|yes") => Some(status),
-            Some(Status::Ok) if is_in(cell, "0|false|no") => Some(Status::Fail),
-            Some(Status::Fail) if is_in(cell, "0|false|no") => Some(Status::Ok),
-            Some(_) | None => known(cell).or(is_gap(cell).then_some(Status::Ok)),
-        };
-        status.ok_or_else(|| {
-            format!(
-                "the status is {}; write `ok`, `fail` if the call has not taken effect, or `info` \
-                 if it may have; `#status=none` behind the path ignores the column",
-                shown(cell)
-            )
-        })
-    }
+/// What true or false means under a name that is a question, such as `failed`.
+fn answer(name: &str, cell: &str) -> Option<Status> {
+    let (if_true, if_false) = match known(words(name).last()?)? {
+        Status::Fail => (Status::Fail, Status::Ok),
+        Status::Info => return None,
+        Status::Ok => (Status::Ok, Status::Fail),
+    };
+    is_in(cell, "1|true|yes").then_some(if_true).or(is_in(cell, "0|false|no").then_some(if_false))
 }
 
 const SUCCESSES: &str = "committed|ok|succeeded|success|successful";

@@ -19,7 +19,7 @@ impl<'a> Clock<'a> {
     pub(super) fn new(table: &'a Table<'a>, columns: [usize; 2]) -> Self {
         let [begin, end] = columns.map(|column| table.unit(column));
         let units = begin.or(end).map(|begin| [begin, end.unwrap_or(begin)]);
-        let numbers = Numbers::new(table, columns.into(), f64::INFINITY);
+        let numbers = Numbers::new(table, columns.into());
         Self { numbers, columns, units }
     }
 

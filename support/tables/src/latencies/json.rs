@@ -6,9 +6,10 @@ use std::fmt;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::Latencies;
-use crate::marks::{Numbers, PLAUSIBLE_MS_MAX};
+use super::{FORMAT, Latencies};
+use crate::marks::Numbers;
 use crate::number::Unit;
+use crate::table::Table;
 use crate::{Choices, TableError, shown};
 
 pub(super) fn read(
@@ -17,7 +18,9 @@ pub(super) fn read(
     all: &mut Latencies,
 ) -> Result<(), TableError> {
     choices.check(&[]).map_err(|_| TableError::new(1, "JSON has no columns to choose"))?;
-    let numbers = Numbers::without_table(choices.decimal_mark(), PLAUSIBLE_MS_MAX);
+    // Each number is read by itself, as in a table that has no others.
+    let table = Table::open("", &FORMAT, choices)?;
+    let numbers = Numbers::of_latencies(&table, Vec::new(), Unit::MILLISECONDS);
     let mut senders = fields(text, text)?;
     if let Some(index) = senders.iter().position(|(name, _)| name == "data") {
         let (_, data) = senders.remove(index);

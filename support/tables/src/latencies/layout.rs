@@ -8,14 +8,12 @@ use std::borrow::Cow;
 use synod_collections::Collect;
 
 use super::{FORMAT, LATENCY_WORDS, is_name};
+use crate::choices::HEADER;
 use crate::names::{folded, has_word, words};
 use crate::number::{Number, is_gap, is_number};
 use crate::rows::Row;
 use crate::table::Table;
 use crate::{TableError, shown};
-
-/// The key of the choice `header=yes`, which says that a first row of numbers names the places.
-pub(crate) const HEADER: &str = "header";
 
 /// The form of a table of latencies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,34 +21,13 @@ pub(crate) enum Layout {
     /// Each row has two places and their latency.
     Pairs,
     /// Each row has the latencies from one place.
-    Square(Square),
-}
-
-/// Where a square table has names.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Square {
-    /// Whether the header has a cell above the names of the rows.
-    pub(super) has_corner: bool,
-    pub(super) has_row_names: bool,
-}
-
-/// The top of a table, and its size.
-struct Shape<'a> {
-    /// The first rows. There is at least one.
-    sample: &'a [Row<'a>],
-    rows: usize,
-    /// The width of the sample.
-    columns: usize,
+    Square { has_row_names: bool },
 }
 
 impl Layout {
-    /// Finds the layout, and whether the first row is the table's header.
+    /// Finds the layout, and gives the table a header with a cell for each column, or none.
     pub(crate) fn settle(table: &mut Table<'_>) -> Result<Self, TableError> {
-        let is_header_chosen = match table.choices.get(HEADER) {
-            None => false,
-            Some("yes") => true,
-            Some(_) => return Err(TableError::new(1, "expected `header=yes` behind the path")),
-        };
+        let is_header_chosen = table.choices.get(HEADER).is_some();
         if is_header_chosen && table.header.is_none() {
             table.take_header();
         }
@@ -63,65 +40,52 @@ impl Layout {
             table.hide_empty_columns();
         }
         let sample = table.sample();
+        let rows = table.rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
+        let shape = Shape { sample, top: sample[0].filled(), rows, columns: table.width() };
         let (layout, has_header) = if has_named_pairs(sample) {
             (Self::Pairs, is_name(sample[0].cell(2)) && !(FORMAT.is_data)(&sample[0]))
+        } else if is_header_chosen {
+            shape.square(true)
         } else {
-            let columns = sample.iter().map(|row| row.filled().len()).max().unwrap_or_default();
-            let rows = table.rows().try_fold(0_usize, |count, row| row.map(|_| count + 1))?;
-            let shape = Shape { sample, rows, columns };
-            let numbered = if is_header_chosen { None } else { shape.with_numbered_places()? };
-            numbered.unwrap_or_else(|| shape.square(is_header_chosen || shape.has_plain_header()))
+            shape.layout()?
         };
+        let lacks_corner = layout == (Self::Square { has_row_names: true }) && !shape.has_corner();
         if has_header || is_header_chosen {
             table.take_header();
+            // The header may have got an empty corner that the file lacks.
+            if layout != Self::Pairs && table.name(0).is_empty() {
+                return Ok(Self::Square { has_row_names: true });
+            }
+            if lacks_corner {
+                table.add_corner();
+            }
         }
-        // The header may have got an empty corner that the file lacks.
-        let has_empty_corner = table.header.is_some() && table.name(0).is_empty();
-        Ok(if has_empty_corner && layout != Self::Pairs { square(true, true) } else { layout })
+        Ok(layout)
     }
 }
 
-const fn square(has_corner: bool, has_row_names: bool) -> Layout {
-    Layout::Square(Square { has_corner, has_row_names })
+/// The top of a table, and its size.
+struct Shape<'a> {
+    /// The first rows. There is at least one.
+    sample: &'a [Row<'a>],
+    /// The cells of the first row.
+    top: &'a [Cow<'a, str>],
+    rows: usize,
+    /// The width of the sample.
+    columns: usize,
 }
 
 impl Shape<'_> {
-    /// The layout of a square table whose header is known, and whether it has one.
-    fn square(&self, has_header: bool) -> (Layout, bool) {
-        let top = self.sample[0].filled();
-        let body = &self.sample[usize::from(has_header)..];
-        let has_names = body.iter().any(|row| is_name(row.cell(0)))
-            && !body.iter().any(|row| is_number(row.cell(0)));
-        let is_place = body.iter().any(|row| folded(row.cell(0)) == folded(&top[0]));
-        let is_above_names = has_names && !is_place && self.columns == top.len();
-        let has_corner =
-            has_header && (top[0].is_empty() || top.len() >= self.rows || is_above_names);
-        (square(has_corner, has_corner || has_names), has_header)
-    }
-
-    fn has_plain_header(&self) -> bool {
-        let top = self.sample[0].filled();
-        top[0].is_empty() || top[1..].iter().any(|cell| is_name(cell))
-    }
-
-    /// The layout and whether there is a header, if some numbers are the names of places.
-    fn with_numbered_places(&self) -> Result<Option<(Layout, bool)>, TableError> {
-        let (first, rest) = self.sample.split_first().expect("the sample has a row");
-        let top = first.filled();
-        if (rest.is_empty() && self.has_plain_header()) || rest.iter().any(|it| is_name(it.cell(0)))
-        {
-            return Ok(None);
+    /// The layout, and whether the first row is a header.
+    fn layout(&self) -> Result<(Layout, bool), TableError> {
+        let Self { sample, top, rows, columns } = *self;
+        let (first, rest) = sample.split_first().expect("the sample has a row");
+        let has_header = top[0].is_empty() || top[1..].iter().any(|cell| is_name(cell));
+        if (rest.is_empty() && has_header) || rest.iter().any(|row| is_name(row.cell(0))) {
+            return Ok(self.square(has_header));
         }
-        let labels_rows = |labels: &[Cow<'_, str>]| {
-            labels.len() > 1
-                && labels.len() + 1 == self.rows
-                && rest.iter().zip(labels).all(|(row, label)| row.cells[0] == *label)
-        };
-        if labels_rows(top) && rest[0].filled().len() > top.len() {
-            return Ok(Some((square(false, true), true)));
-        }
-        if is_name(&top[0]) && labels_rows(&top[1..]) {
-            return Ok(Some((square(true, true), true)));
+        if self.numbers_rows() || (is_name(&top[0]) && self.labels_rows(&top[1..])) {
+            return Ok(self.square(true));
         }
         let unclear = |readings: &str| {
             Err(first.error(format!(
@@ -131,35 +95,59 @@ impl Shape<'_> {
             )))
         };
         if top[0].is_empty() && !top.iter().any(|cell| is_name(cell)) {
-            let has_no_diagonal =
-                self.sample.iter().zip(0..).all(|(row, at)| row.cell(at).is_empty());
+            let has_no_diagonal = sample.iter().zip(0..).all(|(row, at)| row.cell(at).is_empty());
             if has_no_diagonal && !["0", "1"].contains(&first.cell(1)) {
                 return unclear("the numbers of places, or the latencies from the first");
             }
-            return Ok(None);
+            return Ok(self.square(true));
         }
-        let has_header = self.has_plain_header();
-        let body = &self.sample[usize::from(has_header)..];
+        let body = &sample[usize::from(has_header)..];
         if has_header && names_pairs(first) && body.iter().all(|row| is_whole(row.cell(1))) {
-            return Ok(Some((Layout::Pairs, true)));
+            return Ok((Layout::Pairs, true));
         }
-        let may_be_pairs = self.columns == 3 && !top[0].is_empty() && body.iter().all(is_pair);
+        let may_be_pairs = columns == 3 && !top[0].is_empty() && body.iter().all(is_pair);
         let labels = top.iter().filter(|cell| is_whole(cell)).collect_set();
-        if self.columns > 1 && labels.len() == self.columns && self.rows == self.columns + 1 {
-            return match (has_low_diagonal(rest), has_low_diagonal(self.sample)) {
-                (true, false) => Ok(Some((square(false, false), true))),
-                (false, true) => Ok(None),
-                (false, false) if may_be_pairs && top[..] != ["0", "1", "2"] => {
-                    Ok(Some((Layout::Pairs, false)))
+        if columns > 1 && labels.len() == columns && rows == columns + 1 {
+            return match (has_low_diagonal(rest), has_low_diagonal(sample)) {
+                (true, false) => Ok(self.square(true)),
+                (false, true) => Ok(self.square(false)),
+                (false, false) if may_be_pairs && top != ["0", "1", "2"] => {
+                    Ok((Layout::Pairs, false))
                 }
                 _ => unclear("the numbers of places, or a line with latencies"),
             };
         }
         match may_be_pairs && !(body.len() >= 3 && (has_low_diagonal(body) || is_symmetric(body))) {
-            true if body.len() > 3 => Ok(Some((Layout::Pairs, has_header))),
+            true if body.len() > 3 => Ok((Layout::Pairs, has_header)),
             true => unclear("the top of a square table, or of a list of pairs"),
-            false => Ok(None),
+            false => Ok(self.square(has_header)),
         }
+    }
+
+    fn square(&self, has_header: bool) -> (Layout, bool) {
+        let has_corner = self.top[0].is_empty() || self.top.len() >= self.rows;
+        let body = &self.sample[usize::from(has_header)..];
+        let has_names = body.iter().any(|row| is_name(row.cell(0)))
+            && !body.iter().any(|row| is_number(row.cell(0)));
+        let has_row_names = has_names || (has_header && (has_corner || self.numbers_rows()));
+        (Layout::Square { has_row_names }, has_header)
+    }
+
+    /// Whether a header has a cell above the names of the rows.
+    fn has_corner(&self) -> bool {
+        let is_place = self.sample[1..].iter().any(|it| folded(it.cell(0)) == folded(&self.top[0]));
+        self.top.len() >= self.rows || (!is_place && self.columns == self.top.len())
+    }
+
+    /// Whether the first row has just the numbers with which the other rows begin.
+    fn numbers_rows(&self) -> bool {
+        self.labels_rows(self.top) && self.sample[1].filled().len() > self.top.len()
+    }
+
+    fn labels_rows(&self, labels: &[Cow<'_, str>]) -> bool {
+        labels.len() > 1
+            && labels.len() + 1 == self.rows
+            && self.sample[1..].iter().zip(labels).all(|(row, label)| row.cells[0] == *label)
     }
 }
 
