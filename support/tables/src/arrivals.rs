@@ -3,7 +3,7 @@
 
 use crate::marks::Numbers;
 use crate::names::{Role, has_word, is_among, is_in, without_unit, words};
-use crate::number::{Number, SECOND, Unit, is_number, nanos_per};
+use crate::number::{Number, SECOND, Unit, is_number, nanos_per, split_word};
 use crate::rows::Comments;
 use crate::table::{Format, Table};
 use crate::{Choices, TableError, expected, keep, shown};
@@ -97,7 +97,7 @@ pub(crate) const FORMAT: Format = Format {
     roles: &[TIME],
     options: &[RATE.name],
     comments: Comments::Hash,
-    is_data: |row| row.contents().any(|cell| is_number(split_unit(cell).0)),
+    is_data: |row| row.contents().any(|cell| is_number(split_word(cell, nanos_per).0)),
 };
 
 /// Refuses a column that has the time since the previous arrival, in place of the times.
@@ -163,7 +163,7 @@ struct Step {
 
 /// Reads a cell as nanoseconds. `unit` is that of its column.
 fn time(cell: &str, unit: Option<u64>, numbers: &Numbers<'_>) -> Result<u64, String> {
-    let (digits, own_unit) = split_unit(cell);
+    let (digits, own_unit) = split_word(cell, nanos_per);
     let what = "a time of at least 0, such as `1.5`, `20 ms` or a Unix timestamp";
     let number = numbers.read(digits)?.ok_or_else(|| expected(what, cell))?;
     let unit = own_unit.or(unit).unwrap_or_else(|| unit_by_size(number));
@@ -176,10 +176,4 @@ fn unit_by_size(number: Number) -> u64 {
     let is_timestamp =
         |unit: &u64| number.whole / u128::from(SECOND / unit) >= u128::from(TIMESTAMP_SECS_MIN);
     [1, 1_000, 1_000_000].into_iter().find(is_timestamp).unwrap_or(SECOND)
-}
-
-/// A cell without the unit at its end, and the nanoseconds in that unit.
-fn split_unit(cell: &str) -> (&str, Option<u64>) {
-    let digits = cell.trim_end_matches(char::is_alphabetic);
-    nanos_per(&cell[digits.len()..]).map_or((cell, None), |unit| (digits.trim_end(), Some(unit)))
 }

@@ -202,7 +202,9 @@ impl Reading<'_> {
             && !name.contains([',', '.', '/', '#'])
             && name != "none"
             && (0..self.width()).filter(is_same).count() == 1;
-        let place = if self.table.header.is_some() { self.table.place_of(column) } else { column };
+        // In the text, the hidden columns count too.
+        let hidden = if self.table.header.is_some() { &self.table.hidden[..] } else { &[] };
+        let place = hidden.iter().fold(column, |place, it| place + usize::from(*it <= place));
         let choice = if is_usable { name.to_owned() } else { (place + 1).to_string() };
         self.added.push(format!("{role}={choice}"));
         self.taken.push(column);

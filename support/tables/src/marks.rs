@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use synod_text::without_trailing_zeros;
 
 use crate::choices::DECIMAL;
-use crate::number::{DIGITS_MAX, Mark, Number, Spelling, Unit, split_scale};
+use crate::number::{DIGITS_MAX, Mark, Number, Spelling, Unit, is_number, scale, split_word};
 use crate::rows::Separator;
 use crate::shown;
 use crate::table::Table;
@@ -54,15 +54,13 @@ impl<'a> Numbers<'a> {
         if let Ok(whole) = cell.parse::<u64>() {
             return Ok(Some(Number { whole: whole.into(), fraction: 0 }));
         }
-        let spelling = Spelling::of(cell).filter(|it| it.unit.is_none());
-        spelling.map(|spelling| self.value(cell, &spelling, 0)).transpose()
+        self.value(cell, cell, 0)
     }
 
     /// Reads a cell that may be shortened, as `4.0M` is.
     pub(crate) fn read_scaled(&self, cell: &str) -> Result<Option<Number>, String> {
-        let (digits, power) = split_scale(cell);
-        let spelling = Spelling::of(digits).filter(|it| it.unit.is_none());
-        spelling.map(|spelling| self.value(cell, &spelling, power)).transpose()
+        let (digits, power) = split_word(cell, scale);
+        self.value(cell, digits, power.unwrap_or(0))
     }
 
     /// Reads a cell in its own unit, or else in `from`, and converts it to the unit `to`.
@@ -72,8 +70,8 @@ impl<'a> Numbers<'a> {
         from: Unit,
         to: Unit,
     ) -> Result<Option<Number>, String> {
-        let Some(spelling) = Spelling::of(cell) else { return Ok(None) };
-        self.value(cell, &spelling, spelling.unit.unwrap_or(from).0 - to.0).map(Some)
+        let (digits, unit) = split_word(cell, Unit::named);
+        self.value(cell, digits, unit.unwrap_or(from).0 - to.0)
     }
 
     /// Whether some number in the columns gives this clue.
@@ -93,38 +91,40 @@ impl<'a> Numbers<'a> {
     fn add_clues(&self, cell: &str, clues: &mut BTreeSet<Clue>) {
         // `4.5M` and `1,200,000 SUI` show their marks, too.
         let digits = cell.trim_end_matches(|it: char| it.is_alphabetic() || it == ' ');
-        let marked = || Spelling::of(digits).filter(|_| digits.contains(['.', ',']));
-        let Some(spelling) = Spelling::of(cell).or_else(marked) else { return };
+        let Some(spelling) = Spelling::of(digits) else { return };
         clues.insert(Clue::Last(spelling.mark));
         for mark in ['.', ','].into_iter().filter(|mark| spelling.mantissa.contains(*mark)) {
-            if ![Mark::Decimal(mark), Mark::Either(mark)].contains(&spelling.mark) {
-                clues.insert(Clue::BetweenGroups(mark));
-            } else if spelling.mark == Mark::Either(mark) && self.is_absurd_in_groups(&spelling) {
+            let is_either = spelling.mark == Mark::Either(mark);
+            if is_either && self.is_absurd_in_groups(cell, &spelling) {
                 clues.insert(Clue::AbsurdInGroups(mark));
+            } else if !is_either && spelling.mark != Mark::Decimal(mark) {
+                clues.insert(Clue::BetweenGroups(mark));
             }
         }
-        if spelling.mark == Mark::None && (1.0..1000.0).contains(&in_groups(&spelling)) {
+        let is_whole = spelling.mark == Mark::None && is_number(cell);
+        if is_whole && (1.0..1000.0).contains(&in_groups(&spelling)) {
             clues.insert(Clue::SmallWhole);
         }
     }
 
-    /// The number in a cell, times ten to the power of `shift`.
-    fn value(&self, cell: &str, spelling: &Spelling<'_>, shift: i32) -> Result<Number, String> {
+    /// The number in the digits of a cell, times ten to the power of `shift`.
+    fn value(&self, cell: &str, digits: &str, shift: i32) -> Result<Option<Number>, String> {
+        let Some(spelling) = &Spelling::of(digits) else { return Ok(None) };
         let mark = match spelling.mark {
             Mark::Decimal(mark) => Some(mark),
-            Mark::Either(mark) => match self.is_decimal(mark, spelling) {
+            Mark::Either(mark) => match self.is_decimal(mark, cell, spelling) {
                 Some(is_decimal) => is_decimal.then_some(mark),
                 None => return Err(self.both_readings(cell, spelling, mark)),
             },
             Mark::None => None,
         };
-        spelling.value(mark, shift).ok_or_else(|| {
+        spelling.value(mark, shift).map(Some).ok_or_else(|| {
             format!("{} has more than {DIGITS_MAX} digits before or after the point", shown(cell))
         })
     }
 
     /// Whether a mark before three digits is a decimal mark, if that is certain.
-    fn is_decimal(&self, mark: char, spelling: &Spelling<'_>) -> Option<bool> {
+    fn is_decimal(&self, mark: char, cell: &str, spelling: &Spelling<'_>) -> Option<bool> {
         if let Some(chosen) = self.table.choices.decimal_mark() {
             return Some(mark == chosen);
         }
@@ -141,13 +141,15 @@ impl<'a> Numbers<'a> {
             Separator::Semicolon => false,
             Separator::Tab => !self.has(Clue::SmallWhole),
         };
-        let is_absurd = self.has(Clue::AbsurdInGroups(mark)) || self.is_absurd_in_groups(spelling);
+        let is_absurd =
+            self.is_absurd_in_groups(cell, spelling) || self.has(Clue::AbsurdInGroups(mark));
         (is_decimal || is_absurd || (mark == '.' && has_decimal_points)).then_some(true)
     }
 
-    fn is_absurd_in_groups(&self, spelling: &Spelling<'_>) -> bool {
+    fn is_absurd_in_groups(&self, cell: &str, spelling: &Spelling<'_>) -> bool {
         let Some(unit) = self.latency_unit else { return false };
-        in_groups(spelling) > PLAUSIBLE_MS_MAX / spelling.unit.unwrap_or(unit).millis()
+        let (_, own_unit) = split_word(cell, Unit::named);
+        in_groups(spelling) > PLAUSIBLE_MS_MAX / own_unit.unwrap_or(unit).millis()
     }
 
     fn both_readings(&self, cell: &str, spelling: &Spelling<'_>, mark: char) -> String {

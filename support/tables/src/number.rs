@@ -23,12 +23,11 @@ pub(crate) struct Number {
     pub(crate) fraction: u128,
 }
 
-/// A cell in the form of a number.
+/// A cell in the form of a number, without a unit.
 pub(crate) struct Spelling<'a> {
     /// The digits and marks.
     pub(crate) mantissa: &'a str,
     exponent: i32,
-    pub(crate) unit: Option<Unit>,
     pub(crate) mark: Mark,
 }
 
@@ -49,8 +48,8 @@ pub(crate) fn is_gap(cell: &str) -> bool {
 
 /// Whether a cell has the form of a number, even of a negative one. An IPv4 address has not.
 pub(crate) fn is_number(cell: &str) -> bool {
-    Spelling::of(cell.strip_prefix(['-', '−']).unwrap_or(cell)).is_some()
-        && cell.bytes().filter(|byte| *byte == b'.').count() != 3
+    let (digits, _) = split_word(cell.strip_prefix(['-', '−']).unwrap_or(cell), Unit::named);
+    Spelling::of(digits).is_some() && cell.bytes().filter(|byte| *byte == b'.').count() != 3
 }
 
 /// Whether a cell begins as a number does, even one that cannot be read, such as `$4 Mio`.
@@ -59,12 +58,16 @@ pub(crate) fn begins_like_value(cell: &str) -> bool {
     cell.trim_start_matches(signs).starts_with(char::is_numeric) && !cell.starts_with("0x")
 }
 
-/// A cell without the letter for thousands, millions, billions or trillions at its end, and that
-/// power of ten. A small `m` can also mean thousandths, so it stays.
-pub(crate) fn split_scale(cell: &str) -> (&str, i32) {
+/// Splits off the word at the end of a cell, if it has a meaning, as a unit has.
+pub(crate) fn split_word<T>(cell: &str, meaning: fn(&str) -> Option<T>) -> (&str, Option<T>) {
+    let digits = cell.trim_end_matches(char::is_alphabetic);
+    meaning(&cell[digits.len()..]).map_or((cell, None), |it| (digits.trim_end(), Some(it)))
+}
+
+/// The power of ten that a word behind a number stands for. A small `m` can also mean thousandths.
+pub(crate) fn scale(word: &str) -> Option<i32> {
     let scales = [("k", 3), ("K", 3), ("M", 6), ("B", 9), ("bn", 9), ("G", 9), ("T", 12)];
-    let split = |(letter, power)| Some((cell.strip_suffix::<&str>(letter)?.trim_end(), power));
-    scales.into_iter().find_map(split).unwrap_or((cell, 0))
+    scales.into_iter().find(|(name, _)| *name == word).map(|(_, power)| power)
 }
 
 /// The nanoseconds in the unit that a word in lower case names, which may be more than a second.
@@ -107,7 +110,7 @@ impl Unit {
 impl Number {
     /// Reads a number as programs write it, without a unit.
     pub(crate) fn plain(text: &str) -> Option<Self> {
-        let spelling = Spelling::of(text).filter(|it| it.unit.is_none() && !text.contains(','))?;
+        let spelling = Spelling::of(text).filter(|_| !text.contains(','))?;
         spelling.value(Some('.').filter(|_| spelling.mark != Mark::None), 0)
     }
 
@@ -139,14 +142,10 @@ impl fmt::Display for Number {
 impl<'a> Spelling<'a> {
     pub(crate) fn of(cell: &'a str) -> Option<Self> {
         let cell = cell.strip_prefix('+').unwrap_or(cell);
-        let is_part = |it: char| it.is_ascii_digit() || is_between_groups(it);
-        let (mantissa, rest) = cell.split_at(cell.find(|it| !is_part(it)).unwrap_or(cell.len()));
-        let (exponent, rest) = exponent(rest).map_or((None, rest), |(it, rest)| (Some(it), rest));
-        let unit = match rest.trim_start() {
-            "" => None,
-            word => Some(Unit::named(word)?),
+        let (mantissa, exponent) = match cell.split_once(['e', 'E']) {
+            Some((mantissa, exponent)) => (mantissa.trim_end(), Some(exponent.parse().ok()?)),
+            None => (cell, None),
         };
-        let mantissa = mantissa.trim_end();
         // The last mark is the decimal one, unless it occurs twice.
         let last = mantissa.rfind(['.', ',']).map(|at| (at, char::from(mantissa.as_bytes()[at])));
         let decimal = last.filter(|(at, mark)| !mantissa[..*at].contains(*mark));
@@ -164,7 +163,7 @@ impl<'a> Spelling<'a> {
             Some((_, mark)) => Mark::Decimal(mark),
             None => Mark::None,
         };
-        is_valid.then_some(Self { mantissa, exponent: exponent.unwrap_or(0), unit, mark })
+        is_valid.then_some(Self { mantissa, exponent: exponent.unwrap_or(0), mark })
     }
 
     /// The number with this decimal mark, times ten to the power of `shift`.
@@ -187,14 +186,6 @@ impl<'a> Spelling<'a> {
         }
         Some(number)
     }
-}
-
-/// The exponent at the beginning of a text, such as `e-05`, and the rest.
-fn exponent(text: &str) -> Option<(i32, &str)> {
-    let power = text.strip_prefix(['e', 'E'])?;
-    let digits = power.strip_prefix(['-', '+']).unwrap_or(power);
-    let rest = digits.trim_start_matches(|letter: char| letter.is_ascii_digit());
-    Some((power[..power.len() - rest.len()].parse().ok()?, rest))
 }
 
 fn is_between_groups(letter: char) -> bool {

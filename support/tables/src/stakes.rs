@@ -7,7 +7,7 @@ use synod_text::{counted, percent};
 
 use crate::marks::Numbers;
 use crate::names::{Role, is_among, is_in, without_unit};
-use crate::number::{Number, is_gap, is_number, split_scale};
+use crate::number::{Number, is_gap, is_number, scale, split_word};
 use crate::rows::Comments;
 use crate::table::{Format, Table};
 use crate::{Choices, TableError, expected, shown};
@@ -122,7 +122,7 @@ pub(crate) const FORMAT: Format = Format {
     roles: &[STAKE],
     options: &[REGION, "largest"],
     comments: Comments::Hash,
-    is_data: |row| row.contents().any(|cell| is_number(split_scale(split_unit(cell).0).0)),
+    is_data: |row| row.contents().any(|cell| is_number(split_word(split_unit(cell).0, scale).0)),
 };
 
 /// Opens a table that has a stake, and whose commas have one reading.
@@ -159,7 +159,10 @@ fn split_unit(cell: &str) -> (&str, &str) {
     if let Some(number) = cell.strip_suffix('%') {
         return (number.trim_end(), "%");
     }
-    cell.rsplit_once(char::is_whitespace).filter(|(_, word)| is_symbol(word)).unwrap_or((cell, ""))
+    match cell.rsplit_once(char::is_whitespace) {
+        Some((number, word)) if is_symbol(word) => (number.trim_end(), word),
+        Some(_) | None => (cell, ""),
+    }
 }
 
 /// The words of a name without its unit, as in `Stake (SUI)` or `stake_eth`.

@@ -1,4 +1,5 @@
-//! [`Table`]: finds the separator, the titles and the header of a text.
+//! [`Table`]: finds the separator, the titles and the header of a text. The module `columns` has
+//! the methods that give its columns their roles.
 
 use std::collections::BTreeMap;
 
@@ -40,7 +41,7 @@ pub(crate) struct Table<'a> {
     /// The number of rows above the data.
     head_count: usize,
     /// The empty columns that are left out, in ascending order.
-    hidden: Vec<usize>,
+    pub(crate) hidden: Vec<usize>,
 }
 
 impl<'a> Table<'a> {
@@ -179,11 +180,6 @@ impl<'a> Table<'a> {
         let below_titles = self.top.split_off(self.title_count);
         self.top.extend(below_titles.into_iter().map(|row| without(row, &empty)));
         self.hidden = empty;
-    }
-
-    /// The place of a column in the text, where the hidden columns count too.
-    pub(crate) fn place_of(&self, column: usize) -> usize {
-        self.hidden.iter().fold(column, |place, hidden| place + usize::from(*hidden <= place))
     }
 
     /// Whether a header of two words has the first role's name, above rows of two numbers.

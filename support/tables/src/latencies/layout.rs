@@ -141,7 +141,8 @@ impl Shape<'_> {
 
     /// Whether the first row has just the numbers with which the other rows begin.
     fn numbers_rows(&self) -> bool {
-        self.labels_rows(self.top) && self.sample[1].filled().len() > self.top.len()
+        let is_wider = |row: &Row<'_>| row.filled().len() > self.top.len();
+        self.labels_rows(self.top) && self.sample.get(1).is_some_and(is_wider)
     }
 
     fn labels_rows(&self, labels: &[Cow<'_, str>]) -> bool {

@@ -58,6 +58,8 @@ fn latencies_keep_their_columns_and_their_decimal_mark() {
     ];
     assert_kept(Kind::Latencies, "a,b,1.29", &stored);
     assert_kept(Kind::Latencies, "from,to,ms\n10,20,5", &[",10,20\n10,,5\n20,5,"]);
+    let with_sum = ",a,Sum\na,0,5\nSum,5,0";
+    assert_kept(Kind::Latencies, "a,Sum,5", &[with_sum]);
     let grouped = "a;b;1.290\na;c;3.000,5";
     assert_kept(Kind::Latencies, "a,b,1290\na,c,1", &[grouped]);
 }

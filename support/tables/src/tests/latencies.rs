@@ -108,6 +108,11 @@ fn places_may_have_numbers_or_no_names() {
 }
 
 #[test]
+fn numbers_below_many_titles_cause_no_panic() {
+    assert!(reading(&("A title\n".repeat(39) + "5,6\n7,8\n9,1")).is_err());
+}
+
+#[test]
 fn cells_that_have_slipped_onto_the_diagonal_cause_a_warning() {
     let (_, warnings) = reading(",a,b\na,80,5\nb,5,0").expect("a table");
     let expected = "the latency within `a` is longer than to any other place; check its line";
@@ -121,6 +126,7 @@ fn an_error_names_its_line_and_its_cause() {
         (",a,b\na,0,-1\nb,1,0", "line 2: from a to b: expected 0 to 60000 milliseconds"),
         ("from,to,s\na,b,61", "line 2: from a to b: expected 0 to 60000 milliseconds"),
         ("# ms\r\n\r\n,a,b\r\na,0,#N/A\r\nc,1,0", "line 5: no column is called `c`"),
+        (",a,b\na,0,1\nb,1,0\nTotal,1,1", "line 4: this is the total"),
         (",a,A\na,0,1\na,1,0", "line 1: `A` is named twice"),
         (",a,b\na,0,1,2\nb,1,0", "line 2: expected 2 latencies, got 3"),
         ("  a b c\na 0 1 2\nb   0 3\nc     0", "line 4: expected 3 latencies, got 1; they can be"),

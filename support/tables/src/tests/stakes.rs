@@ -64,6 +64,7 @@ fn the_lists_of_block_explorers_give_their_stakes() {
     let cases = [
         ("4.0M\n950K", ""),
         ("stake\n0.004B SUI\n950 k SUI", ""),
+        ("stake\n4000000  SUI\n950000  SUI", ""),
         ("#,Staked\n1,4000000\n2,950000", ""),
         ("#,Validator,Staked\n1,a,4.0M\n2,b,0.95M", "column `Validator` is not used"),
         ("#\tName\tTokens\n1\ta\t4,0M\n2\tb\t950k", "column `Name` is not used"),
