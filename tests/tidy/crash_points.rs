@@ -31,8 +31,8 @@ fn the_system_tests_name_exactly_the_crash_points_of_the_code() {
 
 /// Whether a text begins with an operation that has crash points.
 fn is_name_of_point(text: &str) -> bool {
-    const OPERATIONS: [&str; 11] = [
-        "add", "change", "create", "remove", "reset", "revert", "set", "snapshot", "start",
+    const OPERATIONS: [&str; 12] = [
+        "add", "change", "create", "load", "remove", "reset", "revert", "set", "snapshot", "start",
         "store", "switch",
     ];
     text.split_once('/').is_some_and(|(operation, _)| OPERATIONS.contains(&operation))
