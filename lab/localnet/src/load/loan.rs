@@ -3,7 +3,7 @@
 //! keys have made them.
 //!
 //! Each wallet's share is [recorded](crate::folder::loans) first, so that a later command can
-//! [return](super::repay) it if the load is killed.
+//! [return](mod@super::repay) it if the load is killed.
 
 use std::pin::pin;
 use std::time::Duration;
