@@ -123,7 +123,8 @@ impl ContentExchange {
         piece: u32,
         out: &mut Out<Self>,
     ) {
-        let Some(shared) = self.with_content(&hash).filter(|_| self.loads.len() < LOADS_MAX) else {
+        let has_room = self.loads.len() < LOADS_MAX;
+        let (Some(shared), true) = (self.with_content(&hash), has_room) else {
             return out.send(from, Message::Piece { request, bytes: Vec::new() });
         };
         if piece >= piece_count(shared.item.bytes) {

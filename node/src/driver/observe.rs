@@ -130,8 +130,12 @@ impl Driver {
             // Gossipsub forwards what the replica accepts.
             Effect::Emit(Event::Replica(ReplicaEvent::Verdict { id, verdict })) => {
                 let is_forwarded = sends_gossip && *verdict == GossipVerdict::Accept;
-                let message = self.observed_gossip.remove(id).filter(|_| is_forwarded);
-                message.map(|message| Observation::Send { to: Vec::new(), message })
+                match self.observed_gossip.remove(id) {
+                    Some(message) if is_forwarded => {
+                        Some(Observation::Send { to: Vec::new(), message })
+                    }
+                    Some(_) | None => None,
+                }
             }
             _ => stored_block(effect)
                 .map(|block| Observation::Block(block.into()))

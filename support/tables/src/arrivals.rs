@@ -102,7 +102,7 @@ pub(crate) const FORMAT: Format = Format {
 
 /// Refuses a column that has the time since the previous arrival, in place of the times.
 fn check_no_gaps(table: &Table<'_>) -> Result<(), TableError> {
-    let only = table.free().next().filter(|_| table.free().count() == 1);
+    let only = if table.free().count() == 1 { table.free().next() } else { None };
     let name = table.column(TIME.name).or(only).map_or("", |column| table.name(column));
     if has_word(name, "delta|gap|gaps|iat|inter|interarrival|interval|intervals") {
         return Err(table.error(format!(
@@ -128,14 +128,14 @@ fn rate_column(table: &mut Table<'_>) -> Result<Option<usize>, TableError> {
         Some(column) => Some(table.name(column)).filter(|name| is_wide && is_in(name, "rate")),
         None => table.free().map(|column| table.name(column)).find(may_be_rate),
     };
-    match unclear.filter(|_| table.choices.get(RATE.name).is_none()) {
-        Some(name) => Err(table.error(format!(
+    match unclear {
+        Some(name) if table.choices.get(RATE.name).is_none() => Err(table.error(format!(
             "if {} has transactions per second, write {}; if each row is one transaction, write \
              `rate=none` there",
             shown(name),
             table.choices.hint(RATE.name, &format!("{name:.40}"))
         ))),
-        None => Ok(column),
+        Some(_) | None => Ok(column),
     }
 }
 
