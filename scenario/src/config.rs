@@ -575,7 +575,7 @@ const fn first_seed() -> u64 {
 }
 
 /// The number of confirmations after which Bitcoin Core's wallet shows a transaction as confirmed.
-/// Nakamoto 2008, section 11, has the probability that such a transaction is reverted.
+/// Nakamoto 2008, section 11, has the probability that such a transaction is reversed.
 const fn six_blocks() -> u64 {
     6
 }

@@ -68,7 +68,7 @@ pub struct MeasureParams {
     pub until: Time,
     /// The attacker's assumed share of hash power, stake or validators.
     pub attacker_share: f64,
-    /// The accepted probability that a transaction is reverted.
+    /// The accepted probability that a transaction is reversed.
     pub risk: f64,
     /// The assumed energy of a hash, in joules.
     pub joules_per_hash: f64,
@@ -460,7 +460,7 @@ mod tests {
         );
         assert!(
             measured.figures["reorganisation_depth"] >= 1.0,
-            "the blocks of one side must be reverted"
+            "the blocks of one side must be dropped"
         );
     }
 

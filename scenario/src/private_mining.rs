@@ -55,7 +55,7 @@ pub enum Wait {
 /// The result of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DuelOutcome {
-    /// Whether the merchant's replica reverted the payment and confirmed the conflicting one.
+    /// Whether the merchant's replica reversed the payment and confirmed the conflicting one.
     pub is_reversed: bool,
     /// The number of blocks that the merchant's replica disconnected.
     pub depth: u64,
@@ -134,7 +134,7 @@ impl DuelSetup {
     }
 
     /// Publishes the attacker's branch, which has more work. Returns whether the merchant's payment
-    /// was reverted.
+    /// was reversed.
     pub(crate) fn publish_branch(
         &self,
         now: Time,

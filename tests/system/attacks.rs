@@ -35,9 +35,9 @@ fn is_undone_everywhere(run: &Value) -> bool {
             .all(|status| status["rival"] == "confirmed" && status["payment"] != "confirmed")
 }
 
-/// With 60 % of the hash rate, the attacker undoes nearly every payment with two confirmations, at
-/// all honest peers. It gives up when it is ten blocks behind, which happens in (2/3)^10 = 1.7 % of
-/// the attacks.
+/// With 60 % of the hash rate, the attacker reverses nearly every payment with two confirmations,
+/// at all honest peers. It gives up when it is ten blocks behind, which happens in (2/3)^10 = 1.7 %
+/// of the attacks.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_majority_undoes_payments_that_have_two_confirmations() {
     let net = Net::up(5, configure_fast_blocks).await;
@@ -50,7 +50,7 @@ async fn a_majority_undoes_payments_that_have_two_confirmations() {
             assert!(is_undone_everywhere(run), "{run:#}");
             assert!(
                 run["reorganisation"].as_u64() >= Some(2),
-                "undoing a payment with two confirmations must replace at least two blocks: {run:#}"
+                "reversing a payment with two confirmations must drop at least two blocks: {run:#}"
             );
             assert!(
                 run["costs"]["hashes"].as_u64() > Some(0)
@@ -152,14 +152,14 @@ async fn finney_and_race_attacks_undo_payments_without_confirmations() {
     );
     let html = std::fs::read_to_string(&page).expect("a readable page");
     assert!(
-        html.contains("the strategy race?") && html.contains("attacks undid a payment"),
+        html.contains("the strategy race?") && html.contains("attacks reversed a payment"),
         "{html}"
     );
     assert!(!html.contains("://"), "the page must not load anything from the network");
 }
 
-/// Payments to an eclipsed merchant, and on the side of a partition with less work, are undone when
-/// the peers reconnect.
+/// Payments to an eclipsed merchant, and on the side of a partition with less work, are reversed
+/// when the peers reconnect.
 #[tokio::test(flavor = "multi_thread")]
 async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
     let net = Net::up(5, configure_fast_blocks).await;
@@ -178,7 +178,7 @@ async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
     };
     assert!(
         has_entry("delivers at")
-            && has_entry("reverted")
+            && has_entry("reversed")
             && has_entry("all of the merchant's connections"),
         "{report:#}"
     );

@@ -183,14 +183,14 @@ fn a_simulated_merchant_has_the_chosen_peer_and_may_wait_long() {
         ("--consensus pbft --peer peer3", "the merchant, at peer3,"),
         ("--consensus pbft --peer peer9", "expected peer1 to peer4"),
         ("--consensus pbft --colluders 1", "2 of the 3 votes"),
-        ("--consensus slots -z 100", "the payment is reverted"),
+        ("--consensus slots -z 100", "the payment is reversed"),
         ("--consensus pbft --nodes 5", "claims to tolerate 1 Byzantine validator among 5"),
         ("--consensus pbft --nodes 5", "not a majority: among 100 validators, 34 would do"),
         ("--consensus raft", "crashes, but no Byzantine validator"),
         ("--consensus raft", "among 99 validators, 1 would do"),
         ("--consensus pbft --runs 2", "the partition heals"),
-        ("--consensus pbft --runs 2", "ATTACK OUTCOME GAIN SECONDS 1 undone 1"),
-        ("--consensus pbft --runs 2", "2 of 2 attacks undid a payment"),
+        ("--consensus pbft --runs 2", "ATTACK OUTCOME GAIN SECONDS 1 reversed 1"),
+        ("--consensus pbft --runs 2", "2 of 2 attacks reversed a payment"),
     ] {
         let story = Vec::from_iter(story(options).split_whitespace().map(str::to_owned)).join(" ");
         assert!(story.contains(expected), "{options}: {story}");

@@ -52,7 +52,7 @@ async fn under_proof_of_work_a_confirmed_transaction_is_reversed() {
     wait_for_outcome(&net, "back.tx --peer peer1", "confirmed").await;
     assert_eq!(balance(&net, "peer1"), 1_000);
     let printed = print(&net, "tx show honest.tx --peer peer1");
-    for part in ["reversed: it was confirmed", "also spends", "taken back", "5 to bob (syn1"] {
+    for part in ["reversed: it was confirmed", "also spends", "stale block", "5 to bob (syn1"] {
         assert!(printed.contains(part), "no `{part}` in:\n{printed}");
     }
 }

@@ -216,7 +216,7 @@ mod tests {
         let params = DuelParams { in_hand: 60, ..PARAMS };
         let DelayedOutcome { outcome, .. } = run_double_spend(&DuelSetup::new(), 1, &params, 0.5);
         assert!(outcome.is_reversed, "{outcome:?}");
-        assert_eq!(outcome.depth, 3, "the merchant's three blocks must be reverted");
+        assert_eq!(outcome.depth, 3, "the merchant's three blocks must be dropped");
     }
 
     #[test]

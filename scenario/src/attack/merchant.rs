@@ -37,7 +37,7 @@ pub enum MerchantEvent {
         /// The payment.
         id: TxId,
     },
-    /// After delivery, the payment was reverted: another transaction spent the same UTXOs, or the
+    /// After delivery, the payment was reversed: another transaction spent the same UTXOs, or the
     /// node no longer has it.
     Undone {
         /// The payment.
@@ -63,7 +63,7 @@ pub struct PaymentObservation {
     pub amount: Amount,
     /// Its number of confirmations.
     pub confirmations: u64,
-    /// Whether the payment is reverted: another transaction spent the same UTXOs, or the node no
+    /// Whether the payment is reversed: another transaction spent the same UTXOs, or the node no
     /// longer has it.
     pub is_lost: bool,
 }
@@ -74,7 +74,7 @@ struct TrackedPayment {
     is_delivered: bool,
     /// Whether it lost all its confirmations after delivery.
     is_unconfirmed: bool,
-    /// Whether it is reverted after delivery.
+    /// Whether it is reversed after delivery.
     is_undone: bool,
     /// Whether it has so many confirmations that it is no longer monitored.
     is_final: bool,
@@ -89,7 +89,7 @@ pub struct MerchantTotals {
     pub seen: u64,
     /// The number of deliveries.
     pub delivered: u64,
-    /// The number of delivered payments that are currently reverted.
+    /// The number of delivered payments that are currently reversed.
     pub undone: u64,
     /// The sum of their amounts.
     pub lost: Amount,
@@ -170,7 +170,7 @@ impl DeliveryBook {
         self.entries.get(id).is_some_and(|entry| entry.is_final)
     }
 
-    /// Whether a payment is currently reverted after delivery.
+    /// Whether a payment is currently reversed after delivery.
     pub fn is_undone(&self, id: &TxId) -> bool {
         self.entries.get(id).is_some_and(|entry| entry.is_undone)
     }

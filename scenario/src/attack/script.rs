@@ -295,7 +295,7 @@ pub struct Ended {
     pub timeline: Vec<TimelineEntry>,
     /// The time from the beginning to the delivery.
     pub merchant_wait: Option<Duration>,
-    /// The depth of the reorganisation that reverts the payment, in blocks.
+    /// The depth of the reorganisation that reverses the payment, in blocks.
     pub reorganisation: u64,
     /// The number of blocks that the attacker has found.
     pub blocks: u64,
@@ -335,12 +335,12 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// Its name in reports.
+    /// Its name in texts. JSON has the name of the variant.
     pub const fn name(self) -> &'static str {
         match self {
             Self::GaveUp => "gave up",
             Self::Kept => "kept",
-            Self::Undone => "undone",
+            Self::Undone => "reversed",
             Self::Undelivered => "not delivered",
         }
     }

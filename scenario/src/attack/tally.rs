@@ -20,7 +20,7 @@ pub(super) struct Tally {
     pub(super) runs: u64,
     /// The runs in which the merchant delivered.
     pub(super) delivered: u64,
-    /// The successful runs, by the number of blocks that were taken back.
+    /// The successful runs, by the number of blocks that were dropped.
     pub(super) depths: BTreeMap<u64, u64>,
     pub(super) attacker_blocks: u64,
     /// Those that earn no reward.
@@ -45,7 +45,7 @@ pub(super) struct Tally {
 
 impl Tally {
     /// A double spend in which the attacker found `blocks`. `depth` is the number of blocks that it
-    /// took back, if it succeeded.
+    /// dropped, if it succeeded.
     pub(super) fn of_race(depth: Option<u64>, blocks: u64) -> Self {
         Self {
             delivered: 1,

@@ -64,7 +64,7 @@ pub use self::pre_mining::{confirmations_against_pre_mining, pre_mining, time_to
 use crate::private_mining::{DuelParams, Wait};
 
 /// Returns the probability that an attacker with this share of the hash power, which never gives
-/// up, reverts a payment with this number of confirmations (Nakamoto 2008, section 11).
+/// up, reverses a payment with this number of confirmations (Nakamoto 2008, section 11).
 pub fn nakamoto(share: f64, confirmations: u64) -> f64 {
     Attack { share, confirmations, in_hand: 1, wait: Wait::Held, behind_max: None }.success()
 }
@@ -76,7 +76,7 @@ pub fn rosenfeld(share: f64, confirmations: u64) -> f64 {
 }
 
 /// Returns the probability that [`DuelSetup::run`](crate::private_mining::DuelSetup::run) ends with
-/// the payment reverted. With one block mined in advance and a large `behind_max`, this is close to
+/// the payment reversed. With one block mined in advance and a large `behind_max`, this is close to
 /// Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
 pub fn success(params: &DuelParams) -> f64 {
     Attack::new(params, Some(params.behind_max)).success()
@@ -133,7 +133,7 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
     }
 }
 
-/// Returns the smallest number of confirmations with which an attacker that never gives up reverts
+/// Returns the smallest number of confirmations with which an attacker that never gives up reverses
 /// a payment with at most the probability `risk`: the number that a merchant should wait for.
 /// `wait` selects the formula: [`Wait::Raced`], the realistic one, is Rosenfeld's and
 /// [`Wait::Held`] is Nakamoto's. Returns `None` if more than [`CONFIRMATIONS_MAX`] would be needed,
@@ -195,7 +195,7 @@ fn fewest(is_enough: impl Fn(u64) -> bool) -> Option<u64> {
 /// years.
 pub const CONFIRMATIONS_MAX: u64 = 100_000;
 
-/// Returns the probability that an attacker with this share of the total hash power reverts a
+/// Returns the probability that an attacker with this share of the total hash power reverses a
 /// payment with this number of confirmations at the end of an eclipse. `merchant` is the share of
 /// the total hash power that is isolated with the merchant; `span` is the duration of the eclipse
 /// in block times.
@@ -293,7 +293,7 @@ pub fn depths(params: &DuelParams, min: f64) -> Vec<f64> {
 }
 
 /// Returns the success probability of a Vector76 attack: the attacker shows blocks to the merchant
-/// alone and then reverts them. `share` is the attacker's share of the total hash power and
+/// alone and then replaces them. `share` is the attacker's share of the total hash power and
 /// `merchant` that of the merchant's node. `confirmations` is at least 1.
 pub fn vector76(share: f64, merchant: f64, confirmations: u64) -> f64 {
     // The probability that an honest block is not found by the merchant's node.

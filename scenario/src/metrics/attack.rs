@@ -130,14 +130,14 @@ impl AttackMetric {
                 title: "mean reorganisation depth",
                 unit: Unit::Blocks,
                 better: Better::Less,
-                about: "the mean number of blocks that are reverted after a partition",
+                about: "the mean number of blocks that are dropped after a partition",
             },
             Self::DepthTheory => MetricSpec {
                 name: "depth_theory",
                 title: "reorganisation depth in theory",
                 unit: Unit::Blocks,
                 better: Better::Neither,
-                about: "the mean number of reverted blocks in theory",
+                about: "the mean number of dropped blocks in theory",
             },
             Self::AttackTries => MetricSpec {
                 name: "attack_tries",

@@ -333,7 +333,7 @@ impl ChainMetric {
                 title: "time until safe",
                 unit: Unit::Seconds,
                 better: Better::Less,
-                about: "time until the assumed attacker's chance of reverting a transaction is \
+                about: "time until the assumed attacker's chance of reversing a transaction is \
                         down to the accepted risk (Rosenfeld 2014), allowing for stale blocks",
             },
             Self::RewardDistance => MetricSpec {

@@ -1,7 +1,7 @@
 //! Reproduces the double-spending probabilities of Nakamoto 2008, "Bitcoin: a peer-to-peer
 //! electronic cash system", section 11, and Rosenfeld 2014, "Analysis of hashrate-based double
 //! spending", section 5: the probability that an attacker with the share q of the hash power
-//! reverts a payment with z confirmations.
+//! reverses a payment with z confirmations.
 //!
 //! Rosenfeld lets the attacker mine one block in advance, and Nakamoto counts a tie as a success,
 //! which is equivalent. The simulated replicas reorganise only to more work, so the attacker mines

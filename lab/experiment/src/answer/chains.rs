@@ -117,7 +117,7 @@ fn notes(experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Vec<String> 
     let differences = chains.iter().map(|it| it.real).filter(|real| !real.note.is_empty());
     let mut notes = Vec::from_iter(differences.map(|it| format!("{}: {}", it.case, it.note)));
     notes.push(
-        "An attacker's need is the protocol's bound for undoing a transaction, and is not \
+        "An attacker's need is the protocol's bound for reversing a transaction, and is not \
          measured here."
             .to_owned(),
     );
@@ -128,8 +128,8 @@ fn notes(experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Vec<String> 
         let Some(stale_rate) = chain.results.figure(ChainMetric::StaleRate) else { continue };
         let counts_as = share_with_forks(share, stale_rate.mean);
         notes.push(format!(
-            "With {} of the hash power, it still undoes {} in {} of its tries (Rosenfeld 2014, at \
-             the measured stale rate).",
+            "With {} of the hash power, it still reverses a transaction with {} in {} of its tries \
+             (Rosenfeld 2014, at the measured stale rate).",
             percent(share),
             counted(chain.scenario.confirmations, "confirmation"),
             percent(rosenfeld(counts_as, chain.scenario.confirmations)),

@@ -94,7 +94,7 @@ pub struct DoubleSpendRun {
     pub lost: Amount,
     /// What the attacker has gained and lost.
     pub balance: AttackBalance,
-    /// The depth of the reorganisation that reverts the payment, in blocks.
+    /// The depth of the reorganisation that reverses the payment, in blocks.
     pub reorganisation: u64,
     /// The attacker's costs.
     pub costs: AttackCosts,
@@ -195,7 +195,7 @@ pub struct DoubleSpendReport {
     pub is_complete: bool,
     /// The number of completed attacks.
     pub tried: u64,
-    /// The number of attacks that reverted a payment after delivery.
+    /// The number of attacks that reversed a payment after delivery.
     pub undone: u64,
     /// The lower end of the 95 per cent confidence interval of the success probability (Clopper and
     /// Pearson 1934).

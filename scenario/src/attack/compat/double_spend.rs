@@ -162,7 +162,7 @@ pub struct DoubleSpendCell {
     pub delay: f64,
     /// The number of runs.
     pub runs: u64,
-    /// The number of runs in which the merchant's replica reverted the payment and confirmed the
+    /// The number of runs in which the merchant's replica reversed the payment and confirmed the
     /// conflicting one.
     pub successes: u64,
     /// The success rate; 0 without runs.
@@ -430,7 +430,7 @@ mod tests {
             assert!(cell.interval_together.contains(cell.interval.low), "{cell:?}");
         }
         // Without hash power, the attacker loses the block that it mined in advance, and no block
-        // is reverted.
+        // is dropped.
         let DoubleSpendCell {
             successes,
             depth_mean,
@@ -576,7 +576,7 @@ mod tests {
         assert!(names(&cell["depths"]).contains(&"3".to_string()), "{cell}");
         assert!(
             report["cells"][0]["depth_mean"].is_null(),
-            "an attacker without hash power must revert no blocks"
+            "an attacker without hash power must replace no blocks"
         );
     }
 

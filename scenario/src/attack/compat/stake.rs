@@ -136,7 +136,7 @@ pub struct StakeAttackCell {
     pub slasher: bool,
     /// The number of runs.
     pub runs: u64,
-    /// The number of runs in which the merchant's replica reverted the payment and confirmed the
+    /// The number of runs in which the merchant's replica reversed the payment and confirmed the
     /// conflicting one.
     pub successes: u64,
     /// The success rate; 0 without runs.

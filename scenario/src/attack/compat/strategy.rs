@@ -206,7 +206,7 @@ pub struct StrategyCell {
     pub runs: u64,
     /// The number of attacks in which the merchant delivered.
     pub delivered: u64,
-    /// The number of attacks in which the merchant delivered and its replica then reverted the
+    /// The number of attacks in which the merchant delivered and its replica then reversed the
     /// payment and confirmed the conflicting one.
     pub successes: u64,
     /// The success rate over all attacks; 0 without attacks.

@@ -227,7 +227,7 @@ impl Stage {
         }
     }
 
-    /// The number of blocks that the merchant's node would take back to follow `other`.
+    /// The number of blocks that the merchant's node would drop to follow `other`.
     pub(super) async fn depth_to(&self, other: usize) -> u64 {
         self.count(Request::CountOwnBlocks(self.merchant, other)).await
     }
@@ -340,7 +340,7 @@ impl Stage {
                 }
                 MerchantEvent::Seen { .. } => "the merchant sees the payment".to_owned(),
                 MerchantEvent::Shaken { .. } => "the payment has lost its confirmations".to_owned(),
-                MerchantEvent::Undone { .. } => "the payment is reverted".to_owned(),
+                MerchantEvent::Undone { .. } => "the payment is reversed".to_owned(),
                 MerchantEvent::Warned { .. } => "the merchant sees the double spend".to_owned(),
             };
             self.tell(text).await;

@@ -5,7 +5,7 @@
 //! The merchant, the attacker and the honest miners that are isolated with the merchant know only
 //! the payment and mine a branch with it. All others know only the conflicting transaction. The
 //! attacker stops mining when the merchant has delivered, because every further block would make
-//! this branch harder to revert. When the eclipse ends, the merchant's replica and that of the
+//! this branch harder to replace. When the eclipse ends, the merchant's replica and that of the
 //! other miners exchange their chains, and the branch with more work wins. A tie is not a success.
 
 use synod_consensus::engine::Makers;

@@ -7,7 +7,7 @@
 //! equal work, follows the one that it received first. Once all nodes are on one branch and no
 //! block is in transit, the outcome is final. The run ends then or, if that branch has the payment,
 //! when the merchant has delivered. Without a delay, there is only one branch, and a merchant that
-//! waits for a confirmation cannot be deceived. With a delay, a confirmed payment is reverted if
+//! waits for a confirmation cannot be deceived. With a delay, a confirmed payment is reversed if
 //! the other nodes' branch happens to overtake the merchant's.
 
 use std::collections::VecDeque;

@@ -11,7 +11,7 @@
 use super::{Attack, TERM_SHARE_MIN, catch_up, fewest_confirmations};
 use crate::private_mining::Wait;
 
-/// Returns the probability that a pre-mining attacker with this share of the hash power reverts a
+/// Returns the probability that a pre-mining attacker with this share of the hash power reverses a
 /// payment with this number of confirmations. In a tie, the share `gamma` of the honest miners
 /// mines on its branch. It gives up `behind_max` blocks behind, or never.
 pub fn pre_mining(share: f64, confirmations: u64, gamma: f64, behind_max: Option<u64>) -> f64 {

@@ -365,7 +365,7 @@ fn a_long_eclipse_always_succeeds_unless_one_side_has_no_hash_power() {
     // Also for a majority, because the attacker stops mining after delivery.
     assert_close(eclipse(0.6, 0.0, 6, 500.0), 1.0, 1e-9);
     assert_eq!(eclipse(0.0, 0.0, 1, 100.0), 0.0);
-    // If no miners are outside the eclipse, nothing is reverted, even if rounding makes the
+    // If no miners are outside the eclipse, nothing is reversed, even if rounding makes the
     // remaining share slightly negative, as it does for twenty of these shares.
     for hundredth in 1..95 {
         let share = f64::from(hundredth) / 100.0;
@@ -421,7 +421,7 @@ fn reorganisation_depths_agree_with_a_manual_calculation() {
     // none and finds the next.
     let tie = p * q + p * q;
     assert_close(all[0] - all[1], q * q + tie * q, 1e-12);
-    // After a tie and a second honest block, the attacker must find the next two blocks to revert
+    // After a tie and a second honest block, the attacker must find the next two blocks to replace
     // two. If there was no tie, a second honest block makes it give up.
     assert_close(all[1] - all[2], tie * p * q * q, 1e-12);
     assert!(all.is_sorted_by(|shallower, deeper| shallower > deeper));
@@ -436,7 +436,7 @@ fn reorganisation_depths_agree_with_a_manual_calculation() {
     assert_close(depths(&longer_race, 1e-9)[0], success(&longer_race), 1e-12);
     assert!(
         depths(&DuelParams { attacker: 0, ..longer_race }, 0.0).is_empty(),
-        "an attacker without hash power must not revert any block"
+        "an attacker without hash power must not replace any block"
     );
 }
 

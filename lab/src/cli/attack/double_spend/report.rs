@@ -111,8 +111,8 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
         .expected
         .map_or_else(String::new, |expected| format!("; theory: {}", format_number(expected)));
     format!(
-        "{} of {} attacks undid a payment after the delivery: success probability {} to {} (95 % \
-         confidence){expected}",
+        "{} of {} attacks reversed a payment after the delivery: success probability {} to {} \
+         (95 % confidence){expected}",
         report.undone,
         report.tried,
         format_number(report.probability_low),
@@ -163,9 +163,11 @@ pub(super) fn measured_share(report: &DoubleSpendReport) -> Option<String> {
 pub(super) fn csv(report: &DoubleSpendReport) -> String {
     let header = ["attack", "outcome", "reorganisation", "stolen", "forfeited", "slashed", "gain"];
     let row = |run: &DoubleSpendRun| {
+        // Scripts read this value, so it is the same as in JSON.
+        let outcome = if run.outcome == Outcome::Undone { "undone" } else { run.outcome.name() };
         vec![
             run.number.to_string(),
-            run.outcome.name().to_owned(),
+            outcome.to_owned(),
             run.reorganisation.to_string(),
             run.balance.stolen.to_string(),
             run.balance.forfeited.to_string(),
