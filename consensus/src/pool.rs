@@ -379,6 +379,11 @@ impl PaymentPool {
         open.filter(|tx| !self.mempool.contains(&tx.id()))
     }
 
+    /// The transactions of this node's user that are neither confirmed nor in the mempool.
+    pub(crate) fn displaced(&self) -> impl Iterator<Item = &Tx> {
+        self.local.conflicted().chain(self.missing())
+    }
+
     /// The transactions that [`on_tip`](Self::on_tip) checks.
     pub(crate) fn unchecked(&self, has_disconnected: bool) -> impl Iterator<Item = &Tx> {
         let all = has_disconnected.then(|| self.mempool.iter().chain(&self.disconnected));

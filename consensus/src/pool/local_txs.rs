@@ -166,6 +166,11 @@ impl LocalTxs {
         open.into_iter().map(|(_, tx)| tx)
     }
 
+    /// The transactions that conflict with a block.
+    pub(crate) fn conflicted(&self) -> impl Iterator<Item = &Tx> + '_ {
+        self.conflicted.0.iter().filter_map(|(_, id)| self.get(id))
+    }
+
     /// One of the transactions that wait for a block. Which one depends on the platform.
     pub(crate) fn any_open(&self) -> Option<&Tx> {
         self.has_open().then(|| self.unsorted_open().next())?.map(|(_, tx)| tx)

@@ -123,6 +123,19 @@ impl Replica {
         self.pool.local().open().cloned().collect()
     }
 
+    /// A transaction that this node's user submitted, as long as it has a
+    /// [status](Self::tx_status).
+    #[doc(hidden)]
+    pub fn acknowledged_transaction(&self, id: &TxId) -> Option<&Tx> {
+        self.pool.local().get(id)
+    }
+
+    /// The transactions of this node's user that are neither confirmed nor in the mempool.
+    #[doc(hidden)]
+    pub fn displaced_transactions(&self) -> Vec<Tx> {
+        self.pool.displaced().cloned().collect()
+    }
+
     /// The address that mined blocks pay.
     pub const fn miner(&self) -> Option<Address> {
         self.miner
