@@ -45,6 +45,7 @@ impl From<&LocalnetError> for Exit {
     fn from(error: &LocalnetError) -> Self {
         use LocalnetError as E;
         match error {
+            E::AfterCombining { cause, .. } => Self::from(&**cause),
             E::Api { source, .. } => Self::from(source),
             E::Check { .. } | E::Protocol(ProtocolError::Failed(_)) => Self::Check,
             E::Adversary { .. }

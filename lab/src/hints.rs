@@ -54,13 +54,14 @@ pub(crate) fn unknown_engine() -> String {
 pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
     use LocalnetError as E;
     let hint = match error {
+        E::AfterCombining { cause, .. } => return hint(cause),
         E::AlreadyRunning { .. } => ALREADY_RUNNING,
         E::Busy { .. } => "wait until it ends; `synod down` stops the network",
         E::Api { source: ClientError::Api(error), .. } => return error.hint.clone(),
         E::Api { source: ClientError::Unreachable { .. }, .. } => {
             "`synod status` shows which nodes are running"
         }
-        E::CoinsInUse { .. } => "nothing was paid; try again after the next block",
+        E::CoinsInUse { .. } => "the recipient is not paid; try again after the next block",
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
         E::Conflicted { .. } => "`synod tx show ID` names the other transaction",

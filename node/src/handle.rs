@@ -286,6 +286,13 @@ pub trait RecentBlocks {
     /// The status of a transaction that this node acknowledged, until it is deep in the chain.
     fn tx_status(&self, id: &TxId) -> Option<TxStatus>;
 
+    /// A transaction that this node acknowledged, until it is deep in the chain.
+    fn acknowledged_transaction(&self, id: &TxId) -> Option<&Tx>;
+
+    /// The transactions that this node acknowledged, and that are neither confirmed nor in its
+    /// mempool.
+    fn displaced_transactions(&self) -> Vec<Tx>;
+
     /// A block, or `None` if it is not in memory.
     fn recent_block(&self, id: &BlockId) -> Option<Block>;
 
@@ -310,6 +317,14 @@ impl RecentBlocks for Replica {
 
     fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         Self::tx_status(self, id)
+    }
+
+    fn acknowledged_transaction(&self, id: &TxId) -> Option<&Tx> {
+        Self::acknowledged_transaction(self, id)
+    }
+
+    fn displaced_transactions(&self) -> Vec<Tx> {
+        Self::displaced_transactions(self)
     }
 
     fn recent_block(&self, id: &BlockId) -> Option<Block> {
@@ -409,9 +424,6 @@ pub trait Archive: Send + Sync + 'static {
 
     /// A block's body.
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError>;
-
-    /// A transaction that this node acknowledged. It is deleted once it is deep in the chain.
-    fn payment(&self, id: &TxId) -> Result<Option<Tx>, StoreError>;
 
     /// The size of the store.
     fn sizes(&self) -> Result<StoreSizes, StoreError>;

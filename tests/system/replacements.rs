@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use serde_json::Value;
 use synod_localnet::pay::merchant::{Merchant, MerchantEvent, Notice};
-use synod_node::api::client::Client;
+use synod_localnet::query::reach::ReachablePeer;
 
 use crate::outside::{NetDir, get, list, text};
 use crate::support::Running;
@@ -197,8 +197,8 @@ fn a_merchant_takes_a_bump_for_the_same_payment_and_a_cancellation_for_a_loss() 
     next_line();
     let mut next_event = || loop {
         let word = next_line().split_whitespace().next().unwrap_or_default().to_owned();
-        if ["confirmed", "delivered", "undone"].contains(&&*word.to_lowercase()) {
-            return word.to_lowercase();
+        if ["confirmed", "delivered", "reversed"].contains(&&*word) {
+            return word;
         }
     };
     let first = send(&net, "");
@@ -209,7 +209,7 @@ fn a_merchant_takes_a_bump_for_the_same_payment_and_a_cancellation_for_a_loss() 
     let second = send(&net, "");
     assert_eq!(next_event(), "delivered");
     net.run(&format!("tx cancel {second}"));
-    assert_eq!(next_event(), "undone");
+    assert_eq!(next_event(), "reversed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -217,8 +217,8 @@ async fn a_merchant_that_finds_a_rival_and_its_victory_at_once_warns_first() {
     let net = NetDir::new();
     let apis = net.up("--nodes 2 --mine on-demand");
     let bob = text(&net.run("wallet balance bob")["address"]).parse().expect("an address");
-    let mut merchant =
-        Merchant::open(Client::new(&apis[0]), "peer1", bob, 0).await.expect("the node answers");
+    let peer = ReachablePeer::at(&apis[0]).await.expect("the node answers");
+    let mut merchant = Merchant::open(peer, bob, 0).await.expect("the node answers");
     let [utxo, _] = two_utxos(&net);
     let (payment, _) = sign(&net, "payment", &format!("--to bob {utxo}"));
     let (rival, _) = sign(&net, "rival", &format!("--to alice {utxo}"));

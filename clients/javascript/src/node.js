@@ -227,8 +227,8 @@ export class Node {
   }
 
   /**
-   * Waits for the confirmations of a transaction, and returns it. If another transaction replaces
-   * it and pays the same, waits for that one and returns it.
+   * Waits until a transaction has its confirmations or is final, and returns it. If another
+   * transaction replaces it and pays the same, waits for that one and returns it.
    *
    * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
    * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`
@@ -237,7 +237,8 @@ export class Node {
    * @returns {Promise<any>}
    */
   async wait(id, confirmations = 1, timeoutMs = 60_000) {
-    const request = getRequest(`/v1/transactions/${encodeURIComponent(id)}`);
+    const query = `confirmations=${Math.max(confirmations, 0)}`;
+    const request = getRequest(`/v1/transactions/${encodeURIComponent(id)}/progress?${query}`);
     const isAcknowledged = this.#acknowledged.includes(id);
     const deadline = performance.now() + timeoutMs;
     let seenAt = isAcknowledged ? performance.now() : undefined;
@@ -245,15 +246,16 @@ export class Node {
       let failure;
       try {
         const leftMs = Math.max(deadline - performance.now(), LOOKUP_MS_MIN);
-        const info = await this.#transport.call(request, { timeoutMs: leftMs });
-        if (info.conflicts_with?.pays_the_same) {
-          return this.wait(info.conflicts_with.id, confirmations, Math.max(deadline - performance.now(), 0));
-        }
-        if (info.status === "conflicted") {
+        const { state, transaction: info } = await this.#transport.call(request, { timeoutMs: leftMs });
+        if (state === "done") return info;
+        if (state === "lost") {
           const message = `another transaction spends an input of ${id}`;
           throw new ApiError(409, { code: "tx_conflict", message });
         }
-        if (info.confirmations >= confirmations) return info;
+        if (info.id !== id.toLowerCase()) {
+          // After a restart, the node may know only the replacement.
+          return this.wait(info.id, confirmations, Math.max(deadline - performance.now(), 0));
+        }
         seenAt = performance.now();
         failure = timeoutError(`${id} has ${info.confirmations} of ${confirmations} confirmations`);
       } catch (error) {

@@ -138,7 +138,7 @@ test("the token is not shown", async (context) => {
 });
 
 test("text stays in its part of the URL", async (context) => {
-  const body = '{"balance":1152921504606846977,"transactions":[],"confirmations":1}';
+  const body = '{"balance":1152921504606846977,"transactions":[],"state":"done"}';
   const { address, lines } = await serve(context, answer(body));
   const node = new Node(`http://${address}/peer/`);
   const text = "a/b?c#d é";
@@ -151,7 +151,7 @@ test("text stays in its part of the URL", async (context) => {
     "GET /peer/v1/addresses/TEXT?coins=0",
     "GET /peer/v1/addresses/TEXT/transactions",
     "GET /peer/v1/transactions/TEXT",
-    "GET /peer/v1/transactions/TEXT",
+    "GET /peer/v1/transactions/TEXT/progress?confirmations=1",
   ]);
 });
 

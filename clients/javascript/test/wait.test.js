@@ -5,8 +5,8 @@ import { Network, Node } from "../src/index.js";
 import { SILENCE, answer, refusal, serve } from "./mock.js";
 
 const UNKNOWN = refusal(404, "unknown_transaction");
-const PENDING = answer({ status: "pending", confirmations: 0 });
-const CONFIRMED = answer({ status: "confirmed", confirmations: 1 });
+const PENDING = answer({ state: "waiting", transaction: { id: "aa", confirmations: 0 } });
+const CONFIRMED = answer({ state: "done", transaction: { id: "aa", confirmations: 1 } });
 
 test("a late payment is awaited", async (context) => {
   const late = [UNKNOWN, refusal(404, "unread"), PENDING, "", "", "", refusal(503, "unsettled")];
@@ -67,7 +67,8 @@ test("a height is awaited through a restart", async (context) => {
 test("finality is awaited only where blocks become final", async (context) => {
   const network = await Network.forTest(context, { nodes: 4, consensus: "pbft" });
   await assert.rejects(network.node.waitFinal(1, 0), { name: "TimeoutError" });
-  await network.synod("fund", "alice", 1);
+  const { id } = await network.synod("fund", "alice", 1);
+  assert.equal((await network.node.wait(id, 6)).outcome, "final");
   assert.equal((await network.node.waitFinal(1)).height, 1);
   await network.synod("switch", "pow");
   await assert.rejects(network.node.waitFinal(9), RangeError);

@@ -101,8 +101,8 @@ export class Node {
         partial?: boolean;
     }): AsyncGenerator<any, void, any>;
     /**
-     * Waits for the confirmations of a transaction, and returns it. If another transaction replaces
-     * it and pays the same, waits for that one and returns it.
+     * Waits until a transaction has its confirmations or is final, and returns it. If another
+     * transaction replaces it and pays the same, waits for that one and returns it.
      *
      * The transaction may still be on its way, and the node may restart. Throws an `ApiError` if the
      * transaction is lost: `tx_conflict` if another one spends its UTXOs, and `unknown_transaction`

@@ -180,7 +180,7 @@ class Node:
             raise ApiError(410, "pruned", message, hint)
 
     def wait(self, id: str, confirmations: int = 1, timeout: float = 60) -> dict[str, Any]:
-        """Waits for the confirmations of a transaction, and returns it.
+        """Waits until a transaction has its confirmations or is final, and returns it.
 
         If another transaction replaces it and pays the same, waits for that one and returns it.
 
@@ -189,7 +189,8 @@ class Node:
         `unknown_transaction` if the node has dropped it. Raises `TimeoutError` after `timeout`
         seconds.
         """
-        request = Request("GET", f"/v1/transactions/{_segment(id)}", is_idempotent=True)
+        path = f"/v1/transactions/{_segment(id)}/progress?confirmations={max(confirmations, 0)}"
+        request = Request("GET", path, is_idempotent=True)
         is_acknowledged = id in self._acknowledged
         deadline = time.monotonic() + timeout
         seen_at = time.monotonic() if is_acknowledged else None
@@ -197,7 +198,7 @@ class Node:
         while True:
             try:
                 time_left = max(deadline - time.monotonic(), LOOKUP_TIME_MIN)
-                info: dict[str, Any] = self._transport.call(request, time_left)
+                progress = self._transport.call(request, time_left)
             except ApiError as error:
                 failure = error
                 if error.code == "unknown_transaction" and seen_at is not None:
@@ -214,15 +215,17 @@ class Node:
             except CONNECTION_ERRORS as error:
                 failure = error
             else:
-                if info.get("conflicts_with", {}).get("pays_the_same"):
-                    time_left = max(deadline - time.monotonic(), 0)
-                    return self.wait(info["conflicts_with"]["id"], confirmations, time_left)
-                if info.get("status") == "conflicted":
+                info: dict[str, Any] = progress["transaction"]
+                if progress["state"] == "done":
+                    return info
+                if progress["state"] == "lost":
                     raise ApiError(
                         409, "tx_conflict", f"another transaction spends an input of {id}"
                     )
-                if info["confirmations"] >= confirmations:
-                    return info
+                if info["id"] != id.lower():
+                    # After a restart, the node may know only the replacement.
+                    time_left = max(deadline - time.monotonic(), 0)
+                    return self.wait(info["id"], confirmations, time_left)
                 seen_at = time.monotonic()
                 message = f"{id} has {info['confirmations']} of {confirmations} confirmations"
                 failure = TimeoutError(message)

@@ -140,7 +140,8 @@ def test_proxies_of_the_environment_are_not_used(
 
 
 def test_text_stays_in_its_part_of_the_url(mock: Mock) -> None:
-    mock.play(Mock.answer({"balance": 2**60 + 1, "transactions": [], "confirmations": 1}))
+    answer = {"balance": 2**60 + 1, "transactions": [], "state": "done", "transaction": {}}
+    mock.play(Mock.answer(answer))
     node = Node(f"http://{mock.address}/peer/")
     text = "a/b?c#d é"
     assert node.balance(text) == 2**60 + 1
@@ -151,7 +152,7 @@ def test_text_stays_in_its_part_of_the_url(mock: Mock) -> None:
         "GET /peer/v1/addresses/TEXT?coins=0",
         "GET /peer/v1/addresses/TEXT/transactions",
         "GET /peer/v1/transactions/TEXT",
-        "GET /peer/v1/transactions/TEXT",
+        "GET /peer/v1/transactions/TEXT/progress?confirmations=1",
     ]
 
 

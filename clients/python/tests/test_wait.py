@@ -7,8 +7,8 @@ from synod_client import ApiError, Network, Node, coins
 from synod_client import node as node_module
 
 UNKNOWN = Mock.refusal(404, "unknown_transaction")
-PENDING = Mock.answer({"status": "pending", "confirmations": 0})
-CONFIRMED = Mock.answer({"status": "confirmed", "confirmations": 1})
+PENDING = Mock.answer({"state": "waiting", "transaction": {"id": "aa", "confirmations": 0}})
+CONFIRMED = Mock.answer({"state": "done", "transaction": {"id": "aa", "confirmations": 1}})
 
 
 def test_a_late_payment_is_awaited(mock: Mock) -> None:
@@ -74,7 +74,8 @@ def test_finality_is_awaited_only_where_blocks_become_final(synod_network: Netwo
     node, alice = synod_network.node, synod_network.wallet("alice")
     with pytest.raises(TimeoutError, match="final height 0 of 1"):
         node.wait_final(1, timeout=0)
-    synod_network.synod("fund", alice.address, 1)
+    payment = synod_network.synod("fund", alice.address, 1)["id"]
+    assert node.wait(payment, confirmations=6)["outcome"] == "final"
     assert node.wait_final(1)["height"] == 1
     synod_network.synod("switch", "pow")
     with pytest.raises(ValueError, match="makes no block final"):

@@ -58,6 +58,14 @@ pub enum LocalnetError {
         /// The error message.
         what: String,
     },
+    /// A transaction has failed after others had combined its UTXOs.
+    #[error("{cause}; before that, combining small UTXOs has cost {fees} coins in fees")]
+    AfterCombining {
+        /// The fees of those others.
+        fees: Amount,
+        /// Why it has failed.
+        cause: Box<Self>,
+    },
     /// The wallet has enough UTXOs, but other transactions are spending them.
     #[error(
         "other transactions are spending the UTXOs of {wallet}, and their change cannot be spent \
@@ -516,6 +524,7 @@ impl LocalnetError {
     pub fn code(&self) -> &str {
         match self {
             Self::Adversary { .. } => "adversary",
+            Self::AfterCombining { cause, .. } => cause.code(),
             Self::AlreadyRunning { .. } => "already_running",
             Self::Api { source: ClientError::Api(error), .. } => &error.code,
             Self::Api { source: ClientError::Protocol { .. }, .. } => "peer_protocol",

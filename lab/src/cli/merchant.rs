@@ -9,6 +9,7 @@ use synod_localnet::description::settings::Consensus;
 use synod_localnet::pay::merchant::{Change, Merchant, MerchantEvent, Notice, is_peer_away};
 use synod_localnet::query::reach::ReachablePeer;
 use synod_localnet::query::witness::CATCH_UP_TIME;
+use synod_node::api::types::TransactionStatus;
 use synod_scenario::attack::theory;
 use synod_scenario::private_mining::Wait;
 use synod_text::counted;
@@ -35,8 +36,8 @@ pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]
     address: String,
-    /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --share
-    /// and --risk, and is 1 where blocks are final at once
+    /// Deliver after N confirmations or when the payment is final, and at once if N is 0; `auto`
+    /// computes N from --share and --risk
     #[arg(long, value_name = "N|auto", default_value = "6", value_parser = parse_confirmations)]
     confirmations: Confirmations,
     /// With --confirmations auto: the attacker's assumed share of the hash rate, from 0 to 1
@@ -94,24 +95,17 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     let address = context.wallets().resolve(&args.address)?.address;
     let engine = &peer.status.chain.engine;
     let is_final = Consensus::named(engine).is_ok_and(|consensus| consensus.about().is_final());
-    let mut count = args.confirmation_count()?;
-    let mut merchant = Merchant::open(peer.client.clone(), &peer.name, address, count).await?;
-    // The merchant keeps the computed number, for a switch to an engine without finality.
-    if is_final && matches!(args.confirmations, Confirmations::Auto) {
-        merchant.trust_finality();
-        count = count.min(1);
-    }
-    let mut opening_message = format!(
-        "Watching payments to {address} at {}; delivering after {}. Ctrl-C stops.",
-        peer.name,
-        counted(count, "confirmation")
+    let count = args.confirmation_count()?;
+    let mut merchant = Merchant::open(peer.clone(), address, count).await?;
+    let condition = if is_final && count > 0 {
+        format!("when a payment is final, as the blocks of {engine} are at once")
+    } else {
+        format!("after {}", counted(count, "confirmation"))
+    };
+    let opening_message = format!(
+        "Watching payments to {address} at {}; delivering {condition}. Ctrl-C stops.",
+        peer.name
     );
-    if is_final && matches!(args.confirmations, Confirmations::Auto | Confirmations::Count(2..)) {
-        opening_message += &format!(
-            "\nThe blocks of {engine} are final at once, so more than 1 confirmation adds no \
-             safety, whatever the attacker's share."
-        );
-    }
     let signal = wait_for_signal();
     context.shell.print_text(&opening_message);
     let closing = async {
@@ -156,7 +150,7 @@ async fn trade(
         let next = successor.await.expect("the task neither panics nor is aborted")?;
         let reason = if peer.was_removed() { "was removed" } else { "is behind" };
         write_remark("note", &format!("{} {reason}; watching at {}", peer.name, next.name));
-        merchant.change_peer(next.client.clone(), &next.name);
+        merchant.change_peer(next.clone());
         peer = next;
     }
 }
@@ -197,7 +191,7 @@ async fn trade_at(
         for event in events {
             match shell.json {
                 true => shell.json_line(&event),
-                false => shell.print(&text(&event)),
+                false => shell.print(&text(&event, merchant)),
             }
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -205,7 +199,7 @@ async fn trade_at(
     Ok(())
 }
 
-fn text(notice: &Notice) -> String {
+fn text(notice: &Notice, merchant: &Merchant) -> String {
     match notice {
         Notice::Change(Change::Confirmed { id, confirmations }) => {
             format!("confirmed  {}  {}", short(id), counted(*confirmations, "confirmation"))
@@ -217,11 +211,11 @@ fn text(notice: &Notice) -> String {
         Notice::Change(Change::Pending { id }) => {
             format!("pending    {}  it waits for a block again", short(id))
         }
-        Notice::Event(event) => event_text(event),
+        Notice::Event(event) => event_text(event, merchant),
     }
 }
 
-fn event_text(event: &MerchantEvent) -> String {
+fn event_text(event: &MerchantEvent, merchant: &Merchant) -> String {
     match event {
         MerchantEvent::Delivered { id, amount, confirmations } => {
             let confirmations = counted(*confirmations, "confirmation");
@@ -233,13 +227,20 @@ fn event_text(event: &MerchantEvent) -> String {
         }
         MerchantEvent::Shaken { id } => {
             format!(
-                "shaken     {}  a reorganisation undid its confirmations; waiting again",
+                "shaken     {}  a reorganisation has dropped its block; waiting again",
                 short(id)
             )
         }
         MerchantEvent::Undone { id, amount } => {
             let amount = counted(amount, "coin");
-            format!("UNDONE     {}  {amount} lost: a double spend was confirmed", short(id))
+            let cause = match merchant.winner_against(*id) {
+                Some(winner) if winner.status == TransactionStatus::Pending => {
+                    format!(" to {}, which is still pending", short(winner.id))
+                }
+                Some(winner) => format!(" to {}, which is confirmed", short(winner.id)),
+                None => ": the node no longer has it, or what it spends".to_owned(),
+            };
+            format!("reversed   {}  {amount} lost{cause}", short(id))
         }
         MerchantEvent::Warned { id, rival } => {
             format!("warning    {}  transaction {} spends the same UTXO", short(id), short(rival))

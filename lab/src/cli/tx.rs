@@ -135,7 +135,7 @@ pub(super) struct SignArgs {
     /// [default: those that `synod tx send` would choose]
     #[arg(long, value_name = "ID:INDEX")]
     spend: Vec<UtxoName>,
-    /// The file to write, which must not exist yet
+    /// The file to write, which must not exist yet, or - to print only the transaction
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
     #[command(flatten)]
@@ -226,9 +226,13 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
     let peer = context.reach(&args.peer).await?;
     let SignedPayment { tx, recipients, fee, remainder, .. } =
         payments::sign(&peer, &wallet, &context.reservations(), &order, &args.spend).await?;
-    TransactionFile::create(&args.out, &tx)?;
     let amount = Recipient::total(&recipients);
     warn_of_high_fee(order.fee, amount);
+    if args.out == Path::new("-") {
+        context.shell.print_verbatim(&TransactionFile::text(&tx));
+        return Ok(());
+    }
+    TransactionFile::create(&args.out, &tx)?;
     let change = tx.outputs.get(recipients.len()).map_or(Amount::ZERO, |output| output.amount);
     let spends: Vec<_> = tx.inputs.iter().map(|input| input.coin).collect();
     let file = args.out.to_string_lossy();

@@ -7,7 +7,7 @@ use serde_json::json;
 use synod_ledger::Height;
 use synod_localnet::folder::node_list;
 use synod_localnet::query::wait::{self, Condition};
-use synod_node::api::types::IdBeginning;
+use synod_node::api::types::{IdBeginning, TransactionInfo};
 use synod_text::counted;
 
 use super::context::Context;
@@ -57,10 +57,10 @@ enum State {
     /// Wait until enough validators reach each other to decide a block; Byzantine ones count
     #[command(after_help = "Example:\n  synod wait quorum")]
     Quorum,
-    /// Wait until all full nodes have confirmed a transaction
+    /// Wait until a transaction has its confirmations at all full nodes, or is final there
     #[command(after_help = "Example:\n  synod wait tx 5f1c9a")]
     Tx {
-        /// The transaction's id, or its beginning
+        /// The transaction's id, or its beginning. The wait follows a replacement that pays the same
         id: IdBeginning,
         /// The number of confirmations; 0 waits until the nodes know the transaction
         #[arg(long, default_value_t = 1, value_name = "N")]
@@ -82,21 +82,43 @@ pub(super) async fn run(context: &Context, args: WaitArgs) -> Result<(), Command
     let reached = wait::until(network, &condition, named.as_deref(), args.timeout).await;
     spinner.finish_and_clear();
     let reached = reached?;
-    let report = json!({
+    let mut report = json!({
         "peers": reached.peers,
         "height": reached.height,
         "tip": reached.tip,
         "waited_ms": reached.waited.as_millis() as u64,
     });
+    if let Some(info) = &reached.transaction {
+        report["id"] = json!(info.id);
+        report["outcome"] = json!(info.outcome);
+        report["confirmations"] = json!(info.confirmations);
+    }
     context.shell.result(&report, || {
         let nodes = counted(reached.peers.len(), "node");
-        match condition {
-            Condition::Agreement => {
+        match (&condition, &reached.transaction) {
+            (Condition::Agreement, _) => {
                 format!("agreement of {nodes} on block {}, {}", reached.height, short(reached.tip))
             }
-            Condition::Quorum => "there is a quorum".to_owned(),
+            (Condition::Quorum, _) => "there is a quorum".to_owned(),
+            (Condition::Transaction(awaited, _), Some(info)) => {
+                transaction_text(awaited, info, &nodes)
+            }
             _ => format!("reached {condition} at {nodes}"),
         }
     });
     Ok(())
+}
+
+fn transaction_text(awaited: &IdBeginning, info: &TransactionInfo, nodes: &str) -> String {
+    let id = short(info.id);
+    let state = match info.confirmations {
+        _ if info.is_final => "is final".to_owned(),
+        0 => "is pending".to_owned(),
+        count => format!("has {}", counted(count, "confirmation")),
+    };
+    if awaited.begins(&info.id.0) {
+        format!("{id} {state} at {nodes}")
+    } else {
+        format!("{awaited} is replaced by {id}, which pays the same and {state} at {nodes}")
+    }
 }

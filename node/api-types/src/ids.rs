@@ -23,6 +23,12 @@ impl IdBeginning {
         self.0.parse().ok()
     }
 
+    /// Whether an id begins so.
+    pub fn begins(&self, id: &Bytes<32>) -> bool {
+        let (first, last) = self.range();
+        (first..=last).contains(id)
+    }
+
     /// The lowest and the highest id that begin so.
     pub fn range(&self) -> (Bytes<32>, Bytes<32>) {
         let padded = |digit: char| {

@@ -17,6 +17,7 @@ mod headers;
 pub mod hex;
 mod ids;
 mod node;
+mod outcome;
 mod play;
 mod records;
 mod spenders;
@@ -50,15 +51,18 @@ pub use node::{
     FinalBlock, Health, MempoolSize, RefusedPeer, Reloaded, RoundInfo, Shape, Status,
     ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
+pub use outcome::{
+    ConflictingTransaction, Progress, ProgressQuery, TransactionOutcome, TransactionStatus,
+    WaitState,
+};
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
 pub use records::{RecordRef, StoredRecords};
 pub use spenders::{Spender, Spenders};
 pub use transactions::{
     AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,
-    CoinInfo, CoinPage, CoinRef, ConflictInfo, ConflictingTransaction, HistoryEntry, HistoryPage,
-    HistoryQuery, InputInfo, MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo,
-    PaymentInfo, ProofInfo, RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted,
-    TransactionInfo, TransactionStatus,
+    CoinInfo, CoinPage, CoinRef, ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo,
+    MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo,
+    RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo,
 };
 
 /// The time limit for a request's headers, from the start of the connection or the end of the

@@ -9,6 +9,7 @@ use synod_machine::{Bytes, wire};
 use utoipa::{IntoParams, ToSchema};
 
 use super::chain::CoinbaseInfo;
+use super::outcome::{ConflictingTransaction, TransactionOutcome, TransactionStatus};
 use super::{ErrorBody, ErrorDetail, hex};
 
 /// The inputs and outputs of a transaction.
@@ -93,18 +94,6 @@ fn is_plain(kind: &OutputKind) -> bool {
     *kind == OutputKind::Plain
 }
 
-/// The status of a transaction, according to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum TransactionStatus {
-    /// It is in a block of the main chain.
-    Confirmed,
-    /// Another transaction spends one of its UTXOs, so it cannot be confirmed on this chain.
-    Conflicted,
-    /// It is in the mempool.
-    Pending,
-}
-
 /// The answer of `GET /v1/transactions/{id}`: a transaction, which may be a coinbase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TransactionInfo {
@@ -113,6 +102,8 @@ pub struct TransactionInfo {
     pub id: TxId,
     /// Its status.
     pub status: TransactionStatus,
+    /// What became of it: its status, with final and reversed transactions told apart.
+    pub outcome: TransactionOutcome,
     /// The number of blocks from the transaction's block to the tip, both included, or 0 if it is
     /// not confirmed.
     pub confirmations: u64,
@@ -156,21 +147,17 @@ pub struct TransactionInfo {
     /// Blocks that confirmed it until this node's chain left them, the highest last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub taken_back: Vec<AbandonedBlock>,
-    /// If it is conflicted: the pending or confirmed transaction that spends one of its UTXOs, if
-    /// the node has noticed that double spend. Lists leave it out.
+    /// If it is conflicted: all pending or confirmed transactions that spend one of its
+    /// UTXOs. One that pays the same comes first. Lists leave them out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub conflicts: Vec<ConflictingTransaction>,
+    /// If it is conflicted: the first of `conflicts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts_with: Option<ConflictingTransaction>,
-}
-
-/// The transaction to which another has lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct ConflictingTransaction {
-    /// Its id.
-    #[schema(value_type = String)]
-    pub id: TxId,
-    /// Whether it pays the same recipients the same amounts, and its first input is one of the
-    /// other's. Whoever waits for the other transaction should then wait for this one.
-    pub pays_the_same: bool,
+    /// If it is conflicted without `conflicts`: the conflicted transaction whose output it spends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub conflicted_parent: Option<TxId>,
 }
 
 impl PaymentInfo {
@@ -411,9 +398,9 @@ pub struct MempoolInfo {
     pub fee_min: Amount,
     /// The transactions with the highest fee rates, highest first.
     pub entries: Vec<MempoolEntry>,
-    /// Observed double spends, up to the limit.
+    /// Observed double spends, each once, up to the limit.
     pub conflicts: Vec<ConflictInfo>,
-    /// The total number of records. A double spend has two if the refused half is confirmed.
+    /// The total number of observed double spends.
     pub conflicts_total: u64,
 }
 
@@ -498,6 +485,11 @@ pub struct CheckedPayment {
     /// Why this node would not accept it, as in the error of `POST /v1/transactions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<ErrorDetail>,
+    /// The pending transactions that it would replace: first those that spend one of its UTXOs, and
+    /// then their descendants.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<String>)]
+    pub replaces: Vec<TxId>,
 }
 
 /// The answer of `GET /v1/transactions/{id}/raw`.

@@ -28,8 +28,8 @@ use synod_node_api_types::{
     BlockRef, BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConflictedList,
     ConflictedQuery, ConnectedPeer, EraInfo, ErrorBody, Faults, HeaderInfo, Health, HistoryPage,
     HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolPage, MempoolQuery, MineRequest,
-    Mined, Reloaded, Spenders, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode,
-    TreeQuery, hex,
+    Mined, Progress, ProgressQuery, Reloaded, Spenders, Status, SubmitRequest, Submitted,
+    TransactionInfo, TreeNode, TreeQuery, hex,
 };
 use synod_peer::detail::Detailed;
 use tokio::time::Instant;
@@ -232,6 +232,18 @@ impl Client {
     /// know this ID.
     pub async fn transaction(&self, id: TxId) -> Result<TransactionInfo, ClientError> {
         self.read(&format!("/v1/transactions/{id}"), &()).await
+    }
+
+    /// `GET /v1/transactions/{id}/progress`: whether a wait for these confirmations is over.
+    pub async fn progress(&self, id: TxId, confirmations: u64) -> Result<Progress, ClientError> {
+        let query = ProgressQuery { confirmations: Some(confirmations) };
+        self.read(&format!("/v1/transactions/{id}/progress"), &query).await
+    }
+
+    /// `POST /v1/transactions/status`: what became of a transaction that the node may not know.
+    /// Fails with the code `indexing` while the node reads old blocks.
+    pub async fn transaction_status(&self, tx: &Tx) -> Result<TransactionInfo, ClientError> {
+        self.write(Method::POST, "/v1/transactions/status", &SubmitRequest::new(tx)).await
     }
 
     /// `GET /v1/transactions/{id}/spenders`. Fails with the code `indexing` while the node reads

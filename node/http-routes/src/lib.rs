@@ -15,6 +15,7 @@ mod ids;
 mod node;
 mod openapi;
 mod play;
+mod status;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -67,8 +68,10 @@ pub fn routes() -> Routes {
         ("/v1/time", get(play::time).put(play::set_time)),
         ("/v1/transactions", transactions::submit()),
         ("/v1/transactions/batch", transactions::submit_batch()),
-        ("/v1/transactions/check", post(transactions::check)),
-        ("/v1/transactions/{id}", get(transactions::transaction)),
+        ("/v1/transactions/check", post(status::check)),
+        ("/v1/transactions/status", post(status::of_content)),
+        ("/v1/transactions/{id}", get(status::transaction)),
+        ("/v1/transactions/{id}/progress", get(status::progress)),
         ("/v1/transactions/{id}/raw", get(transactions::raw)),
         ("/v1/transactions/{id}/spenders", get(transactions::spenders)),
         ("/v1/tree", get(chain::tree)),

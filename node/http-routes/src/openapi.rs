@@ -6,7 +6,9 @@ use axum::Json;
 use synod_node::api::types;
 use utoipa::OpenApi;
 
-use super::{chain, discovery, drain, events, faults, ids, node, openapi, play, transactions};
+use super::{
+    chain, discovery, drain, events, faults, ids, node, openapi, play, status, transactions,
+};
 
 /// The API's OpenAPI document.
 #[utoipa::path(
@@ -68,8 +70,11 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         play::mine,
         play::set_time,
         play::time,
+        status::check,
+        status::of_content,
+        status::progress,
+        status::transaction,
         transactions::address,
-        transactions::check,
         transactions::conflicted,
         transactions::history,
         transactions::mempool,
@@ -77,7 +82,6 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
         transactions::spenders,
         transactions::submit,
         transactions::submit_batch,
-        transactions::transaction,
     ),
     components(schemas(types::ErrorBody, types::ChainEvent))
 )]

@@ -115,11 +115,6 @@ impl Archive for Disk {
         Ok(is_same.then(|| coins.filter(|(_, coin)| coin.output.to == *owner).collect()))
     }
 
-    fn payment(&self, id: &TxId) -> Result<Option<Tx>, StoreError> {
-        let record = self.get(Record::payment_key(*id));
-        Ok(record.and_then(|record| if let Record::Payment(it) = record { Some(it) } else { None }))
-    }
-
     fn sizes(&self) -> Result<StoreSizes, StoreError> {
         let records =
             self.records.lock().expect("no test panics while it holds the lock").len() as u64;

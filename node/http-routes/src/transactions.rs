@@ -1,4 +1,4 @@
-//! Transactions: submitting and finding them, balances, and the mempool.
+//! Transactions: submitting and listing them, balances, and the mempool.
 
 use std::time::Duration;
 
@@ -6,19 +6,20 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::MethodRouter;
-use synod_ledger::{Address, TxError, TxId};
+use synod_ledger::{Address, TxId};
 use synod_machine::wire;
-use synod_node::api::client::ErrorCode;
 use synod_node::api::error::Failure;
-use synod_node::api::extract::{Body, PathParam, QueryParams};
+use synod_node::api::extract::{PathParam, QueryParams};
 use synod_node::api::history::{self, TxPlace};
 use synod_node::api::types::{
-    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ConflictedList,
-    ConflictedQuery, ErrorBody, HistoryPage, HistoryQuery, MempoolInfo, MempoolPage,
-    RawTransaction, Spenders, SubmitRequest, Submitted, TransactionInfo, hex,
+    AddressInfo, BatchOutcome, BatchRequest, CoinPage, ConflictedList, ConflictedQuery, ErrorBody,
+    HistoryPage, HistoryQuery, MempoolInfo, MempoolPage, RawTransaction, Spenders, SubmitRequest,
+    Submitted, hex,
 };
 use synod_node::api::{Api, LongAnswer, balance, conflicted, lookup, submit, views};
 use synod_node::handle::{ChainView, View};
+
+use crate::status;
 
 /// Submits a transaction. The answer is 202 once the transaction is on this node's disk, even if it
 /// was submitted before; `known` tells which.
@@ -76,49 +77,6 @@ pub(crate) fn submit() -> MethodRouter<Api> {
 )]
 pub(crate) fn submit_batch() -> MethodRouter<Api> {
     submit::post_batch()
-}
-
-/// Returns a transaction, which may be a coinbase, with its status, content and Merkle proof.
-#[utoipa::path(
-    get,
-    path = "/v1/transactions/{id}",
-    tag = "transactions",
-    params(("id" = String, Path, description = "The transaction's id")),
-    responses(
-        (status = 200, description = "The transaction", body = TransactionInfo),
-        (status = 400, description = "Not an id", body = ErrorBody),
-        (
-            status = 404,
-            description = "No such transaction: `unknown_transaction`; or no peer has sent it to \
-                this light client: `unread`",
-            body = ErrorBody
-        ),
-        (
-            status = 409,
-            description = "A light client without an overlay to find transactions: `no_overlay`",
-            body = ErrorBody
-        ),
-        (
-            status = 503,
-            description = "The node is stopping, or loading its chain or reorganising: `unsettled`",
-            body = ErrorBody
-        )
-    )
-)]
-pub(crate) async fn transaction(
-    State(api): State<Api>,
-    PathParam(id): PathParam<TxId>,
-) -> Result<Json<TransactionInfo>, Failure> {
-    let mut info = lookup::transaction(&api, id).await?;
-    conflicted::add_amounts(&api, info.as_mut_slice()).await;
-    info.map(Json).ok_or_else(|| {
-        Failure::new(
-            StatusCode::NOT_FOUND,
-            ErrorCode::UnknownTransaction.name(),
-            format!("this node has no transaction {id}"),
-        )
-        .hint("it may not have reached this node yet")
-    })
 }
 
 /// Returns the balance and UTXOs of an address, after the last block of the main chain. Any valid
@@ -195,16 +153,22 @@ pub(crate) async fn mempool(
     let limit_max = if query.content == Some(true) { CONTENTS_MAX } else { LIST_MAX };
     let limit = query.limit.unwrap_or(LIST_DEFAULT).min(limit_max) as usize;
     let read_view = move |view: &View<'_>| match &view.chain_view {
-        ChainView::Full(full) => Ok(views::mempool(full, view.chain, query, limit)),
+        ChainView::Full(full) => {
+            let records = full.mempool.conflicts().map(views::conflict).collect();
+            Ok((views::mempool(full, view.chain, query, limit), records))
+        }
         ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
     };
-    let mut info = api.handle.query(read_view).await??;
-    info.conflicts = lookup::correct_conflicts(&api, info.conflicts).await?;
+    let (mut info, records) = api.handle.query(read_view).await??;
+    let all = lookup::double_spends(&api, records).await?;
+    info.conflicts_total = all.len() as u64;
+    let skip = query.skip_conflicts.unwrap_or_default() as usize;
+    info.conflicts = all.into_iter().skip(skip).take(limit).collect();
     Ok(LongAnswer::Mempool(info))
 }
 
-/// Lists transactions that are neither confirmed nor pending, although a stale block has them or
-/// the mempool has seen them in a double spend. Those with `taken_back` were confirmed here before.
+/// Lists transactions that are neither confirmed nor pending, although this node has acknowledged
+/// them, or seen them in a stale block or a double spend. Those with `taken_back` were confirmed here before.
 #[utoipa::path(
     get,
     path = "/v1/conflicted",
@@ -227,98 +191,6 @@ pub(crate) async fn conflicted(
     QueryParams(query): QueryParams<ConflictedQuery>,
 ) -> Result<Json<ConflictedList>, Failure> {
     Ok(Json(conflicted::list(&api, query).await?))
-}
-
-/// Tells whether this node would accept a transaction, and why not. Nothing is stored or sent.
-#[utoipa::path(
-    post,
-    path = "/v1/transactions/check",
-    tag = "transactions",
-    request_body = SubmitRequest,
-    responses(
-        (
-            status = 200,
-            description = "Whether the transaction would be accepted, with its fee or the reason",
-            body = CheckedPayment
-        ),
-        (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "A light client: `light`", body = ErrorBody),
-        (status = 422, description = "Not a transaction: `malformed`", body = ErrorBody),
-        (
-            status = 503,
-            description = "The node is stopping, or loading its chain: `unsettled`",
-            body = ErrorBody
-        )
-    )
-)]
-pub(crate) async fn check(
-    State(api): State<Api>,
-    Body(request): Body<SubmitRequest>,
-) -> Result<Json<CheckedPayment>, Failure> {
-    let tx = submit::decode(&request.transaction)?;
-    let id = tx.id();
-    for _ in 0..ATTEMPTS_MAX {
-        let read_view = |view: &View<'_>| match &view.chain_view {
-            ChainView::Light(_) => Err(Failure::light("unconfirmed transactions")),
-            ChainView::Full(full) => Ok(view.settled.then(|| full.state.clone())),
-        };
-        if let Some(mut state) = api.handle.query(read_view).await?? {
-            let archive = api.handle.archive();
-            let payment = tx.clone();
-            // The UTXOs that are not in memory are among those of their owners.
-            let loaded = api.scan(move || {
-                for input in payment.inputs.iter().filter(|input| input.coin.tx != payment.id()) {
-                    if state.is_loaded(&input.coin) {
-                        continue;
-                    }
-                    let Some(coins) = balance::coins_of(&*archive, &state, &input.key.address())?
-                    else {
-                        return Ok(None);
-                    };
-                    let coin = coins
-                        .iter()
-                        .find(|(outpoint, _)| *outpoint == input.coin)
-                        .map(|(_, coin)| *coin);
-                    state.load([(input.coin, coin)]);
-                }
-                Ok(Some(state))
-            });
-            if let Some(state) = loaded.await? {
-                let payment = tx.clone();
-                let examine = move |view: &View<'_>| match &view.chain_view {
-                    ChainView::Full(full) => {
-                        full.mempool.examine(&state, view.chain.rules(), &payment)
-                    }
-                    ChainView::Light(_) => unreachable!("a node does not become light"),
-                };
-                let fee_min = api.handle.query(|view| view.chain.rules().params.fee_min).await?;
-                let (fee, reason) = match api.handle.query(examine).await? {
-                    Ok(fee) => (Some(fee), None),
-                    // The transaction itself has spent the UTXOs.
-                    Err(_) if lookup::is_confirmed(&api, id).await? => (None, None),
-                    Err(error) => {
-                        let fee = if let TxError::FeeTooLow { got, .. } = &error {
-                            Some(*got)
-                        } else {
-                            None
-                        };
-                        let failure =
-                            synod_node::api::submit::explain(&api, &tx, error.into()).await;
-                        (fee, Some(failure.into_body().error))
-                    }
-                };
-                return Ok(Json(CheckedPayment {
-                    id,
-                    accepted: reason.is_none(),
-                    fee,
-                    fee_min,
-                    reason,
-                }));
-            }
-        }
-        tokio::time::sleep(RETRY_INTERVAL).await;
-    }
-    Err(Failure::unsettled())
 }
 
 /// Returns the encoding of a transaction, as `POST /v1/transactions` takes it.
@@ -346,7 +218,7 @@ pub(crate) async fn raw(
     State(api): State<Api>,
     PathParam(id): PathParam<TxId>,
 ) -> Result<Json<RawTransaction>, Failure> {
-    let Json(info) = transaction(State(api.clone()), PathParam(id)).await?;
+    let Json(info) = status::transaction(State(api.clone()), PathParam(id)).await?;
     let chain = api.handle.query(|view| view.chain.rules().chain).await?;
     let bytes = match (info.payment, info.coinbase) {
         (Some(payment), _) => wire::encode(&payment.to_tx(chain)),
@@ -426,8 +298,8 @@ pub(crate) async fn spenders(
 const HISTORY_MAX: u32 = 1_000;
 /// How often, and at which interval, a balance is requested until the node is settled: about five
 /// seconds in all, which is longer than a restart.
-const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };
-const RETRY_INTERVAL: Duration = Duration::from_millis(10);
+pub(crate) const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The default number of UTXOs or transactions in a list, which fill one or two screens.
 const LIST_DEFAULT: u32 = 100;
 /// The maximum number of UTXOs or transactions in a list, which take a few megabytes of JSON.

@@ -1,7 +1,7 @@
 //! Finds the transactions that have lost a double spend, and the amounts that they would spend.
 //!
-//! A node has them in its stale blocks, and among the double spends that its mempool has noticed.
-//! Both are few, so they are searched without an index.
+//! A node has them in its stale blocks, among the double spends that its mempool has noticed, and
+//! among the transactions that it has acknowledged. These are few, so they are searched without an index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,7 +84,7 @@ pub fn add_amounts<'a>(api: &'a Api, transactions: &'a mut [TransactionInfo]) ->
 
 /// The outputs of a transaction. Empty if it is unknown or pruned.
 async fn outputs_of(api: &Api, id: TxId) -> Result<Vec<OutputInfo>, Failure> {
-    match lookup::transaction(api, id).await {
+    match lookup::find_transaction(api, id).await {
         Ok(Some(TransactionInfo { payment: Some(payment), .. })) => Ok(payment.outputs),
         Ok(Some(TransactionInfo { coinbase: Some(coinbase), .. })) => Ok(coinbase.outputs),
         Err(failure) if !failure.is(ErrorCode::Pruned) => Err(failure),
@@ -104,7 +104,8 @@ impl Filter {
     async fn new(api: &Api, query: ConflictedQuery) -> Result<Self, Failure> {
         let mut utxos = BTreeSet::new();
         if let Some(id) = query.rival_of
-            && let Some(payment) = lookup::transaction(api, id).await?.and_then(|info| info.payment)
+            && let Some(payment) =
+                lookup::find_transaction(api, id).await?.and_then(|info| info.payment)
         {
             for input in payment.inputs {
                 utxos.insert(OutPoint { tx: input.coin.tx, index: input.coin.index });
@@ -128,7 +129,7 @@ impl Filter {
 struct Sources {
     /// Highest first.
     stale: Vec<BlockPosition>,
-    /// Oldest first.
+    /// The displaced ones that it has acknowledged, and then the double spends, oldest first.
     refused: Vec<Tx>,
     /// Whether there may be older stale blocks.
     is_partial: bool,
@@ -136,11 +137,13 @@ struct Sources {
 
 impl Sources {
     fn of(view: &View<'_>, forks: &ForkIndex) -> Result<Self, Failure> {
-        let refused = full(view)?.mempool.conflicts().map(|conflict| conflict.seen.clone());
+        let full = full(view)?;
+        let mut refused = full.recent.displaced_transactions();
+        refused.extend(full.mempool.conflicts().map(|conflict| conflict.seen.clone()));
         let ids = forks.stale(view.tree, view.tip(), STALE_BLOCKS_MAX);
         Ok(Self {
             stale: ids.iter().filter_map(|id| BlockPosition::by_id(view, *id)).collect(),
-            refused: refused.collect(),
+            refused,
             is_partial: ids.len() == STALE_BLOCKS_MAX,
         })
     }

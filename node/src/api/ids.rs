@@ -40,17 +40,17 @@ fn shared_items(view: &View<'_>) -> impl Iterator<Item = Bytes<32>> {
     items.into_iter().flatten().map(|item| item.hash)
 }
 
-/// The transactions in memory: pending ones, those that conflict with them, and those of recent
+/// The transactions in memory: pending ones, those that have lost to others, and those of recent
 /// blocks.
 fn transactions(view: &View<'_>) -> impl Iterator<Item = TxId> {
-    let mempool = match &view.chain_view {
-        ChainView::Full(full) => Some(full.mempool),
+    let full = match &view.chain_view {
+        ChainView::Full(full) => Some(full),
         ChainView::Light(_) => None,
     };
-    let pending = mempool.into_iter().flat_map(|mempool| {
-        mempool
-            .ids()
-            .chain(mempool.conflicts().flat_map(|conflict| [conflict.kept, conflict.seen.id()]))
+    let pending = full.into_iter().flat_map(|full| {
+        let noticed = full.mempool.conflicts().flat_map(|it| [it.kept, it.seen.id()]);
+        let displaced = full.recent.displaced_transactions().into_iter().map(|tx| tx.id());
+        full.mempool.ids().chain(noticed).chain(displaced)
     });
     // The index does not have the genesis.
     let recent =

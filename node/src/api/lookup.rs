@@ -5,21 +5,27 @@
 //! memory, too. It reports a transaction as unknown or conflicted only while the ledger is settled,
 //! and after the disk has caught up.
 
-mod winner;
+mod double_spends;
+mod status;
 
+use std::collections::BTreeSet;
 use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
 use synod_collections::SharedSort as _;
 use synod_consensus::TxStatus;
-use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId, Undo};
+use synod_ledger::{
+    Amount, Block, BlockId, BlockNode, BlockStatus, Height, OutPoint, Tx, TxId, Undo,
+};
 
-pub use self::winner::correct_conflicts;
+pub use self::double_spends::double_spends;
+pub use self::status::{progress, refused, transaction, would_replace};
 use super::client::ErrorCode;
 use super::error::Failure;
-use super::types::{AbandonedBlock, BlockRef, RepliesInfo, TransactionInfo, TransactionStatus};
+use super::types::{
+    AbandonedBlock, BlockRef, RepliesInfo, TransactionInfo, TransactionOutcome, TransactionStatus,
+};
 use super::{Api, remote, views};
 use crate::handle::{Archive, ChainView, FullChainView, View};
 use crate::store::StoreError;
@@ -187,24 +193,17 @@ struct TxState {
     taken_back: Vec<AbandonedBlock>,
 }
 
-/// Looks a transaction up. Returns `Ok(None)` if this node does not know it.
-pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<TransactionInfo>, Failure>> {
-    Box::pin(async move {
-        let Some(mut info) = find_transaction(api, id).await? else { return Ok(None) };
-        if let (TransactionStatus::Conflicted, Some(payment)) = (info.status, &info.payment) {
-            info.conflicts_with = winner::of(api, id, payment).await?;
-        }
-        Ok(Some(info))
-    })
-}
-
-async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
+/// Looks a transaction up, without its outcome and its conflicts. Returns `Ok(None)` if this node
+/// does not know it.
+pub(super) async fn find_transaction(
+    api: &Api,
+    id: TxId,
+) -> Result<Option<TransactionInfo>, Failure> {
     let mut flushed_tip = None;
     let mut flushes = 0;
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
-        let (indexed, acknowledged) =
-            api.read(move || Ok((archive.tx_blocks(&id)?, archive.payment(&id)?))).await?;
+        let indexed = api.read(move || Ok(archive.tx_blocks(&id)?)).await?;
         let read_view = move |view: &View<'_>| match &view.chain_view {
             // The last blocks have not been checked yet.
             ChainView::Full(full) if full.is_loading => Some(TxState::default()),
@@ -231,12 +230,6 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
         else {
             return remote::transaction(api, id).await.map(Some);
         };
-        // A transaction that this node acknowledged is never unknown.
-        let found = found.or_else(|| match (status?, acknowledged?) {
-            (TxStatus::Conflicted(_), tx) => Some(FoundTx::Conflicted(tx)),
-            (TxStatus::Open, tx) => Some(FoundTx::Pending { tx, fee: None, amounts: Vec::new() }),
-            (TxStatus::Confirmed(_), _) => None,
-        });
         // A confirmed transaction may be in a block that is no longer in memory and still being
         // written to disk.
         if settled && unflushed_tip.is_some() && !found.as_ref().is_some_and(FoundTx::is_accepted) {
@@ -251,11 +244,6 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
         let settled =
             settled && !(found.is_none() && matches!(status, Some(TxStatus::Confirmed(_))));
         match found {
-            Some(FoundTx::Pending { tx, fee: None, .. })
-                if settled && winner::is_replaced(api, &tx).await? =>
-            {
-                return Ok(Some(TransactionInfo { taken_back, ..conflicted(&tx) }));
-            }
             Some(FoundTx::Pending { tx, fee, amounts }) => {
                 return Ok(Some(TransactionInfo {
                     decided,
@@ -287,7 +275,7 @@ async fn find_transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>
 
 /// Whether a block on this node's disk confirms the transaction.
 pub async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
-    let found = match transaction(api, id).await {
+    let found = match find_transaction(api, id).await {
         // The index has the transaction in an old block of the main chain.
         Err(failure) if failure.is(ErrorCode::Pruned) => return Ok(true),
         found => found?.filter(|info| info.status == TransactionStatus::Confirmed),
@@ -316,7 +304,8 @@ pub(super) fn if_conflicted(
     if find(view, full, tx.id(), indexed)?.is_accepted() {
         return None;
     }
-    Some(TransactionInfo { taken_back: abandoned_blocks(view, indexed), ..conflicted(tx) })
+    let taken_back = abandoned_blocks(view, indexed);
+    Some(TransactionInfo { taken_back, ..conflicted(tx) }.judged())
 }
 
 /// Finds a transaction in the driver's state. `indexed` has the blocks, on any branch, that contain
@@ -351,7 +340,40 @@ fn find(
     }
     let conflicting =
         full.mempool.conflicts().map(|conflict| &conflict.seen).find(|seen| seen.id() == id);
-    on_other_branch.or_else(|| conflicting.map(|tx| FoundTx::Conflicted(tx.clone())))
+    on_other_branch
+        .or_else(|| conflicting.map(|tx| FoundTx::Conflicted(tx.clone())))
+        .or_else(|| find_acknowledged(full, id))
+}
+
+/// Finds a transaction that this node has acknowledged, and that is outside its mempool. So such a
+/// transaction is never unknown.
+fn find_acknowledged(full: &FullChainView<'_>, id: TxId) -> Option<FoundTx> {
+    let tx = full.recent.acknowledged_transaction(&id)?.clone();
+    match full.recent.tx_status(&id)? {
+        TxStatus::Confirmed(_) => None,
+        TxStatus::Open if displacement(full, &tx).is_none() => {
+            Some(FoundTx::Pending { tx, fee: None, amounts: Vec::new() })
+        }
+        TxStatus::Conflicted(_) | TxStatus::Open => Some(FoundTx::Conflicted(tx)),
+    }
+}
+
+/// The UTXO and the pending transaction by which an acknowledged transaction, or one of its
+/// ancestors, was displaced from the mempool.
+pub(super) fn displacement(full: &FullChainView<'_>, tx: &Tx) -> Option<(OutPoint, TxId)> {
+    let mut seen = BTreeSet::new();
+    let mut unchecked = vec![tx];
+    while let Some(tx) = unchecked.pop() {
+        for coin in tx.inputs.iter().map(|input| input.coin) {
+            if let Some(spender) = full.mempool.spender(&coin).filter(|it| *it != tx.id()) {
+                return Some((coin, spender));
+            }
+            if full.recent.tx_status(&coin.tx) == Some(TxStatus::Open) && seen.insert(coin.tx) {
+                unchecked.extend(full.recent.acknowledged_transaction(&coin.tx));
+            }
+        }
+    }
+    None
 }
 
 /// The blocks among `indexed` that this node's main chain has left. A block is valid only once it
@@ -393,12 +415,18 @@ fn with_amounts(info: TransactionInfo, tx: &Tx, amounts: &[Amount]) -> Transacti
     TransactionInfo { payment: Some(views::payment(tx, amounts.iter().copied())), fee, ..info }
 }
 
+/// Describes a transaction that no node has seen.
+pub fn unknown(tx: &Tx) -> TransactionInfo {
+    TransactionInfo { status: TransactionStatus::Unknown, ..conflicted(tx) }.judged()
+}
+
 /// Describes a transaction that is in no block of the main chain because another transaction spends
 /// its UTXOs. For other transactions, callers replace the fields that differ.
 pub fn conflicted(tx: &Tx) -> TransactionInfo {
     TransactionInfo {
         id: tx.id(),
         status: TransactionStatus::Conflicted,
+        outcome: TransactionOutcome::Conflicted,
         confirmations: 0,
         is_final: false,
         decided: false,
@@ -412,7 +440,9 @@ pub fn conflicted(tx: &Tx) -> TransactionInfo {
         fee: None,
         bytes: tx.len() as u64,
         taken_back: Vec::new(),
+        conflicts: Vec::new(),
         conflicts_with: None,
+        conflicted_parent: None,
     }
 }
 

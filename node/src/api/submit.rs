@@ -111,8 +111,27 @@ async fn accept_if_confirmed(
                 Err(Box::pin(explain(api, tx, error.into())).await)
             }
         }
-        Ok(Acknowledged { id, is_known }) => Ok(Submitted { id, known: is_known }),
+        Ok(Acknowledged { id, is_known }) => {
+            if is_known {
+                Box::pin(check_not_displaced(api, tx)).await?;
+            }
+            Ok(Submitted { id, known: is_known })
+        }
         Err(error) => Err(error.into()),
+    }
+}
+
+/// Refuses a transaction that a replacement has displaced. The node keeps it on its disk, but does
+/// not offer it.
+async fn check_not_displaced(api: &Api, tx: &Tx) -> Result<(), Failure> {
+    let original = tx.clone();
+    let displacement = api.handle.query(move |view| match &view.chain_view {
+        ChainView::Full(full) => lookup::displacement(full, &original),
+        ChainView::Light(_) => None,
+    });
+    match displacement.await? {
+        Some((coin, kept)) => Err(explain(api, tx, TxError::Conflict { coin, kept }.into()).await),
+        None => Ok(()),
     }
 }
 

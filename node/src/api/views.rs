@@ -416,7 +416,8 @@ pub fn address(
     }
 }
 
-/// Describes the mempool, with at most `limit` transactions and as many conflicts.
+/// Describes the mempool, with at most `limit` transactions. The caller adds the
+/// [double spends](super::lookup::double_spends).
 pub fn mempool(
     full: &FullChainView<'_>,
     chain: &Chain,
@@ -425,7 +426,6 @@ pub fn mempool(
 ) -> MempoolInfo {
     let mempool = full.mempool;
     let skip = page.skip.unwrap_or_default() as usize;
-    let skip_conflicts = page.skip_conflicts.unwrap_or_default() as usize;
     let content = |tx: &Tx| payment(tx, pending_amounts(full, tx).unwrap_or_default().into_iter());
     let entry = |tx: &Tx| MempoolEntry {
         id: tx.id(),
@@ -441,8 +441,8 @@ pub fn mempool(
         bytes: mempool.bytes() as u64,
         fee_min: chain.rules().params.fee_min,
         entries: mempool.iter().skip(skip).take(limit).map(entry).collect(),
-        conflicts: mempool.conflicts().skip(skip_conflicts).take(limit).map(conflict).collect(),
-        conflicts_total: mempool.conflicts().count() as u64,
+        conflicts: Vec::new(),
+        conflicts_total: 0,
     }
 }
 

@@ -7,7 +7,7 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_dht::content;
 use synod_dht::content_routing::{self, Source};
 use synod_dht::search::Item;
-use synod_ledger::{Address, Block, BlockId, Coin, OutPoint, Snapshot, Tx, TxId, Undo};
+use synod_ledger::{Address, Block, BlockId, Coin, OutPoint, Snapshot, TxId, Undo};
 use synod_peer::Record;
 
 use crate::handle::Archive;
@@ -51,13 +51,6 @@ impl Archive for Records {
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError> {
         Ok(match self.0.record(&ReplicaRecord::body_key(*id))? {
             Some(Record::Replica(ReplicaRecord::Body(block))) => Some(block),
-            Some(_) | None => None,
-        })
-    }
-
-    fn payment(&self, id: &TxId) -> Result<Option<Tx>, StoreError> {
-        Ok(match self.0.record(&ReplicaRecord::payment_key(*id))? {
-            Some(Record::Replica(ReplicaRecord::Payment(tx))) => Some(tx),
             Some(_) | None => None,
         })
     }

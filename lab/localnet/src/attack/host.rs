@@ -410,6 +410,7 @@ async fn standing(client: &Client, id: TxId) -> Result<Standing, ClientError> {
         TransactionStatus::Confirmed => PaymentStatus::Confirmed,
         TransactionStatus::Conflicted => PaymentStatus::Conflicted,
         TransactionStatus::Pending => PaymentStatus::Pending,
+        TransactionStatus::Unknown => return Ok(standing),
     };
     standing.height = info.height.map_or(0, |height| height.0);
     standing.confirmations = info.confirmations;

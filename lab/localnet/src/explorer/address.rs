@@ -4,14 +4,15 @@ use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
 use synod_collections::SharedSort;
 use synod_ledger::{Address, Height, OutputKind, TxId};
-use synod_node::api::types::{AddressInfo, CoinPage, ConflictedQuery, HistoryPage, HistoryQuery};
+use synod_node::api::types::{
+    AddressInfo, CoinPage, ConflictedQuery, HistoryPage, HistoryQuery, TransactionOutcome,
+};
 
 use crate::explorer::Explorer;
 use crate::explorer::poll::{Groups, Reason};
 use crate::explorer::rows::{Owner, PAGE_ROWS, PARTIES_MAX, Page, TransactionRow, Units};
 use crate::query::balances::Balance;
 use crate::query::reach::ReachablePeer;
-use crate::query::transaction_report::{Outcome, outcome};
 
 #[derive(Serialize)]
 pub(super) struct AddressReport {
@@ -82,7 +83,7 @@ struct HistoryRow {
 struct Conflicted {
     #[serde(flatten)]
     row: TransactionRow,
-    status: Outcome,
+    status: TransactionOutcome,
     was_confirmed_at: Vec<String>,
 }
 
@@ -123,8 +124,8 @@ impl Explorer {
             for info in &list.transactions {
                 let Some(tx) = &info.payment else { continue };
                 let row = self.names.transaction_row(info.id, &tx.inputs, &tx.outputs);
-                let status = outcome(info, &[]);
-                let witness = (status == Outcome::Reversed).then(|| peer.name.clone());
+                let status = info.outcome;
+                let witness = (status == TransactionOutcome::Reversed).then(|| peer.name.clone());
                 let loser = Conflicted { row, status, was_confirmed_at: Vec::from_iter(witness) };
                 conflicted.merge(peer, loser, Conflicted::absorb);
             }
@@ -222,8 +223,8 @@ impl Conflicted {
     /// counts as reversed if any node had confirmed it.
     fn absorb(&mut self, other: &Self) -> bool {
         let is_same = self.row.id == other.row.id;
-        if is_same && other.status == Outcome::Reversed {
-            self.status = Outcome::Reversed;
+        if is_same && other.status == TransactionOutcome::Reversed {
+            self.status = TransactionOutcome::Reversed;
             self.was_confirmed_at.extend_from_slice(&other.was_confirmed_at);
         }
         is_same

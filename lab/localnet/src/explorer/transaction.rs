@@ -10,16 +10,16 @@ use synod_ledger::{Address, OutputKind, TxId};
 use synod_machine::Bytes;
 use synod_node::api::types::{
     BlockRef, CoinRef, ConflictedQuery, InputInfo, OutputInfo, ProofInfo, Spenders,
-    TransactionInfo, TransactionStatus,
+    TransactionInfo, TransactionOutcome, TransactionStatus,
 };
 
 use crate::explorer::Explorer;
 use crate::explorer::block::Fork;
-use crate::explorer::poll::{Groups, Poll, Reason};
+use crate::explorer::poll::{Groups, Reason};
 use crate::explorer::rows::{BlockName, Owner, PAGE_ROWS, Page, Payers, TransactionRow, Units};
 use crate::query::reach::ReachablePeer;
 use crate::query::transaction_proof::Verified;
-use crate::query::transaction_report::{Outcome, Sighting, TransactionReport, is_unknown, outcome};
+use crate::query::transaction_report::{Sighting, is_unknown, outcome_among};
 
 /// The numbers of inputs and of outputs on earlier pages.
 #[derive(Clone, Copy, Default)]
@@ -99,7 +99,7 @@ struct Spending {
 /// What a node says of a transaction.
 #[derive(Serialize)]
 struct Verdict {
-    status: Outcome,
+    status: TransactionOutcome,
     block: Option<BlockName>,
     confirmations: u64,
     rival: Option<TxId>,
@@ -187,7 +187,7 @@ impl Explorer {
         let mut stale = None;
         for (peer, known) in &lookups {
             if let Some(known) = known
-                && outcome(&known.info, &[]) == Outcome::Reversed
+                && known.info.outcome == TransactionOutcome::Reversed
             {
                 was_confirmed_at.push(peer.name.clone());
                 stale = stale.max(known.info.taken_back.last());
@@ -229,7 +229,7 @@ impl Explorer {
         );
         let mut requests = Vec::new();
         for lookup in lookups {
-            let verdict = Verdict::of(&self.poll, lookup, info, sightings.clone());
+            let verdict = Verdict::of(lookup, info, &sightings);
             requests.push(self.poll.ask(lookup.0, verdict.boxed()));
         }
         let mut groups = Groups::new();
@@ -334,15 +334,19 @@ impl Transaction {
 
     fn is_believed_at(&self, node: &str) -> bool {
         self.groups.0.iter().any(|group| {
-            matches!(group.answer.status, Outcome::Confirmed | Outcome::Final | Outcome::Pending)
-                && group.nodes.iter().any(|it| it == node)
+            matches!(
+                group.answer.status,
+                TransactionOutcome::Confirmed
+                    | TransactionOutcome::Final
+                    | TransactionOutcome::Pending
+            ) && group.nodes.iter().any(|it| it == node)
         })
     }
 }
 
 impl Verdict {
     const UNKNOWN: Self = Self {
-        status: Outcome::Unknown,
+        status: TransactionOutcome::Unknown,
         block: None,
         confirmations: 0,
         rival: None,
@@ -353,34 +357,24 @@ impl Verdict {
     /// Determines a transaction's status at one node. `content` is the transaction as any node
     /// describes it, and is used if this node has not seen it.
     async fn of(
-        poll: &Poll,
         (peer, known): &Lookup<'_>,
         content: &TransactionInfo,
-        sightings: Vec<Sighting>,
+        sightings: &[Sighting],
     ) -> Result<Self, Reason> {
-        let report = match (known, &content.payment) {
-            (Some(known), _) => peer.report_known(known.clone(), sightings).await,
+        let info = match (known, &content.payment) {
+            (Some(known), _) => known.info.clone(),
             (None, Some(payment)) => {
-                peer.report_unseen(&payment.to_tx(peer.status.chain.id), sightings).await
+                peer.client.transaction_status(&payment.to_tx(peer.status.chain.id)).await?
             }
             (None, None) => return Ok(Self::UNKNOWN),
         };
-        let TransactionReport { outcome, info, conflict, search_error, .. } = report;
-        if let Some(error) = search_error {
-            // The status depends on the search for a conflict only if the node has not seen the
-            // transaction.
-            if known.is_none() {
-                return Err(error.into());
-            }
-            poll.note(&peer.name, error.into());
-        }
         let root = known.as_ref().and_then(|known| known.root);
         let taken_back = info.taken_back.iter();
         Ok(Self {
-            status: outcome,
+            status: outcome_among(&info, sightings),
             block: info.block.zip(info.height).map(|(id, height)| BlockName { height, id }),
             confirmations: info.confirmations,
-            rival: conflict.map(|conflict| conflict.id),
+            rival: info.conflicts_with.map(|conflict| conflict.id),
             taken_back: taken_back
                 .map(|it| BlockName { height: it.height, id: it.block })
                 .collect_set(),

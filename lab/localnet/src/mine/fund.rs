@@ -5,7 +5,7 @@ use std::pin::{Pin, pin};
 
 use synod_ledger::{Address, Amount, TxId};
 use synod_node::api::client::ClientError;
-use synod_node::api::types::{MineRequest, TransactionInfo, TransactionStatus};
+use synod_node::api::types::{MineRequest, Progress, TransactionInfo, WaitState};
 
 use crate::control::handover;
 use crate::error::LocalnetError;
@@ -18,7 +18,6 @@ use crate::pay::order::{PaymentOrder, Payout, Recipient};
 use crate::pay::payments::{PaymentReceipt, pay};
 use crate::query::reach::ReachablePeer;
 use crate::query::side::Side;
-use crate::query::transaction_report::transaction_or_bump;
 
 /// Pays `amount` from the test wallets, and waits until all nodes of the side have the transaction
 /// in a block. If an error occurs or `interrupt` completes after the transaction was sent, the
@@ -99,28 +98,27 @@ async fn confirm(
     id: TxId,
 ) -> Result<TransactionInfo, LocalnetError> {
     let found = RefCell::new(None);
-    let is_confirmed =
-        async |peer: &ReachablePeer| match transaction_or_bump(&peer.client, id).await {
-            // The transaction was sent to the first node. Another node may have seen a conflicting
-            // one earlier, but that one will lose, so keep waiting.
-            Ok(info) if info.status == TransactionStatus::Conflicted => {
-                if peer.name == side.first().name {
-                    Err(LocalnetError::Conflicted { id })
-                } else {
-                    Ok(false)
-                }
+    let is_confirmed = async |peer: &ReachablePeer| match peer.client.progress(id, 1).await {
+        // The transaction was sent to the first node. Another node may have seen a conflicting
+        // one earlier, but that one will lose, so keep waiting.
+        Ok(Progress { state: WaitState::Lost, .. }) => {
+            if peer.name == side.first().name {
+                Err(LocalnetError::Conflicted { id })
+            } else {
+                Ok(false)
             }
-            Ok(info) if info.confirmations == 0 => Ok(false),
-            Ok(info) => {
-                found.borrow_mut().get_or_insert(info);
-                Ok(true)
-            }
-            // The node has not heard of the transaction yet, or is reorganising.
-            Err(ClientError::Api(_)) => Ok(false),
-            // A node that has stopped is no longer on the side. A switch starts its nodes again.
-            Err(_) => Ok(!network.is_changing()
-                && network.find(&peer.name).map_or(true, |it| !network.state(it).is_active())),
-        };
+        }
+        Ok(Progress { state: WaitState::Replied | WaitState::Waiting, .. }) => Ok(false),
+        Ok(Progress { state: WaitState::Done, transaction }) => {
+            found.borrow_mut().get_or_insert(transaction);
+            Ok(true)
+        }
+        // The node has not heard of the transaction yet, or is reorganising.
+        Err(ClientError::Api(_)) => Ok(false),
+        // A node that has stopped is no longer on the side. A switch starts its nodes again.
+        Err(_) => Ok(!network.is_changing()
+            && network.find(&peer.name).map_or(true, |it| !network.state(it).is_active())),
+    };
     let first = side.first();
     if network.description().mines_on_demand() {
         // Other pending transactions may fill several blocks first.

@@ -9,7 +9,9 @@ use serde::Serialize;
 use synod_ledger::{Address, Amount, BlockId, ChainId, Height, PaymentBuilder, Tx, TxId};
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{CoinInfo, Submitted, TransactionInfo, TransactionStatus};
+use synod_node::api::types::{
+    CoinInfo, Progress, Submitted, TransactionInfo, TransactionOutcome, WaitState,
+};
 use synod_text::duration::format_duration;
 
 use crate::error::LocalnetError;
@@ -23,7 +25,6 @@ use crate::pay::spending::{
 use crate::pay::sweep::Remainder;
 use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
-use crate::query::transaction_report::transaction_or_bump;
 use crate::query::utxos::{UtxoName, find_named};
 use crate::query::witness::CATCH_UP_TIME;
 use crate::query::{side, waiting};
@@ -52,9 +53,13 @@ pub struct PaymentReceipt {
     pub amount: Amount,
     /// Who gets how much, without the change.
     pub recipients: Vec<Recipient>,
-    /// The submitted transaction, if one with a higher fee has replaced it during the wait.
+    /// The transaction that this one has replaced. It is the submitted one if the wait has followed
+    /// its replacement.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replaces: Option<TxId>,
+    /// The further pending transactions that it has displaced, such as the children of that one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub dropped: Vec<TxId>,
     /// The fee, if known. A signed transaction does not state its fee, and a node may not know it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fee: Option<Amount>,
@@ -143,6 +148,11 @@ pub async fn submit(
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
     let id = tx.id();
+    let displaced = tokio::select! {
+        // A light client cannot check a transaction, and has no mempool.
+        checked = peer.client.check(tx) => checked.map(|it| it.replaces).unwrap_or_default(),
+        () = &mut interrupt => return Err(LocalnetError::Interrupted),
+    };
     let Submitted { known, .. } = tokio::select! {
         accepted = spending::submit(peer, reservations, tx) => accepted?,
         () = &mut interrupt => return Err(spending::unanswered(id)),
@@ -164,7 +174,16 @@ pub async fn submit(
     // Without a wait, a new transaction is `accepted`, however fast its block comes. A light client
     // cannot tell whether a transaction is new.
     let earlier = found.filter(|info| info.confirmations > 0 && (known || peer.status.light));
-    Ok(PaymentReceipt { fee, known, ..PaymentReceipt::new(&peer, tx, awaited.or(earlier)) })
+    let mut receipt = PaymentReceipt::new(&peer, tx, awaited.or(earlier));
+    if displaced.contains(&receipt.id) {
+        // The wait has followed the original, which has won after all.
+        receipt.replaces = None;
+    } else {
+        let mut displaced = displaced.into_iter();
+        receipt.replaces = receipt.replaces.or_else(|| displaced.next());
+        receipt.dropped = displaced.collect();
+    }
+    Ok(PaymentReceipt { fee, known, ..receipt })
 }
 
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
@@ -221,6 +240,7 @@ impl PaymentReceipt {
             amount: Recipient::total(&recipients),
             recipients,
             replaces: None,
+            dropped: Vec::new(),
             fee: None,
             peer: peer.name.clone(),
             status: "accepted",
@@ -240,7 +260,7 @@ impl PaymentReceipt {
             receipt.fee = info.fee;
         }
         receipt.confirmations = info.confirmations;
-        receipt.is_final = Some(info.is_final || info.replies.is_some());
+        receipt.is_final = Some(info.outcome == TransactionOutcome::Final);
         receipt.block = info.block;
         receipt.height = info.height;
         receipt.status = "confirmed";
@@ -368,17 +388,14 @@ async fn wait_at(
 ) -> Result<TransactionInfo, LocalnetError> {
     let id = tx.id();
     loop {
-        let reason = match transaction_or_bump(&peer.client, id).await {
-            Ok(info) if info.status == TransactionStatus::Conflicted => {
+        let reason = match peer.client.progress(id, wait.confirmations).await {
+            Ok(Progress { state: WaitState::Lost, .. }) => {
                 return Err(LocalnetError::Conflicted { id });
             }
-            Ok(info) if info.confirmations >= wait.confirmations || info.is_final => {
-                return Ok(info);
+            Ok(Progress { state: WaitState::Done | WaitState::Replied, transaction }) => {
+                return Ok(transaction);
             }
-            // f + 1 validators replied, so the transaction is final even if this node does not have
-            // its block yet.
-            Ok(info) if info.replies.is_some() => return Ok(info),
-            Ok(info) => {
+            Ok(Progress { state: WaitState::Waiting, transaction: info }) => {
                 on_confirmations(peer, info.confirmations);
                 let timeout = format_duration(wait.timeout);
                 format!(
@@ -463,6 +480,7 @@ mod tests {
             amount: Amount(1_250_000_000),
             recipients: Vec::new(),
             replaces: None,
+            dropped: Vec::new(),
             fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",

@@ -26,7 +26,7 @@ pub struct Original {
     /// The transaction.
     pub tx: Tx,
     /// Its descendants, which a replacement drops too.
-    pub descendants: Vec<Tx>,
+    descendants: Vec<Tx>,
     /// Its own fee.
     fee: Amount,
     /// The fees of them all.
@@ -120,6 +120,8 @@ impl Original {
         if coins.len() < spent.len() {
             return Err(too_late(self.tx.id(), "has left the mempool"));
         }
+        // With the same first input, a second bump still pays the same as the original.
+        coins.sort_by_key(|(_, coin)| spent.iter().position(|it| *it == outpoint(coin)));
         if purpose == Purpose::Cancel {
             let others = coins.iter().filter(|(wallet, _)| wallet.secret.address() != change_to);
             kept.extend(others.map(|(wallet, coin)| Output {

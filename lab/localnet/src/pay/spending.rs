@@ -85,9 +85,18 @@ impl Spender<'_> {
         interrupt: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<Spending, LocalnetError> {
         let sent = Cell::new(None);
-        tokio::select! {
-            result = self.try_until_accepted(need, build, &sent) => result,
+        let mut combining = BTreeSet::new();
+        let result = tokio::select! {
+            result = self.try_until_accepted(need, build, &sent, &mut combining) => result,
             () = interrupt => Err(sent.get().map_or(LocalnetError::Interrupted, unanswered)),
+        };
+        if combining.is_empty() {
+            return result;
+        }
+        let fees = Amount(self.fee.0.saturating_mul(combining.len() as u64));
+        match result {
+            Ok(spending) => Ok(Spending { combining_fees: Some(fees), ..spending }),
+            Err(error) => Err(LocalnetError::AfterCombining { fees, cause: Box::new(error) }),
         }
     }
 
@@ -107,17 +116,18 @@ impl Spender<'_> {
     }
 
     /// Builds and submits transactions until the node accepts the requested one. `sent` holds that
-    /// transaction's id while the node's answer is outstanding.
+    /// transaction's id while the node's answer is outstanding. `combining` gets the transactions
+    /// that have combined UTXOs.
     async fn try_until_accepted(
         self,
         need: Need,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         sent: &Cell<Option<TxId>>,
+        combining: &mut BTreeSet<TxId>,
     ) -> Result<Spending, LocalnetError> {
         let mut backoff = Backoff::new(Instant::now());
         // Unconfirmed UTXOs whose chain of unconfirmed transactions has reached the node's limit.
         let mut chain_ends = BTreeSet::new();
-        let mut combining_fees: Option<Amount> = None;
         loop {
             let unspent = self.unspent_coins(need).await?;
             let choose = |reserved: &Reserved| {
@@ -128,7 +138,7 @@ impl Spender<'_> {
                     return Err(self.coins_in_use());
                 }
                 free.retain(|coin| !must_wait(coin));
-                let (tx, is_last) = self.build_or_combine(&build, &free)?;
+                let (tx, is_last) = self.build_or_combine(&build, &free, combining)?;
                 let remainder =
                     (need == Need::All).then(|| self.remainder(&tx, &unspent, reserved));
                 Ok((spent_coins(&tx), (tx, is_last, remainder)))
@@ -148,11 +158,10 @@ impl Spender<'_> {
                         Ok(is_new) => {
                             sent.set(None);
                             if is_new && is_last {
-                                return Ok(Spending { tx, combining_fees, remainder });
+                                return Ok(Spending { tx, combining_fees: None, remainder });
                             }
                             if is_new {
-                                combining_fees =
-                                    combining_fees.unwrap_or_default().checked_add(self.fee);
+                                combining.insert(tx.id());
                             }
                             // Either UTXOs were only combined, or another program has made the same
                             // transaction with this key, so that ours needs different UTXOs.
@@ -187,12 +196,18 @@ impl Spender<'_> {
         &self,
         build: &dyn Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
         free: &[CoinInfo],
+        combining: &BTreeSet<TxId>,
     ) -> Result<(Tx, bool), LocalnetError> {
         // Stake cannot be combined, so combining does not always reduce the number of inputs.
         let can_combine = || free.iter().filter(|coin| is_spendable(coin)).count() > 1;
         match build(free).and_then(|tx| self.fitting(tx)) {
             Err(LocalnetError::Payment(PaymentError::TooManyInputs { .. })) if can_combine() => {
-                Ok((self.combine(free, inputs_max(self.peer))?, false))
+                // Outputs of earlier combining come last, because a chain of unconfirmed
+                // transactions has a limit.
+                let (combined, mut coins): (Vec<_>, Vec<_>) =
+                    free.iter().partition(|coin| combining.contains(&coin.tx));
+                coins.extend(combined);
+                Ok((self.combine(&coins, inputs_max(self.peer))?, false))
             }
             result => Ok((result?, true)),
         }
@@ -249,8 +264,8 @@ impl Spender<'_> {
         error
     }
 
-    /// A transaction from the wallet to itself that combines its `count` largest UTXOs. `count` is
-    /// the most that one transaction can spend.
+    /// A transaction from the wallet to itself that combines the first `count` of `coins`. That
+    /// is the most that one transaction can spend.
     fn combine(&self, coins: &[CoinInfo], count: usize) -> Result<Tx, LocalnetError> {
         let owner = self.wallet.secret.address();
         let mut builder = PaymentBuilder::new(self.peer.status.chain.id).fee(self.fee);

@@ -24,10 +24,13 @@ pub struct TransactionFile {
 }
 
 impl TransactionFile {
+    /// The content of the file of `tx`, which is one line.
+    pub fn text(tx: &Tx) -> String {
+        synod_formats::to_json(&SubmitRequest::new(tx)).expect("the request is one text")
+    }
+
     /// Writes `tx` to a new file. It is an error if the file exists.
     pub fn create(path: &Path, tx: &Tx) -> Result<(), LocalnetError> {
-        let json =
-            synod_formats::to_json(&SubmitRequest::new(tx)).expect("the request is one text");
         let mut file = File::create_new(path).map_err(|error| match error.kind() {
             io::ErrorKind::AlreadyExists => LocalnetError::InvalidRequest {
                 message: format!(
@@ -37,7 +40,7 @@ impl TransactionFile {
             },
             _ => LocalnetError::io(path, error),
         })?;
-        writeln!(file, "{json}").map_err(|error| {
+        writeln!(file, "{}", Self::text(tx)).map_err(|error| {
             // A partly written file would make the next attempt fail.
             let _ = fs::remove_file(path);
             LocalnetError::io(path, error)

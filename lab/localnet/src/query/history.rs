@@ -4,6 +4,7 @@ use serde::Serialize;
 use synod_ledger::{Address, Amount, Height, TxId};
 use synod_node::api::types::{
     AddressQuery, BlockRef, ConflictedQuery, HistoryEntry, HistoryQuery, TransactionInfo,
+    TransactionOutcome,
 };
 
 use crate::error::LocalnetError;
@@ -212,7 +213,11 @@ impl Entry {
         };
         Some(Self {
             id: Some(info.id),
-            status: if info.taken_back.is_empty() { Status::Conflicted } else { Status::Reversed },
+            status: if info.outcome == TransactionOutcome::Reversed {
+                Status::Reversed
+            } else {
+                Status::Conflicted
+            },
             unconfirmed_amount: Some(sum),
             others,
             ..Self::without_transaction(kind, 0)

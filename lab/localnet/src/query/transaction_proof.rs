@@ -178,6 +178,7 @@ mod tests {
         let info = TransactionInfo {
             id: second.id(),
             status: TransactionStatus::Confirmed,
+            outcome: synod_node::api::types::TransactionOutcome::Confirmed,
             confirmations: 1,
             is_final: false,
             decided: false,
@@ -191,7 +192,9 @@ mod tests {
             fee: None,
             bytes: 0,
             taken_back: Vec::new(),
+            conflicts: Vec::new(),
             conflicts_with: None,
+            conflicted_parent: None,
         };
         (info, merkle::root(&leaves))
     }

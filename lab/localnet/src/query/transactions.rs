@@ -64,6 +64,21 @@ pub enum Partial {
     },
 }
 
+/// Repeats a request while the node builds its index for it. The node indexes only during a
+/// request, so a pause would not help.
+pub(super) async fn until_indexed<T, F: Future<Output = Result<T, ClientError>>>(
+    request: impl Fn() -> F,
+) -> Result<T, ClientError> {
+    let deadline = Instant::now() + INDEXING_TIME_MAX;
+    loop {
+        match request().await {
+            Err(ClientError::Api(error))
+                if error.is(ErrorCode::Indexing) && Instant::now() < deadline => {}
+            answer => return answer,
+        }
+    }
+}
+
 impl ReachablePeer {
     /// Lists up to `limit` transactions, pending ones first, then those of the last `blocks`
     /// blocks. With an address, only transactions from or to it are listed.
@@ -194,20 +209,12 @@ impl ReachablePeer {
     }
 
     /// A page of an address's history. Waits while the node builds its index.
-    pub(super) async fn history_page(
+    pub(crate) async fn history_page(
         &self,
         address: Address,
         query: &HistoryQuery,
     ) -> Result<HistoryPage, LocalnetError> {
-        let deadline = Instant::now() + INDEXING_TIME_MAX;
-        loop {
-            match self.client.history(address, query).await {
-                // The node indexes only during a request, so a pause would not help.
-                Err(ClientError::Api(error))
-                    if error.is(ErrorCode::Indexing) && Instant::now() < deadline => {}
-                page => return page.map_err(|error| self.error(error)),
-            }
-        }
+        until_indexed(|| self.client.history(address, query)).await.map_err(|it| self.error(it))
     }
 
     /// A block's transactions, or those that involve an address. `None` if the block is pruned.

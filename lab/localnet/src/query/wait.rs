@@ -8,7 +8,7 @@ use futures::future::join_all;
 use synod_ledger::{BlockId, Height};
 use synod_load::ChainRank;
 use synod_node::api::client::{ClientError, ErrorCode};
-use synod_node::api::types::{IdBeginning, TransactionInfo, TransactionStatus, WaitingFor};
+use synod_node::api::types::{IdBeginning, Progress, TransactionInfo, WaitState, WaitingFor};
 use synod_text::counted;
 
 use crate::description::NodeId;
@@ -18,7 +18,6 @@ use crate::poll::Poll;
 use crate::query::fork::Fork;
 use crate::query::quorum::{self, NextBlock};
 use crate::query::reach::{self, ReachablePeer};
-use crate::query::transaction_report::transaction_or_bump;
 use crate::query::{liveness, status, waiting};
 
 /// A state of a network's nodes.
@@ -33,7 +32,7 @@ pub enum Condition {
     Height(Height),
     /// Enough validators run and reach each other to decide a block. Byzantine ones count too.
     Quorum,
-    /// A transaction has this many confirmations at all full nodes.
+    /// A transaction has this many confirmations at all full nodes, or is final there.
     Transaction(IdBeginning, u64),
 }
 
@@ -49,6 +48,8 @@ pub struct Reached {
     pub height: Height,
     /// How long the wait took.
     pub waited: Duration,
+    /// The awaited transaction, or its replacement, at the node where it has fewest confirmations.
+    pub transaction: Option<TransactionInfo>,
 }
 
 /// Waits until `condition` holds at the `named` nodes, or else at all nodes that have run during
@@ -64,7 +65,7 @@ pub async fn until(
     let started_at = Instant::now();
     let poll = Poll::within(limit).for_nodes(network.nodes().count());
     let mut changes = network.watch();
-    let mut wait = Wait { condition, best_height: None };
+    let mut wait = Wait { condition, best_height: None, transaction: None };
     loop {
         if let Some(changed) = changes.poll()? {
             network = changed;
@@ -96,7 +97,8 @@ pub async fn until(
                 !(peer.status.light && matches!(condition, Condition::Transaction(..)))
             };
             let peers = peers.into_iter().filter(is_asked).map(|peer| peer.name).collect();
-            return Ok(Reached { peers, tip, height, waited: started_at.elapsed() });
+            let waited = started_at.elapsed();
+            return Ok(Reached { peers, tip, height, waited, transaction: wait.transaction });
         }
         if !poll.again().await {
             if missing.len() > LISTED_MAX {
@@ -181,6 +183,8 @@ struct Wait<'a> {
     condition: &'a Condition,
     /// The lowest height that the best chain has had during the wait.
     best_height: Option<Height>,
+    /// See [`Reached::transaction`].
+    transaction: Option<TransactionInfo>,
 }
 
 impl Wait<'_> {
@@ -199,8 +203,52 @@ impl Wait<'_> {
                 Ok(below(*goal, "the height", peers, |peer| peer.status.height))
             }
             Condition::Quorum => without_quorum(network, peers).await,
-            Condition::Transaction(id, count) => unconfirmed(peers, id, *count).await,
+            Condition::Transaction(id, count) => self.unconfirmed(peers, id, *count).await,
         }
+    }
+
+    /// Fails if the transaction is lost at all nodes. If only some have lost it, it may still win.
+    async fn unconfirmed(
+        &mut self,
+        peers: &[ReachablePeer],
+        id: &IdBeginning,
+        confirmations: u64,
+    ) -> Result<Vec<String>, LocalnetError> {
+        // A light client knows only the transactions that it has fetched.
+        let full = Vec::from_iter(peers.iter().filter(|peer| !peer.status.light));
+        if full.is_empty() {
+            return Ok(vec!["no full node is among the nodes".to_owned()]);
+        }
+        let answers = progress_at(&full, id, confirmations).await;
+        let mut missing = Vec::new();
+        let mut done = Vec::new();
+        let mut lost = Vec::new();
+        for (ReachablePeer { name, .. }, answer) in full.iter().zip(answers) {
+            match answer {
+                Ok(Progress { state: WaitState::Done, transaction }) => done.push(transaction),
+                Ok(Progress { state: WaitState::Lost, transaction }) => {
+                    lost.push(transaction.id);
+                    missing.push(format!("{name} has a conflicting transaction"));
+                }
+                Ok(Progress { state: WaitState::Replied | WaitState::Waiting, transaction }) => {
+                    let confirmations = counted(transaction.confirmations, "confirmation");
+                    missing.push(format!("{name} has {confirmations}"));
+                }
+                Err(LocalnetError::Api { source: ClientError::Api(error), .. })
+                    if error.is(ErrorCode::UnknownTransaction) =>
+                {
+                    missing.push(format!("{name} does not know it"));
+                }
+                Err(error) if error.code() == "ambiguous_id" => return Err(error),
+                // The node may be restarting or reorganising.
+                Err(error) => missing.push(error.to_string()),
+            }
+        }
+        if lost.len() == full.len() {
+            return Err(LocalnetError::Conflicted { id: lost[0] });
+        }
+        self.transaction = done.into_iter().min_by_key(|info| info.confirmations);
+        Ok(missing)
     }
 
     async fn disagreeing(&mut self, peers: &[ReachablePeer]) -> Vec<String> {
@@ -255,59 +303,22 @@ async fn without_quorum(
     Ok(vec![format!("only {} can vote", counted(voters.len(), "validator"))])
 }
 
-/// Fails if all nodes have a conflicting transaction. If only some do, that one may still lose.
-async fn unconfirmed(
-    peers: &[ReachablePeer],
-    id: &IdBeginning,
+/// How far the wait for a transaction has come at each node.
+async fn progress_at(
+    peers: &[&ReachablePeer],
+    beginning: &IdBeginning,
     confirmations: u64,
-) -> Result<Vec<String>, LocalnetError> {
-    // A light client knows only the transactions that it has fetched.
-    let full = Vec::from_iter(peers.iter().filter(|peer| !peer.status.light));
-    if full.is_empty() {
-        return Ok(vec!["no full node is among the nodes".to_owned()]);
-    }
-    let mut answers = join_all(full.iter().map(|peer| transaction_at(peer, id))).await;
+) -> Vec<Result<Progress, LocalnetError>> {
+    let ask = async |peer: &ReachablePeer, id| {
+        peer.client.progress(id, confirmations).await.map_err(|error| peer.error(error))
+    };
+    let first =
+        peers.iter().map(async |peer| ask(peer, peer.transaction_id(beginning).await?).await);
+    let answers = join_all(first).await;
     // Only the nodes that had a transaction can name its replacement.
-    let (low, high) = id.range();
-    let is_bump = |info: &&TransactionInfo| !(low..=high).contains(&info.id.0);
-    if let Some(bump) = answers.iter().flatten().find(is_bump).map(|info| info.id) {
-        let look_up = async |peer: &&ReachablePeer| {
-            transaction_or_bump(&peer.client, bump).await.map_err(|error| peer.error(error))
-        };
-        answers = join_all(full.iter().map(look_up)).await;
+    let mut ids = answers.iter().flatten().map(|progress| progress.transaction.id);
+    match ids.find(|id| !beginning.begins(&id.0)) {
+        Some(replacement) => join_all(peers.iter().map(|peer| ask(peer, replacement))).await,
+        None => answers,
     }
-    let mut missing = Vec::new();
-    let mut conflicted = Vec::new();
-    for (ReachablePeer { name, .. }, answer) in full.iter().zip(answers) {
-        match answer {
-            Ok(info) if info.status == TransactionStatus::Conflicted => {
-                conflicted.push(info.id);
-                missing.push(format!("{name} has a conflicting transaction"));
-            }
-            Ok(info) if info.confirmations >= confirmations => {}
-            Ok(info) => {
-                missing.push(format!("{name} has {}", counted(info.confirmations, "confirmation")));
-            }
-            Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                if error.is(ErrorCode::UnknownTransaction) =>
-            {
-                missing.push(format!("{name} does not know it"));
-            }
-            Err(error) if error.code() == "ambiguous_id" => return Err(error),
-            // The node may be restarting or reorganising.
-            Err(error) => missing.push(error.to_string()),
-        }
-    }
-    if conflicted.len() == full.len() {
-        return Err(LocalnetError::Conflicted { id: conflicted[0] });
-    }
-    Ok(missing)
-}
-
-async fn transaction_at(
-    peer: &ReachablePeer,
-    id: &IdBeginning,
-) -> Result<TransactionInfo, LocalnetError> {
-    let id = peer.transaction_id(id).await?;
-    transaction_or_bump(&peer.client, id).await.map_err(|error| peer.error(error))
 }

@@ -52,6 +52,9 @@ pub(super) fn receipt_text(receipt: &PaymentReceipt, names: &Names) -> String {
     if let Some(original) = receipt.replaces {
         let _ = write!(text, "\nit replaces {}", short(original));
     }
+    for id in &receipt.dropped {
+        let _ = write!(text, "\n{} is dropped too", short(id));
+    }
     if receipt.known {
         let _ = write!(
             text,
@@ -84,6 +87,7 @@ mod tests {
                 amount: Amount(1_250_000_000),
             }],
             replaces: None,
+            dropped: Vec::new(),
             fee: Some(Amount(1_000)),
             peer: "peer1".into(),
             status: "confirmed",

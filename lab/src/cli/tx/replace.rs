@@ -2,7 +2,7 @@
 
 use clap::Args;
 use serde_json::json;
-use synod_ledger::{Amount, Tx};
+use synod_ledger::Amount;
 use synod_localnet::pay::payments;
 use synod_localnet::pay::replace::{Original, Purpose};
 use synod_node::api::types::IdBeginning;
@@ -50,13 +50,6 @@ pub(super) async fn run(
     };
     let (peer, original, tx, from) = unless_interrupted(signing).await?;
 
-    let mut dropped = Vec::from_iter(original.descendants.iter().map(Tx::id));
-    for id in &dropped {
-        write_remark(
-            "warning",
-            &format!("{id} depends on the transaction, and is dropped with it"),
-        );
-    }
     let obstacles = Obstacles::new(context, &peer);
     let wait = args.submit.confirmation_wait();
     let submitting =
@@ -66,12 +59,10 @@ pub(super) async fn run(
     receipt.from = from;
     if receipt.id == original.tx.id() {
         write_remark("warning", "the first transaction was confirmed, so nothing is replaced");
-        dropped.clear();
-    } else {
-        receipt.replaces = Some(original.tx.id());
     }
+    // Unlike that of `tx submit`, this result always has the list.
     let mut value = json!(receipt);
-    value["dropped"] = json!(dropped);
+    value["dropped"] = json!(receipt.dropped);
     context.shell.result(&value, || receipt_text(&receipt, &names));
     Ok(())
 }

@@ -6,14 +6,14 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
-use synod_collections::{Collect, SharedSort};
-use synod_ledger::{Address, Tx, TxId};
+use synod_collections::SharedSort;
+use synod_ledger::{Address, Tx};
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::fork::Fork;
-use synod_localnet::query::reach::ReachablePeer;
-use synod_localnet::query::transaction_report::{Conflict, Inquiry, Outcome, TransactionReport};
+use synod_localnet::query::transaction_report::{Inquiry, TransactionReport};
 use synod_node::api::types::{
-    AbandonedBlock, EraInfo, IdBeginning, TransactionInfo, TransactionStatus,
+    AbandonedBlock, ConflictingTransaction, EraInfo, IdBeginning, TransactionInfo,
+    TransactionOutcome as Outcome, TransactionStatus,
 };
 use synod_text::counted;
 
@@ -84,19 +84,11 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
     }
     let eras = peer.eras().await?;
     let era = report.info.height.and_then(|height| eras.iter().rfind(|era| era.height <= height));
-    let parent = conflicted_parent(&peer, &report).await;
     let mut value = to_json(&report, era, &peer.name);
-    if let Some(parent) = parent {
-        value["conflicted_parent"] = json!(parent);
-    }
     let fork = peer.fork();
     violation::add_to_json(&mut value, fork.as_ref());
     context.shell.result(&value, || {
         let mut lines = outcome_lines(&report, era, &peer.name, fork.as_ref());
-        if let Some(parent) = parent {
-            let text = format!("it spends an output of {}, which is conflicted", short(parent));
-            lines.push(("cause", text));
-        }
         lines.extend(content_lines(&report.info, &context.wallets().names_by_address()));
         violation::append(labelled(&lines), fork.as_ref())
     });
@@ -105,10 +97,8 @@ pub(super) async fn run(context: &Context, args: ShowArgs) -> Result<(), Command
 
 /// Shows the content of a transaction about which no node can be asked, for this `reason`.
 fn decode(context: &Context, tx: &Tx, reason: &CommandError) {
-    let info = synod_node::api::lookup::conflicted(tx);
+    let info = synod_node::api::lookup::unknown(tx);
     let mut value = json!(info);
-    value["status"] = json!(Outcome::Unknown);
-    value["outcome"] = json!(Outcome::Unknown);
     value["chain"] = json!(tx.chain);
     context.shell.result(&value, || {
         let mut lines = vec![
@@ -125,34 +115,14 @@ fn labelled(lines: &[Line]) -> String {
     Vec::from_iter(lines.iter().map(|(label, text)| format!("{label:<15}{text}"))).join("\n")
 }
 
-/// Finds the parent with which a transaction has lost, if it has no rival of its own.
-async fn conflicted_parent(peer: &ReachablePeer, report: &TransactionReport) -> Option<TxId> {
-    let has_lost = matches!(report.outcome, Outcome::Conflicted | Outcome::Reversed);
-    if !has_lost || report.conflict.is_some() {
-        return None;
-    }
-    let inputs = &report.info.payment.as_ref()?.inputs;
-    for parent in inputs.iter().map(|input| input.coin.tx).collect_set() {
-        let info = peer.client.transaction(parent).await;
-        if info.is_ok_and(|info| info.status == TransactionStatus::Conflicted) {
-            return Some(parent);
-        }
-    }
-    None
-}
-
 fn to_json(report: &TransactionReport, era: Option<&EraInfo>, node: &str) -> Value {
     let mut value = json!(report.info);
     value["peer"] = json!(node);
     value["proof_verified"] = json!(report.is_proven);
-    value["outcome"] = json!(report.outcome);
-    if report.outcome == Outcome::Unknown {
-        value["status"] = json!(report.outcome);
-    }
     if let Some(era) = era {
         value["era"] = json!(era.number);
     }
-    if let Some(conflict) = &report.conflict {
+    if let Some(conflict) = &report.info.conflicts_with {
         value["conflict"] = json!(conflict);
     }
     if let Some(refusal) = &report.refusal {
@@ -184,10 +154,13 @@ fn outcome_lines(
     if report.is_proven {
         lines.push(("merkle proof", "valid for the block's root".to_owned()));
     }
-    match (&report.conflict, &report.refusal) {
-        (Some(conflict), _) => lines.push(("conflict", describe_conflict(conflict))),
-        (None, Some(refusal)) => lines.push(("obstacle", refusal.clone())),
-        (None, None) => {}
+    lines.extend(info.conflicts.iter().map(|conflict| ("conflict", describe_conflict(conflict))));
+    if let Some(parent) = info.conflicted_parent {
+        let text = format!("it spends an output of {}, which is conflicted", short(parent));
+        lines.push(("cause", text));
+    }
+    if info.outcome == Outcome::Unknown {
+        lines.extend(report.refusal.clone().map(|refusal| ("obstacle", refusal)));
     }
     let mut abandoned: BTreeMap<AbandonedBlock, Vec<&str>> = BTreeMap::new();
     let others = report.other_nodes.iter().map(|other| (other.peer.as_str(), &other.taken_back));
@@ -198,7 +171,7 @@ fn outcome_lines(
     }
     for (AbandonedBlock { height, block }, names) in abandoned {
         let text = format!("block {} at height {height}, by {}", short(block), list(names));
-        lines.push(("taken back", text));
+        lines.push(("stale block", text));
     }
     // The outcome is that of one node. The others matter where they disagree.
     for (status, text) in [
@@ -208,7 +181,7 @@ fn outcome_lines(
     ] {
         let nodes = report.other_nodes.iter().filter(|other| other.status == status);
         let names: Vec<&str> = nodes.map(|other| other.peer.as_str()).collect();
-        if !names.is_empty() && (status != info.status || report.outcome == Outcome::Unknown) {
+        if !names.is_empty() && status != info.status {
             lines.push(("other nodes", format!("{text} at {}", list(names))));
         }
     }
@@ -221,12 +194,14 @@ fn status(report: &TransactionReport, node: &str, fork: Option<&Fork>) -> String
         (Some(height), Some(fork_height)) => height >= fork_height,
         (None, _) | (_, None) => true,
     });
-    let text = match report.outcome {
+    if let Some(replacement) = report.info.replacement() {
+        let outcome =
+            if report.info.outcome == Outcome::Reversed { "reversed" } else { "conflicted" };
+        return format!("{outcome}: replaced by {}, which pays the same", short(replacement));
+    }
+    let text = match report.info.outcome {
         Outcome::Confirmed => "confirmed, but not final: a reorganisation could still reverse it",
-        Outcome::Conflicted if report.info.conflicts_with.is_some_and(|it| it.pays_the_same) => {
-            "conflicted: another transaction pays the same from the same UTXO"
-        }
-        Outcome::Conflicted if report.conflict.is_some() => {
+        Outcome::Conflicted if !report.info.conflicts.is_empty() => {
             "conflicted: another transaction spends the same UTXO"
         }
         Outcome::Conflicted if report.info.coinbase.is_some() => {
@@ -246,7 +221,7 @@ fn status(report: &TransactionReport, node: &str, fork: Option<&Fork>) -> String
     text.to_owned()
 }
 
-fn describe_conflict(conflict: &Conflict) -> String {
+fn describe_conflict(conflict: &ConflictingTransaction) -> String {
     let state = match conflict.height {
         Some(height) if conflict.is_final => format!("final in block {height}"),
         Some(height) => format!("confirmed in block {height}"),

@@ -377,6 +377,14 @@ impl RecentBlocks for NoRecentBlocks {
         None
     }
 
+    fn acknowledged_transaction(&self, _: &TxId) -> Option<&synod_ledger::Tx> {
+        None
+    }
+
+    fn displaced_transactions(&self) -> Vec<synod_ledger::Tx> {
+        Vec::new()
+    }
+
     fn recent_block(&self, _: &BlockId) -> Option<Block> {
         None
     }
