@@ -6,18 +6,16 @@ use crate::outside::{NetDir, events, list};
 use crate::support::wait;
 
 #[tokio::test]
-async fn a_merchant_delivers_a_final_payment_early_only_after_a_switch() {
+async fn a_merchant_delivers_a_final_payment_at_once_before_and_after_a_switch() {
     let net = NetDir::new();
     net.up("--nodes 1 --consensus raft --mine on-demand");
-    let automatic = Watcher::start_text(&net, "merchant --address bob --confirmations auto");
-    automatic.prints("after 1 confirmation").await;
     let merchant = Watcher::start_text(&net, "merchant --address bob --confirmations 6");
-    merchant.prints("Watching").await;
+    merchant.prints("when a payment is final").await;
     net.run("fund bob 1");
-    merchant.prints("seen ").await;
-    automatic.prints("1 coin at 1 confirmation").await;
+    merchant.prints("1 coin at 1 confirmation").await;
     switch(&net, "tendermint");
-    merchant.prints("1 coin at 2 confirmations").await;
+    net.run("fund bob 2");
+    merchant.prints("2 coins at 1 confirmation").await;
 }
 
 #[tokio::test]
