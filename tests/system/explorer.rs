@@ -21,7 +21,7 @@ async fn both_halves_of_a_double_spend_are_shown_before_and_after_the_healing() 
     net.refuse(&format!("tx submit {} --peer peer1", file(&net, 1)));
     let pools = explorer.get("/mempool").await;
     assert_eq!(each(&pools["groups"], "/transactions/rows/0/id"), json!([honest, back]));
-    assert_eq!(each(&pools["groups"], "/conflicts/rows/0/refused"), json!([back, null]));
+    assert_eq!(each(&pools["conflicts"]["rows"], "/sides/1/id"), json!([back]));
 
     mine(&apis[0], 1).await;
     mine(&apis[1], 2).await;

@@ -1,7 +1,7 @@
 // The explorer's search: lists what a text can mean, or goes to the only match.
 
 import { html } from "./dom.js";
-import { absences, ask, hint, nameOf, table } from "./explorer-parts.js";
+import { absences, ask, byName, hint, nameOf, table } from "./explorer-parts.js";
 import { ledgerUrl } from "./links.js";
 import { clipped, number } from "./words.js";
 
@@ -11,9 +11,7 @@ import { clipped, number } from "./words.js";
 export async function findView(place) {
   /** @type {import("./ledger.js").Matches} */
   const { node, addresses, blocks, transactions, absent } = await ask(place, ["search"], { text: place.id });
-  const atHeight = blocks.flatMap(({ id, height, nodes }) =>
-    height === null ? [] : [{ view: "block", id, nodes, what: `Block ${number(height)}` }],
-  );
+  const atHeight = byHeight(blocks);
   const others = [
     ...(node ? ofNode(node) : []),
     ...addresses.map(({ address, wallet }) => ({
@@ -44,6 +42,21 @@ export async function findView(place) {
     { title: "Known to", cell: ({ nodes }) => nodes.join(", ") },
   ]);
   return { title, body: [absences(absent), list] };
+}
+
+/** The blocks that were found by their height, each once. The one that most nodes follow comes first.
+ * @param {import("./ledger.js").Matches["blocks"]} groups
+ */
+function byHeight(groups) {
+  const heights = new Map(groups.flatMap(({ id, height }) => (height === null ? [] : [[id, height]])));
+  const matches = [...heights].map(([id, height]) => {
+    const own = groups.filter((group) => group.id === id && group.height !== null);
+    const followers = own.find((group) => group.is_main)?.nodes ?? [];
+    const nodes = own.flatMap((group) => group.nodes).sort(byName);
+    const standing = followers.length > 0 ? `in the main chain of ${followers.join(", ")}` : "stale";
+    return { view: "block", id, nodes, what: `Block ${number(height)}, ${standing}`, followers };
+  });
+  return matches.sort((one, other) => other.followers.length - one.followers.length);
 }
 
 /** @param {NonNullable<import("./ledger.js").Matches["node"]>} node */

@@ -1,4 +1,4 @@
-// The explorer's view of the mempools, with the transactions that the nodes refused as conflicts.
+// The explorer's view of the mempools, and of the double spends that the nodes have noticed.
 
 import { html } from "./dom.js";
 import {
@@ -6,10 +6,12 @@ import {
   agreement,
   answer,
   ask,
+  byName,
   hint,
   listed,
   pager,
   sideBySide,
+  span,
   table,
   transactionTable,
   utxoLink,
@@ -21,9 +23,12 @@ import { count, number } from "./words.js";
 
 /** @param {Place} place @returns {Promise<View>} */
 export async function mempoolView(place) {
-  const { skip, conflicts } = place.pages;
   /** @type {import("./ledger.js").MempoolReport} */
-  const { groups, absent } = await ask(place, ["mempool"], { node: place.id, skip, conflicts });
+  const { groups, conflicts, absent } = await ask(place, ["mempool"], {
+    node: place.id,
+    skip: place.pages.skip,
+    conflicts: place.pages.conflicts,
+  });
   const sides = groups.map((group) =>
     answer(
       group,
@@ -34,22 +39,29 @@ export async function mempoolView(place) {
       ),
       transactionTable("mempool", group.transactions.rows),
       pager(place, "skip", group.transactions),
-      html("h4", {}, `Conflicts (${number(group.conflicts.total)})`),
-      table("conflicts", group.conflicts.rows, ({ refused }) => refused, [
-        { title: "Shared UTXO", cell: ({ utxo }) => utxoLink(utxo) },
-        { title: "Kept", cell: ({ kept }) => txLink(kept) },
-        { title: "Refused", cell: ({ refused }) => txLink(refused) },
-      ]),
-      pager(place, "conflicts", group.conflicts),
     ),
   );
+  /** @type {import("./dom.js").Child[]} */
+  const doubleSpends = [
+    html("h4", {}, `Conflicts (${number(conflicts.total)})`),
+    table("conflicts", conflicts.rows, (row) => row.sides.map(({ id }) => id).join(), [
+      { title: "Shared UTXO", cell: ({ utxo }) => utxoLink(utxo) },
+      { title: "Transaction", cell: (row) => side(row.sides[0]) },
+      { title: "Conflicts with", cell: (row) => side(row.sides[1]) },
+    ]),
+    pager(place, "conflicts", conflicts),
+  ];
   if (place.id) {
     return {
       title: `Mempool of ${place.id}`,
-      body: [hint(mempoolLink("", "All nodes")), absences(absent), sideBySide(sides)],
+      body: [hint(mempoolLink("", "All nodes")), absences(absent), sideBySide(sides), ...doubleSpends],
     };
   }
-  const nodes = groups.flatMap((group) => group.nodes).sort(new Intl.Collator("en", { numeric: true }).compare);
+  const nodes = groups.flatMap((group) => group.nodes).sort(byName);
   const choice = nodes.length > 1 && hint("One node: ", listed(nodes.map((node) => mempoolLink(node))));
-  return { title: "Mempool", body: [choice, agreement(groups), absences(absent), sideBySide(sides)] };
+  return { title: "Mempool", body: [choice, agreement(groups), absences(absent), sideBySide(sides), ...doubleSpends] };
 }
+
+/** @param {import("./ledger.js").ConflictSide} side */
+const side = ({ id, kept_by }) =>
+  span(txLink(id), kept_by.length > 0 ? `, kept by ${kept_by.join(", ")}` : ", refused");

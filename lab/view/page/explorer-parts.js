@@ -43,6 +43,9 @@ export function amount(units) {
 /** @param {Ledger.Units} units */
 export const exactCoins = (units) => `${amount(units)}\u00a0${BigInt(units) === UNITS_PER_COIN ? "coin" : "coins"}`;
 
+/** Compares the names of nodes, so that peer2 comes before peer10. */
+export const byName = new Intl.Collator("en", { numeric: true }).compare;
+
 /** @param {Ledger.Owner} owner */
 export const nameOf = ({ address, wallet }) => wallet ?? `${address.slice(0, 10)}…`;
 

@@ -67,7 +67,7 @@ export async function transactionView(place) {
  */
 function sides(groups) {
   const against = groups.filter(({ status }) => ["conflicted", "reversed", "unknown"].includes(status));
-  const rivals = new Set(against.flatMap(({ rival }) => rival ?? []));
+  const rivals = new Set(against.map((group) => group.rivals.join()).filter(Boolean));
   if (against.length < 2 || rivals.size > 1) return agreement(groups);
   return agreement([joined(against), ...groups.filter((it) => !against.includes(it))], "it is not in the main chain");
 }
@@ -191,10 +191,11 @@ function outputBox(output, nodeCount, isMarked) {
 
 /** @param {Ledger.Group<Ledger.Verdict>} group @param {Ledger.Transaction} transaction */
 function verdict(group, transaction) {
-  const { status, block, confirmations, rival, taken_back, merkle, nodes } = group;
+  const { status, block, confirmations, rivals, conflicted_parent, taken_back, merkle, nodes } = group;
   const where = block !== null && span(" in ", namedBlockLink(block), `, ${count(confirmations, "confirmation")}`);
   let obstacle = "a UTXO that it spends is spent, or is not on this chain";
-  if (rival !== null) obstacle = "another transaction spends the same UTXO";
+  if (rivals.length === 1) obstacle = "another transaction spends the same UTXO";
+  if (rivals.length > 1) obstacle = `${count(rivals.length, "other transaction")} spend its UTXOs`;
   if (transaction.is_coinbase) obstacle = "its block is stale, so these coins do not exist";
   /** @type {Record<Ledger.Verdict["status"], Child[]>} */
   const meanings = {
@@ -209,7 +210,8 @@ function verdict(group, transaction) {
     group,
     html("p", {}, html("b", { class: "status" }, capitalised(status)), ...meanings[status]),
     details([
-      ["Believed instead", rival !== null && txLink(rival)],
+      ["Believed instead", rivals.length > 0 && listed(rivals.map((id) => txLink(id)))],
+      ["Conflicted parent", conflicted_parent !== null && txLink(conflicted_parent)],
       ["Was in", taken_back.length > 0 && listed(taken_back.map(namedBlockLink))],
     ]),
     merkle !== null && merklePath(merkle),

@@ -84,8 +84,8 @@ export interface Matches {
   /** The node of that name, and who gets its rewards. */
   node: { name: string; miner: Owner | null } | null;
   addresses: Owner[];
-  /** `height` is given if the block was found by it. */
-  blocks: Group<{ id: string; height: number | null }>[];
+  /** If a block was found by its `height`, `is_main` says whether the main chain of its `nodes` has it. */
+  blocks: Group<{ id: string; height: number | null; is_main: boolean | null }>[];
   transactions: Group<{ id: string }>[];
   absent: Absent[];
 }
@@ -198,8 +198,10 @@ export interface Verdict {
   block: BlockName | null;
   /** The fewest among the nodes. */
   confirmations: number;
-  /** The transaction that these nodes believe instead. */
-  rival: string | null;
+  /** The transactions that these nodes believe instead. */
+  rivals: string[];
+  /** Without rivals: the conflicted transaction whose output it spends. */
+  conflicted_parent: string | null;
   /** The blocks that confirmed it until the chain of one of these nodes left them. */
   taken_back: BlockName[];
   /** Checked against the block's root. */
@@ -262,10 +264,14 @@ export interface HistoryRow {
 
 /** `GET /v1/ledger/mempool?node=NAME&skip=N&conflicts=SKIP`. Without `node`, all are asked. */
 export interface MempoolReport {
-  groups: Group<{
-    bytes: number;
-    transactions: Page<TransactionRow>;
-    conflicts: Page<{ utxo: UtxoId; kept: string; refused: string }>;
-  }>[];
+  groups: Group<{ bytes: number; transactions: Page<TransactionRow> }>[];
+  /** The double spends that any node has noticed. */
+  conflicts: Page<{ utxo: UtxoId; sides: [ConflictSide, ConflictSide] }>;
   absent: Absent[];
+}
+
+export interface ConflictSide {
+  id: string;
+  /** The nodes that have noticed the double spend, and keep this transaction. */
+  kept_by: string[];
 }

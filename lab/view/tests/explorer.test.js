@@ -103,6 +103,69 @@ test("clicks lead from a wallet's name to both sides of a double spend, and to i
   assert.equal(await page.locator(".double-spend").count(), 0);
 });
 
+test("a search for a height says which block has won, and takes the usual ways to write one", async () => {
+  for (const text of ["1", "block 1", "#1"]) {
+    await lookUp(text);
+    await title(`Search for “${text}”`);
+    await sees(
+      page,
+      ".matches tbody tr:first-child",
+      "Block 1, in the main chain of peer1, peer2, peer3, peer4, peer5",
+    );
+    await sees(page, `.matches tbody tr[data-key="${staleBlock.id}"]`, "Block 1, stale");
+  }
+  await lookUp(`0x${honest.id.slice(0, 12)}`);
+  await title(`Transaction ${honest.id.slice(0, 12)}`);
+});
+
+test("a transaction that loses to two others names both, and its loss is the same in all three views", async () => {
+  const sign = async (name, options) => synod(`tx sign --from carol ${options} --out ${name}.tx`);
+  const loser = await sign("loser", "--to bob --amount 15");
+  const [one, other] = loser.spends.map(({ tx, index }) => `--spend ${tx}:${index}`);
+  const winners = [
+    await sign("one", `${one} --to bob --amount 1`),
+    await sign("other", `${other} --to erin --amount 1`),
+  ];
+  await synod("fault partition peer1,peer2|rest");
+  for (const line of ["loser.tx --peer peer1", "one.tx --peer peer5", "other.tx --peer peer5"]) {
+    await synod(`tx submit ${line}`);
+  }
+  await Promise.all([mine("peer1", 1), mine("peer5", 2)]);
+  await synod("fault heal");
+  for (const { id } of [loser, ...winners]) {
+    await page.goto(`${url}#view=tx&id=${id}`);
+    await title(id.slice(0, 12));
+    await sees(page, ".double-spend", /bob lost 14 of the 15\scoins/);
+    for (const winner of winners) await sees(page, `${card(loser)} [data-status=reversed] ${linkTo(winner)}`, "");
+  }
+});
+
+test("the mempool lists each double spend once, and nodes that noticed others do not disagree", async () => {
+  // Only peer1 notices this one.
+  const kept = await synod("tx sign --from erin --to bob --amount 1 --out kept.tx");
+  const [{ tx, index }] = kept.spends;
+  const refused = await synod(`tx sign --from erin --spend ${tx}:${index} --to carol --amount 1 --out refused.tx`);
+  await synod("tx submit kept.tx --peer peer1");
+  await assert.rejects(synod("tx submit refused.tx --peer peer1"));
+  await mine("peer1", 1);
+  const { conflicts } = await synod("mempool --peer peer1");
+  const pairs = async () => {
+    const keys = await page.locator(".conflicts tbody tr").evaluateAll((all) => all.map((it) => it.dataset.key));
+    return keys.map((key) => key.split(",").sort().join());
+  };
+  await page.goto(`${url}#view=mempool`);
+  await sees(page, ".agreement", "The 5 nodes that answer agree");
+  await sees(page, `.conflicts tr:has(${linkTo(refused)})`, /kept by peer1.*refused/);
+  const shown = await pairs();
+  assert.deepEqual(shown, [...new Set(shown)]);
+  await page.goto(`${url}#view=mempool&id=peer1`);
+  await title("Mempool of peer1");
+  assert.deepEqual(
+    await pairs(),
+    conflicts.map(({ kept, seen }) => [kept, seen].sort().join()),
+  );
+});
+
 test("the keyboard alone follows a UTXO across a switch of the engine", async () => {
   await synod("switch pbft");
   const later = await synod(`tx sign --from alice --spend ${back.id}:0 --to carol --amount 2 --out later.tx`);

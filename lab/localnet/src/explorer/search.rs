@@ -29,6 +29,8 @@ struct NodeMatch {
 struct BlockMatch {
     id: BlockId,
     height: Option<Height>,
+    /// If it was found by its height: whether it is in the main chain of these nodes.
+    is_main: Option<bool>,
 }
 
 #[derive(PartialEq, Serialize)]
@@ -40,20 +42,22 @@ impl Explorer {
     pub(super) async fn search(&self, nodes: &Nodes, text: &str) -> Matches {
         let mut blocks = Groups::new();
         let mut transactions = Groups::new();
-        if let Some(height) = height(text) {
+        let key = without_label(text);
+        if let Some(height) = height(key) {
             for (peer, headers) in self.headers(BlockRef::Height(height)).await {
                 for header in headers {
-                    blocks.add(peer, BlockMatch { id: header.id, height: Some(height) });
+                    let is_main = Some(header.active);
+                    blocks.add(peer, BlockMatch { id: header.id, height: Some(height), is_main });
                 }
             }
         }
-        if let Some(beginning) = &id_beginning(text) {
+        if let Some(beginning) = &id_beginning(key) {
             let peers = self.poll.all();
             let answers =
                 self.poll.ask_each(peers, |peer| peer.client.ids(beginning).err_into().boxed());
             for (peer, ids) in answers.await {
                 for id in ids.blocks {
-                    blocks.add(peer, BlockMatch { id, height: None });
+                    blocks.add(peer, BlockMatch { id, height: None, is_main: None });
                 }
                 for id in ids.transactions {
                     transactions.add(peer, TransactionMatch { id });
@@ -87,6 +91,21 @@ impl Explorer {
     }
 }
 
+/// The height or id in a text such as `block 3`, `#3` or `tx 12cd`. The page itself writes
+/// `block 3 (12cd)`, where the id tells which.
+fn without_label(text: &str) -> &str {
+    let mut rest = text;
+    for label in ["block", "height", "transaction", "tx", "#"] {
+        if let Some((start, after)) = rest.split_at_checked(label.len())
+            && start.eq_ignore_ascii_case(label)
+        {
+            rest = after.trim_start();
+        }
+    }
+    let in_brackets = rest.strip_suffix(')').and_then(|it| it.split_once('('));
+    in_brackets.map_or(rest, |(_, id)| id)
+}
+
 /// Parses a height. Digits with leading zeros are not a height, but the prefix of a mined block's
 /// id.
 fn height(text: &str) -> Option<Height> {
@@ -99,6 +118,7 @@ fn id_beginning(text: &str) -> Option<IdBeginning> {
     if text.len() < NUMERIC_ID_DIGITS_MIN && height(text).is_some() {
         return None;
     }
+    let text = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")).unwrap_or(text);
     let utxo = text.split_once(':').filter(|(_, index)| index.parse::<u32>().is_ok());
     utxo.map_or(text, |(id, _)| id).parse().ok()
 }
@@ -121,12 +141,20 @@ mod tests {
             ("007", None, Some("007")),
             ("12CD:2", None, Some("12cd")),
             ("12cd:x", None, None),
+            ("Block 3", Some(3), None),
+            ("#3", Some(3), None),
+            ("block #3", Some(3), None),
+            ("block 3 (12cd)", None, Some("12cd")),
+            ("tx 0x12cd:2", None, Some("12cd")),
+            ("0x3", None, Some("3")),
+            ("block", None, None),
             ("+7", None, None),
             ("<b>", None, None),
             ("", None, None),
         ] {
-            assert_eq!(height(text), expected_height.map(Height), "{text}");
-            let id = id_beginning(text).map(|id| id.to_string());
+            let key = without_label(text);
+            assert_eq!(height(key), expected_height.map(Height), "{text}");
+            let id = id_beginning(key).map(|id| id.to_string());
             assert_eq!(id.as_deref(), expected_id, "{text}");
         }
     }

@@ -38,7 +38,7 @@ pub(super) struct TransactionView {
 }
 
 /// What a receiver of a reversed transaction has lost.
-#[derive(Serialize)]
+#[derive(Clone, Serialize)]
 struct Loss {
     tx: TxId,
     #[serde(flatten)]
@@ -65,7 +65,7 @@ struct Transaction {
     was_confirmed_at: Vec<String>,
     fork: Option<Fork>,
     #[serde(skip)]
-    all_outputs: Vec<OutputInfo>,
+    losses: Vec<Loss>,
     #[serde(skip)]
     all_inputs: Vec<InputInfo>,
 }
@@ -102,7 +102,8 @@ struct Verdict {
     status: TransactionOutcome,
     block: Option<BlockName>,
     confirmations: u64,
-    rival: Option<TxId>,
+    rivals: BTreeSet<TxId>,
+    conflicted_parent: Option<TxId>,
     taken_back: BTreeSet<BlockName>,
     merkle: Option<MerklePath>,
 }
@@ -126,7 +127,8 @@ impl Explorer {
         let (transaction, losers) = tokio::join!(self.describe_transaction(id, skip), losers);
         let Some(transaction) = transaction else { return TransactionView::default() };
         // List first the conflicting transactions that are confirmed or pending at some node.
-        let mut ids = Vec::from_iter(transaction.groups.0.iter().filter_map(|it| it.answer.rival));
+        let verdicts = transaction.groups.0.iter().map(|group| &group.answer);
+        let mut ids = Vec::from_iter(verdicts.flat_map(|verdict| &verdict.rivals).copied());
         ids.extend(losers.iter().flat_map(|(_, list)| &list.transactions).map(|loser| loser.id));
         let mut seen = BTreeSet::from([id]);
         ids.retain(|id| seen.insert(*id));
@@ -144,7 +146,7 @@ impl Explorer {
         let mut all = vec![&transaction];
         all.extend(rivals.iter().map(|rival| &rival.transaction));
         TransactionView {
-            losses: all.iter().flat_map(|it| self.losses(it, &all)).collect(),
+            losses: all.iter().flat_map(|it| it.losses.clone()).collect(),
             transaction: Some(transaction),
             rivals,
             rivals_total: ids.len(),
@@ -152,29 +154,30 @@ impl Explorer {
         }
     }
 
-    /// What each receiver of the reversed transaction `loser` has lost: the amount that `loser`
-    /// paid it, minus the amount that the replacements pay it. The replacements are the conflicting
-    /// transactions in `all` that are confirmed or pending at the first node that reversed `loser`.
-    fn losses(&self, loser: &Transaction, all: &[&Transaction]) -> Vec<Loss> {
-        let Some(node) = loser.was_confirmed_at.first() else { return Vec::new() };
-        let winners = all.iter().filter(|it| {
-            it.is_believed_at(node) && loser.all_inputs.iter().any(|input| it.spends(input))
-        });
+    /// What each receiver has lost of a transaction that `peer` has reversed: the amount that it
+    /// paid, minus the amount that all transactions pay to which it has lost there.
+    async fn losses(
+        &self,
+        peer: &ReachablePeer,
+        loser: &TransactionInfo,
+        receivers: BTreeSet<Address>,
+    ) -> Option<Vec<Loss>> {
+        let inputs = &loser.payment.as_ref()?.inputs;
+        let mut winners = Vec::new();
+        for conflict in &loser.conflicts {
+            let request = peer.client.transaction(conflict.id).err_into().boxed();
+            winners.push(self.poll.ask(peer, request).await?);
+        }
         let mut losses = Vec::new();
-        for address in loser.row.receivers() {
-            let paid = loser.pays(address);
-            let lost = paid - winners.clone().map(|it| it.pays(address)).sum::<i128>();
-            if lost > 0 && loser.all_inputs.iter().all(|input| input.key.address() != address) {
+        for address in receivers {
+            let paid = pays(loser, address);
+            let lost = paid - winners.iter().map(|winner| pays(winner, address)).sum::<i128>();
+            if lost > 0 && inputs.iter().all(|input| input.key.address() != address) {
                 let owner = self.names.owner(address);
-                losses.push(Loss {
-                    tx: loser.row.id,
-                    owner,
-                    amount: Units(lost),
-                    paid: Units(paid),
-                });
+                losses.push(Loss { tx: loser.id, owner, amount: Units(lost), paid: Units(paid) });
             }
         }
-        losses
+        Some(losses)
     }
 
     /// Describes a transaction from the answers of all full nodes. `None` if no node knows it.
@@ -184,12 +187,14 @@ impl Explorer {
         let (groups, spenders) =
             tokio::join!(self.verdicts(info, &lookups), self.spenders(id, &lookups));
         let mut was_confirmed_at = Vec::new();
+        let mut reversal = None;
         let mut stale = None;
         for (peer, known) in &lookups {
             if let Some(known) = known
                 && known.info.outcome == TransactionOutcome::Reversed
             {
                 was_confirmed_at.push(peer.name.clone());
+                reversal.get_or_insert((*peer, &known.info));
                 stale = stale.max(known.info.taken_back.last());
             }
         }
@@ -207,6 +212,10 @@ impl Explorer {
             .map(|(output, index)| self.output(output, index, &payers, &spenders));
         let mut row = self.names.transaction_row(id, &inputs, outputs);
         row.fee = info.fee.map(Units::from).or(row.fee);
+        let losses = match reversal {
+            Some((peer, loser)) => self.losses(peer, loser, row.receivers()).await,
+            None => None,
+        };
         Some(Transaction {
             row,
             bytes: info.bytes,
@@ -215,7 +224,7 @@ impl Explorer {
             groups,
             was_confirmed_at,
             fork,
-            all_outputs: outputs.clone(),
+            losses: losses.unwrap_or_default(),
             all_inputs: inputs,
         })
     }
@@ -326,22 +335,12 @@ impl Transaction {
     fn spends(&self, input: &InputInfo) -> bool {
         self.all_inputs.iter().any(|own| own.coin == input.coin)
     }
+}
 
-    fn pays(&self, address: Address) -> i128 {
-        let outputs = self.all_outputs.iter().filter(|output| output.to == address);
-        outputs.map(|output| i128::from(output.amount.0)).sum()
-    }
-
-    fn is_believed_at(&self, node: &str) -> bool {
-        self.groups.0.iter().any(|group| {
-            matches!(
-                group.answer.status,
-                TransactionOutcome::Confirmed
-                    | TransactionOutcome::Final
-                    | TransactionOutcome::Pending
-            ) && group.nodes.iter().any(|it| it == node)
-        })
-    }
+/// The sum that a transaction pays to an address.
+fn pays(info: &TransactionInfo, address: Address) -> i128 {
+    let outputs = info.payment.iter().flat_map(|payment| &payment.outputs);
+    outputs.filter(|output| output.to == address).map(|output| i128::from(output.amount.0)).sum()
 }
 
 impl Verdict {
@@ -349,7 +348,8 @@ impl Verdict {
         status: TransactionOutcome::Unknown,
         block: None,
         confirmations: 0,
-        rival: None,
+        rivals: BTreeSet::new(),
+        conflicted_parent: None,
         taken_back: BTreeSet::new(),
         merkle: None,
     };
@@ -374,7 +374,8 @@ impl Verdict {
             status: outcome_among(&info, sightings),
             block: info.block.zip(info.height).map(|(id, height)| BlockName { height, id }),
             confirmations: info.confirmations,
-            rival: info.conflicts_with.map(|conflict| conflict.id),
+            rivals: info.conflicts.iter().map(|conflict| conflict.id).collect_set(),
+            conflicted_parent: info.conflicted_parent,
             taken_back: taken_back
                 .map(|it| BlockName { height: it.height, id: it.block })
                 .collect_set(),
@@ -386,9 +387,10 @@ impl Verdict {
     /// even if one is some blocks ahead, or once followed another branch.
     fn absorb(&mut self, other: &Self) -> bool {
         let agrees =
-            self.status == other.status && self.block == other.block && self.rival == other.rival;
+            self.status == other.status && self.block == other.block && self.rivals == other.rivals;
         if agrees {
             self.confirmations = self.confirmations.min(other.confirmations);
+            self.conflicted_parent = self.conflicted_parent.or(other.conflicted_parent);
             self.taken_back.extend(&other.taken_back);
         }
         agrees
