@@ -118,6 +118,7 @@ export function lecture(page, story) {
 
   /** @type {Scene} */
   let scene = { end: 0 };
+  let scrolledFor = 0;
   return {
     /** Sets the clock. Returns whether it is on its way to a step. @param {number} now */
     advance(now) {
@@ -151,6 +152,11 @@ export function lecture(page, story) {
       fill("slide", [step, clock.time, known, model.end], () => [
         narration && step === steps.length ? summary(narration) : picture(page, scene, line?.search),
       ]);
+      if (step !== scrolledFor && clock.time >= scene.end) {
+        scrolledFor = step;
+        // A narrow screen shows only a part of the picture.
+        part("slide").querySelector(".meant")?.scrollIntoView({ block: "nearest", inline: "center" });
+      }
     },
   };
 }

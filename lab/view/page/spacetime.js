@@ -150,6 +150,7 @@ export function spaceTime(model, frame, messages, events, opacity) {
     if (kind === "tip")
       return svg("path", {
         d: `M${left - half},${top - half}h${2 * half}v${2 * half}h${-2 * half}z`,
+        class: "decided",
         fill: "currentColor",
       });
     const cross = `M${left - 2 * half},${top - 2 * half}l${4 * half},${4 * half}m0,${-4 * half}l${-4 * half},${4 * half}`;

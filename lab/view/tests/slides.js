@@ -24,6 +24,13 @@ export function flaws() {
   return found;
 }
 
+/** The smallest type of a lecture, in pixels. */
+export function smallestType() {
+  const all = [...document.querySelectorAll("#lecture :is(text, p, li, h2, h3, code, button, span)")];
+  const sizeOf = (it) => Number.parseFloat(getComputedStyle(it).fontSize) * (it.getScreenCTM?.().a ?? 1);
+  return Math.min(...all.filter((it) => it.getClientRects().length > 0).map(sizeOf));
+}
+
 /** Each part of the picture as `its classes: its words`. */
 export function parts() {
   const words = (part) => [...part.querySelectorAll("title, text")].map((it) => it.textContent).join(" ");

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { Bench, sees } from "./harness.js";
-import { PROJECTOR, walk } from "./slides.js";
+import { PROJECTOR, smallestType, walk } from "./slides.js";
 
 const LESSONS = ["fork", "double-spend", "paxos", "raft", "view-change", "twins", "dag-commit", "flood", "lookup"];
 
@@ -67,6 +67,30 @@ for (const name of LESSONS) {
     assert.deepEqual(wrong, []);
   });
 }
+
+test("on a phone in dark mode, a lesson is readable and has the colours that it names", async () => {
+  const phone = { viewport: { width: 400, height: 800 }, colorScheme: "dark", reducedMotion: "reduce" };
+  for (const [name, words, selector, colour] of [
+    ["fork", "the white nodes", ".holder.waiting circle", "rgb(255, 255, 255)"],
+    ["view-change", "the black squares", ".decided", "rgb(0, 0, 0)"],
+  ]) {
+    const step = texts.get(name).steps.findIndex(({ text }) => text.replace(/\s+/g, " ").includes(words)) + 1;
+    const page = await bench.open(`${address("tour.html")}#lesson=${name}&step=${step}`, phone);
+    await sees(page, "#sentence", words);
+    const shape = page.locator(`#slide ${selector}`).first();
+    assert.equal(await shape.evaluate((it) => getComputedStyle(it).fill), colour);
+    for (const [key, shown] of [
+      ["Home", "svg"],
+      ["End", ".summary"],
+    ]) {
+      await page.keyboard.press(key);
+      await page.waitForSelector(`#slide ${shown}`);
+      assert.ok((await page.evaluate(smallestType)) >= 12, `${name}: ${key}`);
+      assert.ok(await page.evaluate(() => document.querySelector("#lecture").scrollWidth <= innerWidth));
+    }
+    await page.close();
+  }
+});
 
 test("a claim that the picture does not bear out is found", () => {
   const slide = { sentence: "p1 has block 2, and p2 (7) has not.", parts: ["box tip: block 21 by p1", "dot: p2 (70)"] };
