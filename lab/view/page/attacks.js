@@ -11,9 +11,9 @@ export function balances({ model, moment }) {
   const last = model.attacks.at(moment.time);
   if (!last?.price || last.is_on_copy) return;
   const { payment, merchant, price } = last;
-  const sent = model.payment(payment).submissions.find(({ node }) => node === merchant)?.time_ms ?? Infinity;
+  const steps = model.stepsOfTry(moment.time);
+  const sent = model.payment(payment).submissions.findLast(({ node }) => node === merchant)?.time_ms ?? Infinity;
   const confirmations = (/** @type {number} */ time) => moment.confirmations(payment, model.tip(merchant, time));
-  const steps = model.attacks.last(Infinity, moment.time).filter((step) => step.payment === payment);
   const hasDelivered =
     last.is_undone || steps.some(({ time_ms }) => time_ms > sent && confirmations(time_ms) >= last.confirmations);
   const paid = confirmations(moment.time);
@@ -34,9 +34,17 @@ export function balances({ model, moment }) {
 /** The rows of the race: its branches if there are two, and else the chain and who got which payment. @param {Page} page @param {AttackStep[]} steps @returns {{ name: string, blocks?: Block[], text?: string }[]} */
 function rows(page, steps) {
   const { model, moment } = page;
-  const branches = race(page, steps);
-  if (steps[0].strategy !== "race" && branches[1].some((block) => !branches[0].includes(block)))
-    return branches.map((blocks, index) => ({ name: ["Public", "Secret"][index], blocks }));
+  const [first, last] = [steps[0], steps[steps.length - 1]];
+  const [open, secret] = sinceFork(model, racingTips(page, steps));
+  if (first.strategy !== "race" && secret.length > 0) {
+    return [
+      { name: "Public", blocks: open, text: open.length > 0 ? undefined : "no block since the fork" },
+      { name: "Secret", blocks: secret },
+    ];
+  }
+  const end = last.is_undone === undefined ? moment.time : last.time_ms;
+  const base = model.tip(first.merchant, first.time_ms)?.height ?? 0;
+  const chain = model.branch(model.tip(first.merchant, end), base).reverse();
   const holders = (/** @type {string} */ id) => {
     const { accepted, submissions } = model.payment(id);
     const nodes = [...accepted, ...submissions].filter((it) => it.time_ms <= moment.time).map((it) => it.node);
@@ -48,26 +56,43 @@ function rows(page, steps) {
     }`;
   };
   return [
-    { name: "Payment", text: holders(steps[0].payment) },
-    { name: "Rival", text: holders(steps[0].rival) },
-    { name: "Chain", blocks: branches[0], text: branches[0].length > 0 ? undefined : "no new block yet" },
+    { name: "Payment", text: holders(first.payment) },
+    { name: "Rival", text: holders(first.rival) },
+    { name: "Chain", blocks: chain, text: chain.length > 0 ? undefined : "no new block yet" },
   ];
 }
 
-/** The two branches since the attack began, at the last time at which they differed. @param {Page} page @param {AttackStep[]} steps */
-function race({ model, moment }, steps) {
+/** The tips of the merchant and the attacker: those that a step has compared, or else those of the race so far.
+ * @param {Page} page @param {AttackStep[]} steps
+ */
+function racingTips({ model, moment }, steps) {
   const [first, last] = [steps[0], steps[steps.length - 1]];
-  const tipsAt = (/** @type {number} */ time) =>
-    [first.merchant, model.attackers(first)[0] ?? first.merchant].map((node) => model.tip(node, time));
-  const end = last.is_undone === undefined ? moment.time : last.time_ms;
-  const merchant = model.nodes[first.merchant].tip;
-  const changes = merchant.times.slice(merchant.count(first.time_ms), merchant.count(end)).map((time) => time - 0.001);
-  const times = [end, ...changes, ...steps.map((step) => step.time_ms)].sort((one, other) => other - one);
-  const base = model.tip(first.merchant, first.time_ms)?.height ?? 0;
-  const branches = times.map((time) => tipsAt(time).map((tip) => model.branch(tip, base).reverse()));
-  const isApart = (/** @type {Block[][]} */ [open, secret]) =>
-    open.some((block) => !secret.includes(block)) && secret.some((block) => !open.includes(block));
-  return branches.find(isApart) ?? branches[0];
+  if (last.tips) return last.tips.map((id) => model.blockById.get(id));
+  const attacker = model.attackers(first)[0] ?? first.merchant;
+  // A simulated step has the exact time of its comparison. The race ends when the attacker stops hiding.
+  const began = steps.findIndex(({ time_ms }) => model.isHidden(attacker, time_ms));
+  const ending = steps.find(
+    (step, index) =>
+      step.is_undone !== undefined || (began >= 0 && index > began && !model.isHidden(attacker, step.time_ms)),
+  );
+  return [first.merchant, attacker].map((node) => model.tip(node, ending?.time_ms ?? moment.time));
+}
+
+/** The blocks that only one of two chains has, the oldest first. @param {Page["model"]} model @param {(Block | undefined)[]} tips */
+function sinceFork(model, tips) {
+  /** @type {Block[][]} */
+  const [ones, others] = [[], []];
+  let [one, other] = tips;
+  while (one && other && one !== other) {
+    if (one.height >= other.height) {
+      ones.push(one);
+      one = model.tree.below(one);
+    } else {
+      others.push(other);
+      other = model.tree.below(other);
+    }
+  }
+  return [ones.reverse(), others.reverse()];
 }
 
 /** @param {AttackStep[]} results @param {number[]} successes By theory. */
@@ -143,7 +168,7 @@ export function attacks(page) {
     const hasValidators = model.era.validators.length > 0;
     const all = model.attacks.last(Infinity, moment.time).filter((step) => model.eraAt(step.time_ms) === model.era);
     const last = all.at(-1);
-    const steps = all.filter((step) => step.payment === last?.payment);
+    const steps = last ? model.stepsOfTry(moment.time) : [];
     const confirmations = last?.confirmations ?? value("confirmations");
     const results = all.filter(
       (step) =>

@@ -67,7 +67,7 @@ export function branches(page, scene, [width, height]) {
   const isShort = (model.blocks.values.at(-1)?.height ?? 0) < HEIGHTS_MIN;
   const hasRing = (!have || isShort) && moment.present.length <= RING.nodesMax;
   const [left, heightsMax] = hasRing ? [RING.width, HEIGHTS_MIN] : [0, HEIGHTS_MAX];
-  const known = model.blocks.last(20 * HEIGHTS_MAX, scene.end);
+  const known = model.tree.last(20 * HEIGHTS_MAX, scene.end);
   const lowest = Math.max(0, Math.max(0, ...known.map((block) => block.height)) - heightsMax + 1);
   const rows = rowsOf(
     model,

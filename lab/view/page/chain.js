@@ -25,7 +25,7 @@ function rowsOf({ model, moment }, blocks) {
     const branch = model.branch(tip, lowest - 1).filter((block) => !rows.has(block));
     const free = takenDownTo.findIndex((height) => height > tip.height + 1);
     const row = free < 0 ? takenDownTo.length : free;
-    takenDownTo[row] = tip.height - branch.length + 1;
+    takenDownTo[row] = (branch.at(-1) ?? tip).height;
     for (const block of branch) rows.set(block, row);
   }
   return rows;
@@ -48,6 +48,7 @@ function factsOf(page, block) {
   const lost = moment.main.has(block) ? [] : block.payments.filter((id) => moment.confirmations(id, moment.tip) === 0);
   // A proposer's own signature names no round, and certifies nothing.
   const isOnlySigned = seal.kind === "votes" && seal.view === 0 && seal.validators.length === 1;
+  const absence = model.tree.isDropped(block.id, moment.time) ? "it was dropped" : "it is stale";
   const by = maker === undefined ? "" : ` by ${model.name(maker)}`;
   return [
     [
@@ -81,7 +82,7 @@ function factsOf(page, block) {
     ],
     [
       "In the chain of",
-      having.length === moment.present.length ? "all nodes" : model.names(having) || "no node: it is stale",
+      having.length === moment.present.length ? "all nodes" : model.names(having) || `no node: ${absence}`,
     ],
     ["Not in the main chain", lost.length > 0 && [`${count(lost.length, "transaction")}: `, ...txLinks(lost)]],
     ["Attack", block.payments.includes(step?.payment ?? "") && "it holds the payment to the merchant"],
@@ -105,7 +106,7 @@ export function chain(page) {
   return () => {
     const { model, moment, choice } = page;
     const chosen = model.blockById.get(choice.block);
-    const known = model.blocks.last(20 * HEIGHTS_MAX, moment.time);
+    const known = model.tree.last(20 * HEIGHTS_MAX, moment.time);
     const highest = Math.min(
       Math.max(0, ...known.map((block) => block.height)),
       (chosen?.height ?? Infinity) + HEIGHTS_MAX / 2,
@@ -123,6 +124,7 @@ export function chain(page) {
         blocks.length,
         blocks.at(-1)?.id,
         moment.tip?.id,
+        moment.lowest,
         tips,
         [...weights.byBlock.values()],
         model.eraStarts.size,
@@ -166,7 +168,7 @@ function tree(page, blocks, weights) {
     for (const block of model.branch(tip, lowest - 1)) standings.set(block, standing);
   }
   const edges = blocks.map((block) => {
-    const parent = model.blockById.get(block.parent);
+    const parent = model.tree.below(block);
     return parent && rows.has(parent) ? `M${place(parent)}L${place(block)}` : "";
   });
   const boxes = blocks.map((block) => {
@@ -212,7 +214,7 @@ function tree(page, blocks, weights) {
     const start = model.eraStarts.get(block.id);
     if (!start) return undefined;
     const x = place(block)[0] - COLUMN / 2;
-    const isShort = model.eraStarts.has(model.firstChild.get(block.id)?.id ?? "");
+    const isShort = model.eraStarts.has(model.tree.children.get(block.id)?.[0].id ?? "");
     return svg(
       "g",
       { class: "era" },

@@ -9,9 +9,8 @@ export function facts(page) {
   return () => {
     const { model, moment } = page;
     const { tip, time, main, present } = moment;
-    const recent = model.blocks.last(100, time);
-    const lowest = (tip?.height ?? 0) - main.size;
-    const stale = recent.filter((block) => !main.has(block) && block.height > lowest).length;
+    const recent = model.tree.last(100, time);
+    const stale = recent.filter((block) => !main.has(block) && block.height >= moment.lowest).length;
     const agreeing = present.filter((node) => moment.standing(node) === "tip").length;
     const apart = present.filter((node) => moment.topology.isCutOff[node]);
     const cutOff = apart.filter((node) => !moment.attackers.has(node));
@@ -19,7 +18,7 @@ export function facts(page) {
     const trouble = [
       cutOff.length > 0 && `${model.names(cutOff, 2)} cut off`,
       apart.length > cutOff.length && "the attacker works in secret",
-      down.length > 0 && `${model.names(down, 4)} down`,
+      down.length > 0 && (moment.isStopped ? "all nodes stopped" : `${model.names(down, 4)} down`),
     ].filter(Boolean);
     const { rate, latency, span } = paymentFigures(page, time);
     const rows = [

@@ -1,5 +1,6 @@
 // All that the records have told, kept so that it can be read at any time.
 
+import { BlockTree } from "./block-tree.js";
 import { Era } from "./era.js";
 import { Messages } from "./messages.js";
 import { entry, Timeline } from "./timeline.js";
@@ -22,16 +23,20 @@ class NodeHistory {
   /** @type {Timeline<string>} */ state = new Timeline();
   /** @type {Timeline<Tables>} */ tables = new Timeline();
   /** @type {Timeline<string>} */ tip = new Timeline();
+  /** Has a value for each time that a real node was followed anew, after a break. @type {Timeline<null>} */
+  watches = new Timeline();
+  /** Whether it is listing the blocks that it had before it was followed. Its tip ends that list. */
+  isGreeting = false;
 }
 
 export class Model {
   /** How often each block has become a tip. @type {Map<string, { count: number }>} */ adoptions = new Map();
   /** @type {Timeline<AttackStep>} */ attacks = new Timeline();
-  /** @type {Map<string, Block>} */ blockById = new Map();
-  /** @type {Timeline<Block>} */ blocks = new Timeline();
+  tree = new BlockTree();
+  blockById = this.tree.byId;
+  blocks = this.tree.all;
   /** @type {Timeline<Era>} */ eras = new Timeline();
   /** By the id of its block. @type {Map<string, EraStart>} */ eraStarts = new Map();
-  /** The first block on each parent. @type {Map<string, Block>} */ firstChild = new Map();
   /** All nodes after each change of a real network. @type {Timeline<NodeFacts[]>} */ memberships = new Timeline();
   messages = new Messages();
   /** Has a value for each message and line of a run without a chain. @type {Timeline<null>} */ moves = new Timeline();
@@ -125,6 +130,8 @@ export class Model {
         return void this.pressed.push(record);
       case "connection":
         return entry(node.peers, record.peer, () => new Timeline()).add(time, record.up);
+      case "dropped":
+        return this.tree.drop(time, record.blocks);
       case "end":
         this.hasEnded = true;
         return;
@@ -137,6 +144,8 @@ export class Model {
         return this.#changeNodes(time, record.nodes);
       case "fault":
         return node.fault.add(time, record);
+      case "gap":
+        return this.tree.bridge(record.block, record.ancestor);
       case "nodes":
         return this.#changeNodes(time, record.nodes);
       case "partition":
@@ -155,6 +164,11 @@ export class Model {
       case "state":
         if (record.state === "stopped" && this.hasChain) disconnect(node, time);
         return node.state.add(time, record.state);
+      case "status": {
+        const payment = this.payment(record.id);
+        payment.statuses ??= new Timeline();
+        return payment.statuses.add(time, record);
+      }
       case "story":
         return this.told.add(time, record);
       case "tables":
@@ -164,10 +178,13 @@ export class Model {
         return this.timers.add(time, record);
       case "tip":
         entry(this.adoptions, record.id, () => ({ count: 0 })).count++;
+        node.isGreeting = false;
         return node.tip.add(time, record.id);
       case "view":
         return this.era.views.add(time, record);
       case "watch":
+        node.watches.add(time, null);
+        node.isGreeting = true;
         return disconnect(node, time);
     }
   }
@@ -189,20 +206,45 @@ export class Model {
 
   /** @param {Block} block */
   #addBlock(block) {
-    if (entry(this.blockById, block.id, () => block) !== block) return;
-    this.blocks.add(block.time_ms, block);
-    entry(this.firstChild, block.parent, () => block);
+    if (!this.tree.add(block)) return;
+    if (this.nodes[block.node]?.isGreeting) block.isOld = true;
     for (const id of block.payments) this.payment(id).blocks.push(block);
   }
 
   /** @param {At & { id: string, submitted: boolean }} record */
   #addPayment(record) {
     const payment = this.payment(record.id);
+    if (record.submitted && !this.submission(payment, record.time_ms)) this.submitted.add(record.time_ms, payment);
     (record.submitted ? payment.submissions : payment.accepted).push(record);
-    if (record.submitted && !payment.submitted) {
-      payment.submitted = record;
-      this.submitted.add(record.time_ms, payment);
+  }
+
+  /**
+   * The first submission of a transaction whose node has been followed ever since, up to a time. During a break, the
+   * transaction may have been confirmed, or dropped by a revert.
+   * @param {Payment} payment @param {number} time
+   */
+  submission({ submissions }, time) {
+    return submissions.find(({ node, time_ms }) => {
+      const { watches } = this.nodes[node];
+      return time_ms <= time && watches.count(time_ms) === watches.count(time);
+    });
+  }
+
+  /** The time from a transaction's submission to its block, if the page has seen both happen.
+   * @param {string} id @param {Block} block @param {number} time
+   */
+  latency(id, block, time) {
+    const payment = this.payments.get(id);
+    if (!payment) return undefined;
+    // On demand, the same transaction gets the same block again after a revert. The node then adopts it anew.
+    const again = this.submission(payment, time);
+    if (again && again.time_ms > block.time_ms) {
+      const { tip } = this.nodes[again.node];
+      const adopted = tip.times[tip.values.indexOf(block.id, tip.count(again.time_ms))];
+      if (adopted <= time) return adopted - again.time_ms;
     }
+    const first = this.tree.wasDropped(block.id, time) ? undefined : this.submission(payment, block.time_ms);
+    return first && block.time_ms - first.time_ms;
   }
 
   /** @param {string} id */
@@ -213,15 +255,13 @@ export class Model {
   /** A simulated node begins on the genesis, and has no record of that. @param {number} node @param {number} time */
   tip(node, time) {
     const [id, first] = [this.nodes[node].tip.at(time), this.blocks.values[0]];
-    if (id !== undefined) return this.blockById.get(id);
+    if (id !== undefined) return this.tree.isDropped(id, time) ? undefined : this.blockById.get(id);
     return this.header.is_simulated && first?.height === 0 ? first : undefined;
   }
 
   /** A block and its ancestors above a height, as far as they are known. @param {Block | undefined} tip @param {number} height */
   branch(tip, height) {
-    const blocks = [];
-    for (let block = tip; block && block.height > height; block = this.blockById.get(block.parent)) blocks.push(block);
-    return blocks;
+    return this.tree.branch(tip, height);
   }
 
   /** The node that has made a block. A validator's block pays it the reward. @param {Block} block */
@@ -257,11 +297,25 @@ export class Model {
     return step?.is_undone === undefined ? step : undefined;
   }
 
+  /** The steps of the last try of an attack, up to a time. @param {number} time */
+  stepsOfTry(time) {
+    const steps = this.attacks.last(Infinity, time);
+    const last = steps.at(-1);
+    // After a revert, another try can have the same payment.
+    const isEarlier = (/** @type {AttackStep} */ step) =>
+      step !== last && (step.is_undone !== undefined || step.payment !== last?.payment);
+    return steps.slice(steps.findLastIndex(isEarlier) + 1);
+  }
+
   /** Whether an attacker has made a block while it was hidden. @param {Block} block */
   isSecret(block) {
     const [step, maker = -1] = [this.attackAt(block.time_ms), this.maker(block)];
-    if (!step || !this.attackers(step).includes(maker)) return false;
-    return Boolean(this.partition.at(block.time_ms)?.length || this.nodes[maker].fault.at(block.time_ms)?.cut.length);
+    return step !== undefined && this.attackers(step).includes(maker) && this.isHidden(maker, block.time_ms);
+  }
+
+  /** Whether an attacker's node is cut off. @param {number} node @param {number} time */
+  isHidden(node, time) {
+    return Boolean(this.partition.at(time)?.length || this.nodes[node].fault.at(time)?.cut.length);
   }
 
   /** @param {number} node */

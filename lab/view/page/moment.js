@@ -25,14 +25,20 @@ export class Moment {
     /** @type {Topology} */
     this.topology = earlier?.topology.key === key ? earlier.topology : this.#topology(key);
     this.tips = model.nodes.map((_, node) => model.tip(node, time));
-    /** The nodes that are not stopped, by their tip. @type {Map<Block, number[]>} */
+    /** Whether no node runs. The chain is then the one that they have stored. */
+    this.isStopped = this.present.every((node) => this.states[node] === "stopped");
+    /** The nodes by their tip, without stopped ones as long as others run. @type {Map<Block, number[]>} */
     this.holders = new Map();
     for (const node of this.present) {
       const tip = this.tips[node];
-      if (tip && this.states[node] !== "stopped") this.holders.get(tip)?.push(node) ?? this.holders.set(tip, [node]);
+      if (!tip || (this.states[node] === "stopped" && !this.isStopped)) continue;
+      this.holders.get(tip)?.push(node) ?? this.holders.set(tip, [node]);
     }
-    this.tip = this.#mainTip() ?? model.blocks.at(time);
-    this.main = new Set(model.branch(this.tip, (this.tip?.height ?? 0) - DEPTH));
+    this.tip = this.#mainTip() ?? model.tree.last(1, time).at(0);
+    const main = model.branch(this.tip, (this.tip?.height ?? 0) - DEPTH);
+    this.main = new Set(main);
+    /** The height from which on the main chain is known. */
+    this.lowest = main.at(-1)?.height ?? Infinity;
   }
 
   /**
@@ -109,7 +115,7 @@ export class Moment {
     if (this.states[node] !== "running") return "down";
     if (this.model.isTraitor(node)) return "fork";
     if (tip === this.tip) return "tip";
-    if (!tip || this.main.has(tip) || tip.height <= (this.tip?.height ?? 0) - this.main.size) return "behind";
+    if (!tip || this.main.has(tip) || tip.height < this.lowest) return "behind";
     return this.attackers.has(node) ? "secret" : "fork";
   }
 
@@ -133,8 +139,7 @@ export class Moment {
   /** The number of blocks from the one with a transaction to a tip; 0 if the tip's chain lacks it. @param {string} id @param {Block | undefined} tip */
   confirmations(id, tip) {
     for (const block of this.model.payments.get(id)?.blocks ?? []) {
-      const branch = this.model.branch(tip, block.height - 1);
-      if (branch.at(-1) === block) return branch.length;
+      if (tip && this.model.branch(tip, block.height - 1).at(-1) === block) return tip.height - block.height + 1;
     }
     return 0;
   }

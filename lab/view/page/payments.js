@@ -1,8 +1,9 @@
 // Sends transactions, follows them, and plots throughput and latency.
 
 import { field, fill, html, onSubmit, options, part } from "./dom.js";
-import { blockLink, txLink } from "./links.js";
-import { CLASSES, count, duration, number, stopwatch } from "./words.js";
+import { txLink } from "./links.js";
+import { progress } from "./progress.js";
+import { CLASSES, stopwatch } from "./words.js";
 
 const ROWS_MAX = 6;
 const POINTS = 40;
@@ -14,13 +15,13 @@ export function paymentFigures({ model, moment }, time) {
   const span = Math.max(10_000, 10 * model.eraAt(time).facts.block_time_ms);
   // Only the era of that time counts, so the pause of a switch is in no latency.
   const began = model.eras.times[model.eras.count(time) - 1];
+  const from = Math.max(time - span, began, model.start);
   // The blocks that a real network had before anybody looked come all at once, and say nothing about the present.
-  const from = Math.max(time - span, began, model.start + (model.header.is_simulated ? 0 : 1000));
-  const blocks = model.blocks.between(from, time).filter((block) => moment.main.has(block));
+  const blocks = model.blocks.between(from, time).filter((block) => moment.main.has(block) && !block.isOld);
   const waits = blocks.flatMap((block) =>
     block.payments.map((id) => {
-      const sent = model.payments.get(id)?.submitted?.time_ms ?? NaN;
-      return sent >= began ? block.time_ms - sent : NaN;
+      const wait = model.latency(id, block, time) ?? NaN;
+      return block.time_ms - wait >= began ? wait : NaN;
     }),
   );
   const known = waits.filter((wait) => wait >= 0).sort((one, other) => one - other);
@@ -48,23 +49,6 @@ function plot(id, label) {
     series: [{}, { label, stroke: CLASSES.transaction, width: 2, points: { show: false } }],
   };
   return new uPlot(settings, [[], []], part(id));
-}
-
-/** @param {Page} page @param {Payment} payment */
-function progress({ moment }, { id, accepted, blocks, submitted }) {
-  const confirmations = moment.confirmations(id, moment.tip);
-  const block = blocks.find((it) => moment.main.has(it));
-  if (block)
-    return html(
-      "span",
-      {},
-      `${count(confirmations, "confirmation")}; in `,
-      blockLink(block.id, `block ${number(block.height)}`),
-      ` after ${duration(Math.max(0, block.time_ms - (submitted?.time_ms ?? 0)))}`,
-    );
-  if (blocks.some((it) => it.time_ms <= moment.time)) return "not in the main chain: its block is on another branch";
-  const reached = accepted.filter((it) => it.time_ms <= moment.time).length;
-  return reached > 1 ? `spread to ${count(Math.min(reached, moment.present.length), "node")}` : "accepted";
 }
 
 /** @param {Page} page */
@@ -99,10 +83,14 @@ export function payments(page) {
           : id === step?.rival
             ? " (double spend)"
             : "";
+    const submitters = (/** @type {Payment} */ it) => {
+      const submission = model.submission(it, time) ?? it.submissions.at(0);
+      return submission ? [submission.node] : [];
+    };
     const rows = list.map((it) => [
       html("span", {}, txLink(it.id), noteOn(it.id)),
-      it.submitted ? model.name(it.submitted.node) : "",
-      progress(page, it),
+      model.names(submitters(it)),
+      html("span", {}, ...progress(page, it)),
     ]);
     fill("payment-rows", rows, () => rows.map((cells) => html("tr", {}, ...cells.map((cell) => html("td", {}, cell)))));
     const width = part("throughput").clientWidth;

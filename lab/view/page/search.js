@@ -25,14 +25,27 @@ const METHODS = new Map([
 export const messagesOf = ({ mode, messages }) =>
   mode === "kademlia" ? `${count(messages, "request")} (answers not counted)` : count(messages, "message");
 
-/** The last search by each mode up to now, or else the first of all. @param {Page} page */
+/** Whether a node could not be asked to search, so that there are no costs to compare. @param {Search} search */
+export const hasNotRun = ({ failure, hops, latency_ms }) => Boolean(failure) && hops === null && latency_ms === 0;
+
+/** The results of the last question up to now, or else of the first of all. @param {Page} page */
 function shownSearches({ model, moment }) {
   const { searches, header } = model;
   const last = searches.at(moment.time) ?? searches.values[0];
   const same = searches.values
     .slice(0, searches.count(moment.time) + header.modes.length)
     .filter((it) => it.node === last.node && it.words === last.words);
-  return header.modes.flatMap((mode) => same.findLast((it) => it.mode === mode) ?? []);
+  /** @type {Search[]} */
+  let round = [];
+  for (const search of same) {
+    // Each mode answers once, so a second result means that the question was asked again.
+    if (round.some(({ mode }) => mode === search.mode)) {
+      if (round.includes(last)) break;
+      round = [];
+    }
+    round.push(search);
+  }
+  return header.modes.flatMap((mode) => round.find((it) => it.mode === mode) ?? []);
 }
 
 /** The search whose card is chosen. @param {Page} page */
@@ -98,12 +111,19 @@ function card(page, search, most) {
     html(
       "span",
       {},
-      html("b", {}, `${search.mode}: ${costs.filter(Boolean).join(", ")}`),
+      html("b", {}, `${search.mode}: ${hasNotRun(search) ? "failed" : costs.filter(Boolean).join(", ")}`),
       `${result}${search.path.length > 0 ? `; it reached ${count(reached, "other node")}` : ""}.`,
-      html("meter", { value: search.messages, max: most }),
+      !hasNotRun(search) && html("meter", { value: search.messages, max: most }),
       html("small", {}, METHODS.get(search.mode)),
     ),
   );
+}
+
+/** @param {Page["model"]} model @param {Search} best */
+function summary(model, best) {
+  const who = model.name(best.node);
+  if (hasNotRun(best)) return `${who} could not search for “${best.words}”.`;
+  return `${who} searched for “${best.words}”; the cheapest overlay is first. Choose one to see it in the network.`;
 }
 
 /** @param {Page} page */
@@ -124,14 +144,12 @@ export function search(page) {
     fill("search-progress", running ?? "", () =>
       running ? [html("progress", running.all ? { value: running.done, max: running.all } : {}), running.text] : [],
     );
-    const searches = shownSearches(page).sort((one, other) => one.messages - other.messages);
-    const [first] = searches;
-    const asked =
-      first &&
-      `${model.name(first.node)} searched for “${first.words}”; the cheapest overlay is first. Choose one to see it in the network.`;
+    const rank = (/** @type {Search} */ it) => (hasNotRun(it) ? Number.MAX_VALUE : it.messages);
+    const searches = shownSearches(page).sort((one, other) => rank(one) - rank(other));
+    const asked = searches.length > 0 ? summary(model, searches[0]) : undefined;
     say("search-hint", model.header.modes.length === 0 ? without : (asked ?? "Nobody has searched yet."));
     fill("searches", [searches.map((it) => [it.mode, it.time_ms]), page.choice.mode], () =>
-      searches.map((it) => card(page, it, searches[searches.length - 1].messages)),
+      searches.map((it) => card(page, it, Math.max(...searches.map(({ messages }) => messages)))),
     );
   };
 }

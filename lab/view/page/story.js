@@ -4,7 +4,7 @@ import { fill, html, options } from "./dom.js";
 import { blockLink, hasLedger, txLinks } from "./links.js";
 import { isMember } from "./model.js";
 import { tellEngine, tellHops, tellLeader } from "./protocol-story.js";
-import { messagesOf } from "./search.js";
+import { hasNotRun, messagesOf } from "./search.js";
 import { entry, Timeline } from "./timeline.js";
 import { capitalised, caption, coins, count, duration, engineName, isMinor, number, percent, short } from "./words.js";
 
@@ -49,6 +49,12 @@ export class Story {
     if (line.level !== "routine") this.steps.insert(line.time, line);
   }
 
+  /** Tells a line whose record may come after later ones. @param {Line} line */
+  #insert(line) {
+    this.count++;
+    for (const list of [this.lines, this.steps]) list.insert(line.time, line);
+  }
+
   /** Tells a record, before the model has it. @param {Entry} record */
   add(record) {
     const { model } = this;
@@ -72,6 +78,14 @@ export class Story {
           tone: "quiet",
         });
       }
+      case "dropped": {
+        const { from, to } = record;
+        const text =
+          from === to
+            ? `Block ${number(to)} was dropped: no running node has it any more.`
+            : `Blocks ${number(from)} to ${number(to)} were dropped: no running node has them any more.`;
+        return this.#insert({ time, nodes: [], text: () => text, tone: "loud" });
+      }
       case "end":
         return tell(`${record.text}.`, { level: model.header.lesson && "routine" });
       case "engine":
@@ -81,14 +95,13 @@ export class Story {
       case "fault":
         // The steps of the attack tell why its node is cut off.
         return isAttacker ? undefined : this.#fault(record, node.fault.values.at(-1));
-      case "move": {
-        /** @type {Line} */
-        const line = { time, nodes: record.nodes, text: () => record.text, tone: record.begins ? "loud" : undefined };
-        this.count++;
-        // It may come after later records.
-        for (const list of [this.lines, this.steps]) list.insert(time, line);
-        return;
-      }
+      case "move":
+        return this.#insert({
+          time,
+          nodes: record.nodes,
+          text: () => record.text,
+          tone: record.begins ? "loud" : undefined,
+        });
       case "nodes":
         return this.#members(time, record.nodes);
       case "partition":
@@ -99,22 +112,17 @@ export class Story {
         const before = { node: record.node, time_ms: time - 0.002 };
         return this.join(before, "payment", (who) => `A client sent a transaction to ${who}.`, { level: "detail" });
       }
-      case "search": {
-        tellHops(this, record);
-        const cost = `${messagesOf(record)} in ${duration(record.latency_ms)}`;
-        const others = [...new Set(record.holders)].filter((holder) => holder !== record.node);
-        const own = record.holders.length > 0 ? "only it has the file itself" : "nothing found";
-        const result = others.length > 0 ? `found at ${model.names(others, 2)}` : own;
-        const text = `${model.name(record.node)} searched for “${record.words}” by ${record.mode}: ${result}, with ${cost}.`;
-        return tell(text, { nodes: [record.node], search: record });
-      }
-      case "state":
+      case "search":
+        return this.#search(record);
+      case "state": {
         if ((node.state.values.at(-1) ?? (isAttacker ? "stopped" : "running")) === record.state) return;
         if (isAttacker) return tell(`The attacker's own node has ${record.state === "running" ? "joined" : "left"}.`);
-        return this.join(record, record.state, (who) => `${who} ${STATES.get(record.state) ?? record.state}.`, {
+        const verb = record.is_shut_down ? "stopped" : (STATES.get(record.state) ?? record.state);
+        return this.join(record, verb, (who) => `${who} ${verb}.`, {
           // A simulated switch restarts all nodes at one instant.
           isRedundant: () => model.eras.times.includes(time),
         });
+      }
       case "story":
         return tell(`${record.text}.`, { nodes: node ? [record.node] : [] });
       case "tip": {
@@ -126,6 +134,21 @@ export class Story {
       case "view":
         return tellLeader(this, record);
     }
+  }
+
+  /** @param {Search} search */
+  #search(search) {
+    const { model } = this;
+    tellHops(this, search);
+    const others = [...new Set(search.holders)].filter((holder) => holder !== search.node);
+    const own = search.holders.length > 0 ? "only it has the file itself" : "nothing found";
+    const found = others.length > 0 ? `found at ${model.names(others, 2)}` : own;
+    const cost = `${messagesOf(search)} in ${duration(search.latency_ms)}`;
+    const what = `for “${search.words}” by ${search.mode}`;
+    const text = hasNotRun(search)
+      ? `${model.name(search.node)} could not search ${what}: ${search.failure}.`
+      : `${model.name(search.node)} searched ${what}: ${found}, with ${cost}.`;
+    this.tell({ time: search.time_ms, nodes: [search.node], text: () => text, search });
   }
 
   /** @param {At & EraFacts} record */
@@ -176,8 +199,9 @@ export class Story {
   #block(block) {
     const { model } = this;
     const maker = model.maker(block);
-    const sibling = model.firstChild.get(block.parent);
     const text = () => {
+      // The record that a revert has dropped the sibling can come after this block.
+      const sibling = model.tree.earlierSibling(block);
       const start = model.eraStarts.get(block.id);
       if (start) return `Block ${number(block.height)} is the first of era ${start.number}, and final.`;
       const step = model.attackAt(block.time_ms);
@@ -203,8 +227,10 @@ export class Story {
     };
     /** @type {Line} */
     const line = { time: block.time_ms, nodes: [], text, block: block.id, tone: "quiet" };
+    const sibling = model.tree.earlierSibling(block);
     if (sibling) entry(this.#forks, sibling.id, () => line);
     if (block.height === 0) line.level = "routine";
+    if (model.tree.isDropped(block.id, Infinity)) this.#byBlock.delete(block.id);
     if (entry(this.#byBlock, block.id, () => line) === line) this.tell(line);
   }
 
@@ -265,7 +291,7 @@ export class Story {
       const lost = transactions();
       const makers = model.names([...new Set(adopted.flatMap((block) => model.maker(block) ?? []))], 3);
       const isMerchants = model.attacks.values.some((step) => lost.includes(step.payment));
-      const payments = ` That reverted ${count(lost.length, "transaction")}${isMerchants ? ", the merchant's included" : ""}.`;
+      const payments = ` That reversed ${count(lost.length, "transaction")}${isMerchants ? ", the merchant's included" : ""}.`;
       const isSwitch = adopted.some((block) => model.eraStarts.has(block.id));
       const branch = isSwitch ? "the new era" : `a heavier branch${makers && ` by ${makers}`}`;
       return `${who} dropped ${count(record.depth, "block")} for ${branch}.${lost.length > 0 ? payments : ""}`;

@@ -73,6 +73,8 @@ interface Block extends At {
   miner: string | null;
   payments: string[];
   seal: Seal;
+  /** The page's own: whether the block was made before its node was followed, so that `time_ms` is too late. */
+  isOld?: boolean;
 }
 
 interface Fault {
@@ -161,6 +163,8 @@ interface AttackStep {
   is_undone?: boolean;
   is_on_copy?: boolean;
   split?: Split;
+  /** On a real network: the tips of the merchant and the attacker, once a step has compared their branches. */
+  tips?: [string, string];
 }
 
 /** The two sides of an attack with twins. The merchant's comes first. */
@@ -230,10 +234,12 @@ type Entry = At &
     | ({ event: "command" } & Pressed)
     | { event: "conflict"; kept: string; seen: string }
     | { event: "connection"; peer: number; up: boolean }
+    | { event: "dropped"; blocks: string[]; from: number; to: number }
     | { event: "end"; text: string }
     | ({ event: "engine" } & EngineState)
     | ({ event: "era" } & EraFacts)
     | ({ event: "fault" } & Fault)
+    | { event: "gap"; block: string; ancestor: string }
     | { event: "move"; text: string; nodes: number[]; begins: boolean }
     | { event: "nodes"; nodes: NodeFacts[] }
     | { event: "partition"; groups: number[][] }
@@ -242,7 +248,8 @@ type Entry = At &
     | ({ event: "search" } & Search)
     | ({ event: "searching" } & Searching)
     | ({ event: "send" } & Send)
-    | { event: "state"; state: string }
+    | { event: "state"; state: string; is_shut_down?: boolean }
+    | ({ event: "status" } & TransactionStatus)
     | ({ event: "story" } & Told)
     | ({ event: "tables" } & Tables)
     | { event: "timer"; name: string }
@@ -267,12 +274,20 @@ interface Message {
 
 interface Payment {
   id: string;
-  /** When and where a user has submitted it. */
-  submitted?: At;
   /** When and where nodes have accepted it from others, and from users. */
   accepted: At[];
   submissions: At[];
   blocks: Block[];
+  statuses?: import("./timeline.js").Timeline<TransactionStatus>;
+}
+
+/** What a real node has answered about a transaction. */
+interface TransactionStatus extends At {
+  id: string;
+  outcome: "confirmed" | "conflicted" | "final" | "pending" | "reversed" | "unknown";
+  block: { id: string; height: number } | null;
+  confirmations: number;
+  conflicts: { id: string; pays_the_same: boolean }[];
 }
 
 /** What the user has chosen. The page's address holds it. */

@@ -29,7 +29,7 @@ impl Class {
         match event {
             "clock" | "receive" | "send" | "timer" => Self::Detail,
             "engine" => Self::Engine,
-            "block" | "conflict" | "payment" | "tip" => Self::Ledger,
+            "block" | "conflict" | "payment" | "status" | "tip" => Self::Ledger,
             _ => Self::Lasting,
         }
     }
@@ -119,10 +119,12 @@ impl Feed {
             #[serde(flatten)]
             note: &'a Note,
         }
-        self.push(
-            json(&Timed { time_ms, note }),
-            if matches!(note, Note::Clock { .. }) { Class::Detail } else { Class::Lasting },
-        );
+        let class = match note {
+            Note::Clock { .. } => Class::Detail,
+            Note::Status(_) => Class::Ledger,
+            _ => Class::Lasting,
+        };
+        self.push(json(&Timed { time_ms, note }), class);
     }
 
     /// Adds the line of a recording that has this event.

@@ -11,8 +11,9 @@ use crate::Feed;
 const INDEX: &str = include_str!("../page/index.html");
 
 /// The page's own modules. The last one starts the page.
-const MODULES: [(&str, &str); 48] = [
+const MODULES: [(&str, &str); 50] = [
     ("attacks.js", include_str!("../page/attacks.js")),
+    ("block-tree.js", include_str!("../page/block-tree.js")),
     ("branches.js", include_str!("../page/branches.js")),
     ("chain.js", include_str!("../page/chain.js")),
     ("devnet.js", include_str!("../page/devnet.js")),
@@ -44,6 +45,7 @@ const MODULES: [(&str, &str); 48] = [
     ("node.js", include_str!("../page/node.js")),
     ("payments.js", include_str!("../page/payments.js")),
     ("picture.js", include_str!("../page/picture.js")),
+    ("progress.js", include_str!("../page/progress.js")),
     ("protocol-story.js", include_str!("../page/protocol-story.js")),
     ("ring.js", include_str!("../page/ring.js")),
     ("route.js", include_str!("../page/route.js")),

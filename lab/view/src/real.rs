@@ -1,10 +1,14 @@
 //! The source for a local network of real nodes. While a page is open, it follows each node's
 //! observations, merges them by time, and adds what only the outside sees: processes, routing
-//! tables and attacks.
+//! tables and attacks. Observations have gaps, so it also asks the nodes for their chain and for
+//! the status of transactions.
 
+mod chain;
 mod commands;
 mod follow;
 mod members;
+mod seen;
+mod statuses;
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -22,7 +26,9 @@ use synod_localnet::network::{ChangeWatch, Network};
 use synod_localnet::query::processes;
 use synod_node::api::types::FindMode;
 
+use self::chain::ChainView;
 use self::members::Numbering;
+use self::statuses::Followed;
 use crate::Feed;
 use crate::paths::Path;
 use crate::record::{EraFacts, FORMAT, Header, Note, engines, success_by_theory};
@@ -31,6 +37,8 @@ use crate::sim::behaviours;
 /// How long the nodes are still followed after the last page has closed. A page that is loaded
 /// again misses nothing.
 const LINGER: Duration = Duration::from_secs(3);
+/// How long a node may take to answer about a block or a transaction.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(5);
 /// The number of lines of a node's log that the page shows.
 const LOG_LINES: usize = 40;
 
@@ -62,6 +70,8 @@ pub struct RealNetwork {
     /// The time of the last observation of each node that is being followed.
     read_ms: Mutex<BTreeMap<usize, f64>>,
     merged: tokio::sync::watch::Sender<follow::Merged>,
+    chain_view: Mutex<ChainView>,
+    followed: Mutex<Followed>,
     /// The process ids of the commands that run.
     running: Mutex<Vec<u32>>,
     /// The search that is being watched, and the time at which it began.
@@ -94,6 +104,8 @@ impl RealNetwork {
             numbers: Mutex::new(numbers),
             read_ms: Mutex::default(),
             merged: tokio::sync::watch::Sender::default(),
+            chain_view: Mutex::default(),
+            followed: Mutex::default(),
             running: Mutex::default(),
             path: Mutex::new(None),
             searching: tokio::sync::Mutex::new(()),
@@ -129,6 +141,8 @@ impl RealNetwork {
             }
             let network = self.network();
             self.feed.restart(&header(&network, self.numbering));
+            *lock(&self.chain_view) = ChainView::default();
+            *lock(&self.followed) = Followed::default();
             chain = network.watch();
         }
     }

@@ -9,6 +9,7 @@ use synod_collections::SharedSort;
 use synod_consensus::{Chain, engine};
 use synod_ledger::{Address, Era, Height};
 use synod_localnet::attack::AttackStep;
+use synod_node::api::types::TransactionOutcome;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
 use synod_scenario::attack::theory;
@@ -141,6 +142,13 @@ pub(crate) enum Note {
         action: Option<String>,
         scenario: Option<String>,
     },
+    /// No running node has these blocks any more, as after a revert. They had the heights `from` to
+    /// `to`. It is recorded after later events.
+    Dropped {
+        blocks: Vec<ShortId>,
+        from: u64,
+        to: u64,
+    },
     /// The run is over.
     End {
         text: String,
@@ -150,6 +158,11 @@ pub(crate) enum Note {
         #[serde(flatten)]
         facts: EraFacts,
         nodes: Vec<NodeFacts>,
+    },
+    /// The feed lacks the blocks between these two of one chain.
+    Gap {
+        block: ShortId,
+        ancestor: ShortId,
     },
     /// A move of the scenario's schedule begins or ends. It may be recorded after later events.
     Move {
@@ -177,7 +190,11 @@ pub(crate) enum Note {
     State {
         node: usize,
         state: &'static str,
+        /// Whether it has stopped with the whole network, and has not crashed.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        is_shut_down: bool,
     },
+    Status(Status),
     /// A line for the story.
     Story {
         text: String,
@@ -214,6 +231,31 @@ pub(crate) struct Search {
     pub(crate) messages: u64,
     pub(crate) latency_ms: f64,
     pub(crate) path: Vec<Hop>,
+}
+
+/// What a real node answers about a transaction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Status {
+    pub(crate) node: usize,
+    pub(crate) id: ShortId,
+    pub(crate) outcome: TransactionOutcome,
+    pub(crate) block: Option<StatusBlock>,
+    pub(crate) confirmations: u64,
+    pub(crate) conflicts: Vec<StatusConflict>,
+}
+
+/// The block that confirms a transaction.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct StatusBlock {
+    pub(crate) id: ShortId,
+    pub(crate) height: Height,
+}
+
+/// A transaction to which another has lost.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct StatusConflict {
+    pub(crate) id: ShortId,
+    pub(crate) pays_the_same: bool,
 }
 
 /// See [`Header::engines`].

@@ -193,7 +193,9 @@ impl State {
         let note = |note: Note| self.feed.note(millis(at), &note);
         self.searches.begun.take().into_iter().for_each(note);
         self.searches.take_ended(at).into_iter().for_each(|search| note(Note::Search(search)));
-        let state = |peer: &PeerId, state| note(Note::State { node: index(*peer), state });
+        let state = |peer: &PeerId, state| {
+            note(Note::State { node: index(*peer), state, is_shut_down: false });
+        };
         match event {
             NetEvent::Crashed(peer) => state(peer, "stopped"),
             NetEvent::Cut(id, group) => {

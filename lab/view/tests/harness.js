@@ -108,6 +108,18 @@ export async function saved(page, selector) {
   return readFile(await download.path(), "utf8");
 }
 
+/** Asserts that the rows of an attack have as many blocks as its steps say. */
+export async function assertRaceAgrees(page) {
+  const { steps, rows } = await page.evaluate(() => ({
+    steps: document.querySelector("#steps").textContent,
+    rows: [...document.querySelectorAll("#race div")].map((row) => row.querySelectorAll("button").length),
+  }));
+  const [, secret, open = 0] =
+    /(?:publishes|behind:) (\d+) block(?:.*?(?:replace|merchant's) (\d+) block)?/.exec(steps) ?? assert.fail(steps);
+  // Without a secret block, the rows show the transactions instead.
+  if (secret !== "0") assert.deepEqual(rows, [Number(open), Number(secret)], steps);
+}
+
 /** Asks until the answer is true. */
 export async function until(what, isReached) {
   const deadline = Date.now() + TIME_LIMIT_MS;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { Bench, MARKUP, press, saved, sees, until } from "./harness.js";
+import { assertRaceAgrees, Bench, MARKUP, press, saved, sees, until } from "./harness.js";
 
 const bench = new Bench();
 let page, url;
@@ -110,6 +110,18 @@ test("search: each overlay's path and cost, and words stay text", async () => {
   assert.equal(await page.locator("img").count(), 0);
 });
 
+test("search: a node that is down gives an error, and no result among the old ones", async () => {
+  await page.goto(`${url}#tab=search&nodes=2`);
+  await bench.synod("fault", "crash", "peer3");
+  await sees(page, "#facts", "peer3 down");
+  await press(page, "Search by each overlay");
+  await sees(page, "#search-hint", "peer3 could not search");
+  await sees(page, "#refusal", "peer3");
+  assert.match((await page.locator("#searches b").allTextContents()).join(), /^[\w-]+: failed$/);
+  assert.doesNotMatch(await page.locator("#story li", { hasText: "search" }).first().textContent(), /0 messages/);
+  await bench.synod("fault", "restart", "peer3");
+});
+
 test("attacks: the branches race, the merchant loses the payment, and the try is a point", async () => {
   await press(page, "Attacks");
   await page.fill("#share", "90");
@@ -119,6 +131,15 @@ test("attacks: the branches race, the merchant loses the payment, and the try is
   await sees(page, "#merchant", "its payment is gone");
   await page.waitForSelector("#curve .try");
   await sees(page, "#story", "the merchant's included");
+  await page.waitForSelector("#attack:not([aria-busy])");
+  await assertRaceAgrees(page);
+});
+
+test("attacks: the rows of a repeated attack have the blocks that its steps count", async () => {
+  await page.fill("#share", "70");
+  await press(page, "Start");
+  await page.locator("#curve .try").nth(1).waitFor();
+  await assertRaceAgrees(page);
   await page.waitForSelector("#attack:not([aria-busy])");
 });
 

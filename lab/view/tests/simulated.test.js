@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { Bench, MARKUP, press, saved, sees } from "./harness.js";
+import { assertRaceAgrees, Bench, MARKUP, press, saved, sees } from "./harness.js";
 
 const SCENARIO = `
 name = "clicked"
@@ -53,6 +53,7 @@ test("a run takes a partition, a transaction, a search, an attack and a behaviou
   await press(page, "Start");
   await sees(page, "#merchant", "its payment is gone");
   await page.waitForSelector("#curve .try");
+  await assertRaceAgrees(page);
   await press(page, "p5");
   await page.selectOption("#behaviour", "mute");
   await press(page, "Behave");

@@ -15,6 +15,7 @@ use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockSummary, CertifiedBlock, ChainQuery, MempoolQuery, TransactionStatus,
 };
+use synod_peer::observation::short_id;
 use synod_scenario::attack::script::{
     Answer, Attack, Branch, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing,
     Step, TimelineEntry, Timeout, Votes,
@@ -178,7 +179,7 @@ impl<'a> Host<'a> {
         match request {
             Request::Begin => return self.begin().await.map(Answer::Payments),
             Request::CompareBranches(one, other) => {
-                return self.branches(one, other).await.map(Answer::Branches);
+                return self.compare_branches(one, other).await.map(Answer::Branches);
             }
             Request::Connect => {
                 if let Some(client) = self.attacker.as_deref().and_then(Attacker::own_node) {
@@ -189,7 +190,9 @@ impl<'a> Host<'a> {
             Request::CountForfeit(above) => return self.forfeit(above).await.map(Answer::Forfeit),
             Request::CountFound(above) => return self.count_found(above).await.map(Answer::Found),
             Request::CountOwnBlocks(node, other) => {
-                return Ok(Answer::Count(self.branches(node, other).await?[0].blocks));
+                let (own, others) =
+                    tokio::try_join!(self.last_blocks(node), self.last_blocks(other))?;
+                return Ok(Answer::Count(branch(&own, &others).blocks));
             }
             Request::HasSeenConflict => {
                 let evidence = self.evidence(self.network.merchant_peer).await?;
@@ -354,9 +357,22 @@ impl<'a> Host<'a> {
         self.client(node).chain(query).await.map_err(|error| self.error(node, error))
     }
 
-    async fn branches(&self, one: usize, other: usize) -> Result<[Branch; 2], LocalnetError> {
-        let (one, other) = tokio::try_join!(self.last_blocks(one), self.last_blocks(other))?;
-        Ok([branch(&one, &other), branch(&other, &one)])
+    /// Compares a node's branch with the merchant's. The journal gets the tips of a race, so that
+    /// the page shows the blocks that the next step counts.
+    async fn compare_branches(
+        &mut self,
+        node: usize,
+        merchant: usize,
+    ) -> Result<[Branch; 2], LocalnetError> {
+        let (own, merchants) =
+            tokio::try_join!(self.last_blocks(node), self.last_blocks(merchant))?;
+        if self.attackers().contains(&node)
+            && let (Some(public), Some(secret)) = (merchants.first(), own.first())
+            && let Some(journal) = &mut self.journal
+        {
+            journal.step.tips = Some([public, secret].map(|tip| short_id(tip.id.0)));
+        }
+        Ok([branch(&own, &merchants), branch(&merchants, &own)])
     }
 
     async fn attacker_blocks(&self, above: u64) -> Result<Answer, LocalnetError> {

@@ -45,6 +45,10 @@ pub struct AttackStep {
     /// With twins: both sides of the partition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split: Option<Split>,
+    /// The tips of the merchant and the attacker, once a step has compared their branches. Real
+    /// nodes go on making blocks, so the step's time does not tell them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tips: Option<[ShortId; 2]>,
 }
 
 impl AttackStep {
@@ -64,6 +68,7 @@ impl AttackStep {
             is_undone: None,
             is_on_copy,
             split: None,
+            tips: None,
         }
     }
 
@@ -72,6 +77,7 @@ impl AttackStep {
         self.payment = short_id(payments.payment.0);
         self.rival = short_id(payments.rival.0);
         self.price = payments.price;
+        self.tips = None;
     }
 
     /// A copy of this step with the description `text`.

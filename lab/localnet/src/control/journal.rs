@@ -154,7 +154,7 @@ pub(crate) fn end(network: &Network) {
 }
 
 /// Whether the network has started, and has not been stopped as a whole since.
-pub(crate) fn is_open(network: &Network) -> bool {
+pub fn is_open(network: &Network) -> bool {
     let entries = read_lines(&journal_file(network)).unwrap_or_default();
     let last = entries.into_iter().rev().find_map(|entry| match entry {
         Entry::Running { is_running } => Some(is_running),

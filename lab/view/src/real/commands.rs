@@ -88,7 +88,11 @@ impl RealNetwork {
         if !takes_long {
             self.feed.note(time_ms, &note());
         }
-        Ok(answer["id"].as_str().and_then(|id| id.parse::<Bytes<32>>().ok()).map(short_id))
+        let id = answer["id"].as_str().and_then(|id| id.parse::<Bytes<32>>().ok()).map(short_id);
+        if let (Command::Pay { node, .. }, Some(id)) = (&command, id) {
+            lock(&self.followed).on_own(id, self.numbering.number(NodeId(*node)));
+        }
+        Ok(id)
     }
 
     /// What `synod scenario export` writes.

@@ -1,6 +1,6 @@
 //! Reads from the nodes, the processes and the journal of attacks, and writes the feed.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -9,6 +9,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, running_attacker};
+use synod_localnet::control::journal;
 use synod_localnet::description::NodeId;
 use synod_localnet::folder::names::attack_log_path;
 use synod_localnet::network;
@@ -18,7 +19,7 @@ use synod_localnet::search::overlays::table_entries;
 use synod_node::api::client::Client;
 use synod_node::api::types::OverlaysInfo;
 use synod_peer::detail::Detailed;
-use synod_peer::observation::{Observation, Observed, ShortId, short_id};
+use synod_peer::observation::{Observation, Observed, short_id};
 use tokio::time::sleep;
 
 use super::{RealNetwork, lock, modes};
@@ -33,9 +34,6 @@ const TICK: Duration = Duration::from_millis(100);
 pub(super) const STATE_INTERVAL: Duration = Duration::from_millis(400);
 /// The interval at which routing tables are read.
 const TABLES_INTERVAL: Duration = Duration::from_secs(2);
-/// The number of written blocks that are remembered. All nodes report each block, but the feed
-/// needs it once.
-const BLOCKS_MAX: usize = 100_000;
 /// In larger networks, the feed has no timers.
 const TIMED_NODES_MAX: usize = 30;
 
@@ -54,7 +52,13 @@ pub(super) struct Merged {
 impl RealNetwork {
     /// Follows everything, until the future is dropped.
     pub(super) async fn follow_all(&self) {
-        tokio::join!(self.follow_observations(), self.follow_states(), self.follow_tables());
+        tokio::join!(
+            self.follow_observations(),
+            self.follow_states(),
+            self.follow_tables(),
+            self.follow_chain().boxed(),
+            self.follow_statuses().boxed(),
+        );
     }
 
     /// It works on each message of each node. The future is boxed so that it is compiled in this
@@ -79,13 +83,13 @@ impl RealNetwork {
 
     async fn follow_attacker(&self, inbox: &Inbox) {
         let node = self.numbering.attacker;
-        self.note(&Note::State { node, state: "stopped" });
+        self.note(&Note::State { node, state: "stopped", is_shut_down: false });
         loop {
             if let Some(attacker) = running_attacker(&self.network()) {
                 lock(&self.numbers).insert(attacker.peer_id, node);
-                self.note(&Note::State { node, state: "running" });
+                self.note(&Note::State { node, state: "running", is_shut_down: false });
                 self.read_observations(node, &Client::new(&attacker.api.to_string()), inbox).await;
-                self.note(&Note::State { node, state: "stopped" });
+                self.note(&Note::State { node, state: "stopped", is_shut_down: false });
             }
             sleep(STATE_INTERVAL).await;
         }
@@ -93,9 +97,11 @@ impl RealNetwork {
 
     /// Reads until the node stops or falls silent, or this reader has missed something.
     async fn read_observations(&self, node: usize, client: &Client, inbox: &Inbox) {
+        // The node greets before it answers the request.
+        let asked_ms = self.now_ms();
         let Ok(mut observations) = client.observations().await else { return };
-        // The node tells all its connections again.
-        self.note(&Note::Watch { node });
+        self.feed.note(asked_ms, &Note::Watch { node });
+        lock(&self.chain_view).on_watch(node, asked_ms);
         let network = self.network();
         self.check_protocol(&network);
         let ahead_ms =
@@ -114,9 +120,8 @@ impl RealNetwork {
 
     /// Writes observations in the order of their times, and the steps of attacks.
     async fn merge(&self, inbox: &Inbox) {
-        let mut blocks: HashSet<ShortId> = HashSet::new();
-        let journal = attack_log_path(self.network().dir());
-        let read_journal = || std::fs::read_to_string(&journal).unwrap_or_default();
+        let attack_log = attack_log_path(self.network().dir());
+        let read_journal = || std::fs::read_to_string(&attack_log).unwrap_or_default();
         let mut told = read_journal();
         let mut delay_ms = *MERGE_DELAY_MS.start();
         let mut until_ms = self.now_ms();
@@ -131,20 +136,8 @@ impl RealNetwork {
             let mut due: Vec<_> =
                 lock(inbox).extract_if(.., |observed| observed.time_ms <= until_ms).collect();
             due.shared_sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
-            if blocks.len() > BLOCKS_MAX {
-                blocks.clear();
-            }
             for observed in due {
-                match (observed.what.observation(), &mut *lock(&self.path)) {
-                    (Some(Observation::Block(block)), _) if !blocks.insert(block.id) => continue,
-                    (Some(Observation::Receive { from, message, .. }), Some((began_ms, path)))
-                        if observed.time_ms >= *began_ms =>
-                    {
-                        _ = path.add(*from, observed.node, message, observed.time_ms)
-                    }
-                    _ => {}
-                }
-                self.feed.observe(observed);
+                self.write(observed);
             }
             let mut text = read_journal();
             text.truncate(text.rfind('\n').map_or(0, |end| end + 1));
@@ -157,6 +150,33 @@ impl RealNetwork {
             self.merged.send_replace(Merged { until_ms, complete_ms });
             self.feed.note(until_ms, &Note::Clock { speed: 1.0 });
         }
+    }
+
+    /// Writes an observation, and notes what it means for the chain, transactions and a search.
+    fn write(&self, observed: Detailed<usize>) {
+        let Observed { time_ms, node, .. } = observed;
+        match observed.what.observation() {
+            Some(Observation::Block(block)) if !lock(&self.chain_view).on_block(block) => return,
+            Some(Observation::Conflict { .. } | Observation::Payment { submitted: false, .. }) => {
+                lock(&self.followed).on_change();
+            }
+            Some(Observation::Payment { id, submitted: true }) => {
+                lock(&self.followed).on_submission(*id, node);
+            }
+            Some(Observation::Receive { from, message, .. }) => {
+                if let Some((began_ms, path)) = &mut *lock(&self.path)
+                    && time_ms >= *began_ms
+                {
+                    path.add(*from, node, message, time_ms);
+                }
+            }
+            Some(Observation::Tip { id, height, .. }) => {
+                lock(&self.chain_view).on_tip(node, time_ms, *id, *height);
+                lock(&self.followed).on_change();
+            }
+            _ => {}
+        }
+        self.feed.observe(observed);
     }
 
     async fn follow_states(&self) {
@@ -179,7 +199,9 @@ impl RealNetwork {
                     PeerState::Starting { .. } | PeerState::Stopped => continue,
                 };
                 if states.insert(index, state) != Some(state) {
-                    self.note(&Note::State { node: self.numbering.number(index), state });
+                    let node = self.numbering.number(index);
+                    let is_shut_down = state == "stopped" && !journal::is_open(&network);
+                    self.note(&Note::State { node, state, is_shut_down });
                 }
             }
             sleep(STATE_INTERVAL).await;

@@ -11,6 +11,7 @@ use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
 use synod_localnet::description::NodeId;
 use synod_localnet::network::Network;
+use synod_localnet::process::PeerState;
 use synod_node::api::client::Client;
 use synod_node::config::load_genesis;
 
@@ -114,6 +115,13 @@ impl RealNetwork {
     pub(super) fn client(&self, index: NodeId) -> Option<Client> {
         let network = self.network();
         network.nodes().contains(index).then(|| network.client(index))
+    }
+
+    /// A client of the node with a number in the records, if it is a member that runs.
+    pub(super) fn ready_client(&self, number: usize) -> Option<Client> {
+        let index = self.numbering.index(number)?;
+        let client = self.client(index)?;
+        matches!(self.network().state(index), PeerState::Ready(_)).then_some(client)
     }
 
     /// Runs `work` with the index of each node, also of those that are added later.
