@@ -13,3 +13,4 @@ mod light;
 mod openapi;
 mod pages;
 mod payments;
+mod status;

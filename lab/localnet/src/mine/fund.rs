@@ -74,7 +74,9 @@ async fn pay_from_any(
             continue;
         };
         match pay(peer, &wallet, &reservations, &order, None, interrupt.as_mut(), |_, _| {}).await {
-            Err(error @ LocalnetError::CoinsInUse { .. }) => in_use = Some(error),
+            Err(
+                error @ (LocalnetError::AfterCombining { .. } | LocalnetError::CoinsInUse { .. }),
+            ) => in_use = Some(error),
             Err(LocalnetError::Funds { .. }) => {}
             paid => return paid,
         }

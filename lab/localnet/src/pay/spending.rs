@@ -96,6 +96,13 @@ impl Spender<'_> {
         let fees = Amount(self.fee.0.saturating_mul(combining.len() as u64));
         match result {
             Ok(spending) => Ok(Spending { combining_fees: Some(fees), ..spending }),
+            // These are about the transaction itself, and callers act on them.
+            Err(
+                error @ (LocalnetError::Funds { .. }
+                | LocalnetError::Interrupted
+                | LocalnetError::UnknownResult { .. }
+                | LocalnetError::WasReset),
+            ) => Err(error),
             Err(error) => Err(LocalnetError::AfterCombining { fees, cause: Box::new(error) }),
         }
     }

@@ -59,6 +59,8 @@ pub(super) async fn run(
     receipt.from = from;
     if receipt.id == original.tx.id() {
         write_remark("warning", "the first transaction was confirmed, so nothing is replaced");
+    } else {
+        receipt.replaces = Some(original.tx.id());
     }
     // Unlike that of `tx submit`, this result always has the list.
     let mut value = json!(receipt);

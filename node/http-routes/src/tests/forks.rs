@@ -9,7 +9,7 @@ use super::history::block_by_bob;
 use crate::testing::{ALICE, BOB, MINER, Node, address, chain, coin, pay};
 
 /// Replaces the node's only block by two, of which the first has `payments`.
-async fn reorganise(node: &Node, payments: Vec<Tx>) -> [BlockId; 2] {
+pub(super) async fn reorganise(node: &Node, payments: Vec<Tx>) -> [BlockId; 2] {
     let first = block_by_bob(chain().id(), 1, payments);
     let second = block_by_bob(first.id(), 2, Vec::new());
     let ids = [first.id(), second.id()];
@@ -74,7 +74,10 @@ async fn the_losers_of_double_spends_are_found_by_the_winner_and_by_address() {
     let list: ConflictedList = node.read("/v1/conflicted").await;
     let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", reversed.id())).await;
     assert_eq!(info.conflicts_with.map(|other| other.id), Some(winner.id()));
-    assert_eq!(list.transactions[0], TransactionInfo { conflicts_with: None, ..info.clone() });
+    assert_eq!(
+        list.transactions[0],
+        TransactionInfo { conflicts: Vec::new(), conflicts_with: None, ..info.clone() }
+    );
     assert_eq!(info.taken_back, [AbandonedBlock { height: Height(1), block: stale }]);
     assert_eq!(info.payment.expect("no coinbase").inputs[0].amount, Some(Amount(100)));
 }

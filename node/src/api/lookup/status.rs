@@ -11,7 +11,8 @@ use super::{find_transaction, unknown};
 use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::types::{
-    CoinRef, ConflictingTransaction, PaymentInfo, Progress, TransactionInfo, TransactionStatus,
+    CoinRef, ConflictingTransaction, PaymentInfo, Progress, Spender, TransactionInfo,
+    TransactionStatus,
 };
 use crate::api::{Api, history};
 use crate::handle::{ChainView, FullChainView, View};
@@ -21,7 +22,7 @@ use crate::handle::{ChainView, FullChainView, View};
 pub fn transaction(api: &Api, id: TxId) -> BoxFuture<'_, Result<Option<TransactionInfo>, Failure>> {
     Box::pin(async move {
         let Some(mut info) = find_transaction(api, id).await? else { return Ok(None) };
-        match add_causes(api, &mut info).await {
+        match add_causes(api, &mut info, Extent::All).await {
             Err(failure) if !failure.is(ErrorCode::Indexing) => Err(failure),
             Ok(()) | Err(_) => Ok(Some(info.judged())),
         }
@@ -37,7 +38,14 @@ pub fn progress(
     // With incomplete conflicts, a replaced transaction would seem lost.
     let look_up = async |id| -> Result<_, Failure> {
         let Some(mut info) = find_transaction(api, id).await? else { return Ok(None) };
-        add_causes(api, &mut info).await?;
+        add_causes(api, &mut info, Extent::UntilReplacement).await?;
+        // A block with the transaction may have displaced its replacement since the lookup.
+        if info.status == TransactionStatus::Conflicted && info.conflicts.is_empty() {
+            let now = find_transaction(api, id).await?;
+            if now.is_some_and(|now| now.status != TransactionStatus::Conflicted) {
+                return Err(Failure::unsettled());
+            }
+        }
         Ok(Some(info.judged()))
     };
     Box::pin(async move {
@@ -54,7 +62,7 @@ pub fn progress(
 pub fn refused<'a>(api: &'a Api, tx: &'a Tx) -> BoxFuture<'a, Result<TransactionInfo, Failure>> {
     Box::pin(async move {
         let mut info = TransactionInfo { status: TransactionStatus::Conflicted, ..unknown(tx) };
-        add_causes(api, &mut info).await?;
+        add_causes(api, &mut info, Extent::All).await?;
         let has_lost = !info.conflicts.is_empty() || info.conflicted_parent.is_some();
         Ok(if has_lost { info.judged() } else { unknown(tx) })
     })
@@ -74,14 +82,22 @@ pub fn would_replace(full: &FullChainView<'_>, tx: &Tx) -> Vec<TxId> {
     replaced
 }
 
+/// How many of a transaction's conflicts are needed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Extent {
+    All,
+    /// A replacement that pays the same makes the others irrelevant.
+    UntilReplacement,
+}
+
 /// Adds to a conflicted transaction those to which it has lost, or else the parent that has lost.
-async fn add_causes(api: &Api, info: &mut TransactionInfo) -> Result<(), Failure> {
+async fn add_causes(api: &Api, info: &mut TransactionInfo, extent: Extent) -> Result<(), Failure> {
     let (TransactionStatus::Conflicted, Some(payment)) = (info.status, &info.payment) else {
         return Ok(());
     };
     let open = payment.inputs.iter().map(|input| input.coin).collect();
-    let mut search = Search { api, payment, open, asked: [info.id].into(), found: Vec::new() };
-    let result = search.run().await;
+    let mut search = Search { api, id: info.id, payment, open, found: Vec::new() };
+    let result = search.run(extent).await;
     info.conflicts = search.found;
     info.conflicts.sort_by_key(|conflict| !conflict.pays_the_same);
     if info.conflicts.is_empty() {
@@ -106,40 +122,60 @@ async fn conflicted_parent(api: &Api, payment: &PaymentInfo) -> Option<TxId> {
 /// The search for the pending and confirmed transactions that spend a loser's UTXOs.
 struct Search<'a> {
     api: &'a Api,
+    /// The loser.
+    id: TxId,
     payment: &'a PaymentInfo,
     /// The UTXOs whose spender is not known yet.
     open: BTreeSet<CoinRef>,
-    asked: BTreeSet<TxId>,
     found: Vec<ConflictingTransaction>,
 }
 
 impl Search<'_> {
     /// Asks the mempool first, because that needs no index.
-    async fn run(&mut self) -> Result<(), Failure> {
+    async fn run(&mut self, extent: Extent) -> Result<(), Failure> {
         let utxos = self.open.clone();
-        for id in self.api.handle.query(move |view| noticed_spenders(view, &utxos)).await? {
-            if self.open.is_empty() {
-                break;
+        let noticed = self.api.handle.query(move |view| noticed_spenders(view, &utxos)).await?;
+        let mut asked = BTreeSet::from([self.id]);
+        for id in noticed {
+            if !self.open.is_empty() && asked.insert(id) {
+                self.consider(id).await?;
             }
-            self.consider(id).await?;
+        }
+        if extent == Extent::UntilReplacement && self.found.iter().any(|it| it.pays_the_same) {
+            return Ok(());
         }
         // A restart has erased the mempool's records, or later ones have.
         let parents = BTreeSet::from_iter(self.open.iter().map(|utxo| utxo.tx));
         for parent in parents.into_iter().take(PARENTS_MAX) {
             for spender in history::spenders(self.api, parent).await?.spenders {
-                if self.open.contains(&CoinRef { tx: parent, index: spender.output }) {
+                let utxo = CoinRef { tx: parent, index: spender.output };
+                if self.open.contains(&utxo) && spender.tx != self.id {
                     self.consider(spender.tx).await?;
+                    self.add_if_pruned(utxo, &spender).await?;
                 }
             }
         }
         Ok(())
     }
 
+    /// Adds a confirmed spender that could not be looked up, as far as the index describes it.
+    async fn add_if_pruned(&mut self, utxo: CoinRef, spender: &Spender) -> Result<(), Failure> {
+        let Some(height) = spender.height else { return Ok(()) };
+        if self.open.remove(&utxo) && self.found.iter().all(|it| it.id != spender.tx) {
+            self.found.push(ConflictingTransaction {
+                id: spender.tx,
+                utxo,
+                status: TransactionStatus::Confirmed,
+                is_final: self.api.handle.query(move |view| view.is_final(height)).await?,
+                height: Some(height),
+                pays_the_same: false,
+            });
+        }
+        Ok(())
+    }
+
     /// Adds the transaction `id` if it is pending or confirmed.
     async fn consider(&mut self, id: TxId) -> Result<(), Failure> {
-        if !self.asked.insert(id) {
-            return Ok(());
-        }
         let info = match find_transaction(self.api, id).await {
             Err(failure) if failure.is(ErrorCode::Pruned) => return Ok(()),
             info => info?.filter(|info| info.status != TransactionStatus::Conflicted),
