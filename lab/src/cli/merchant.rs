@@ -120,6 +120,7 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
         () = closing => Ok(()),
         () = signal => Ok(()),
     };
+    print_events(context.shell, &merchant.take_notices(), &merchant);
     // The totals are printed even after an error.
     let totals = merchant.book.totals();
     match context.shell.json {
@@ -144,7 +145,7 @@ async fn trade(
 ) -> Result<(), CommandError> {
     loop {
         let witness = peer.clone();
-        // It runs beside the polls, because a poll that is cut short would lose its events.
+        // It runs beside the polls, so that each poll is completed at one node.
         let successor = tokio::spawn(async move { witness.successor(CATCH_UP_TIME).await });
         trade_at(shell, &peer.name, merchant, || successor.is_finished()).await?;
         let next = successor.await.expect("the task neither panics nor is aborted")?;
@@ -188,15 +189,19 @@ async fn trade_at(
                 false => shell.print(&format!("{peer} answers again")),
             }
         }
-        for event in events {
-            match shell.json {
-                true => shell.json_line(&event),
-                false => shell.print(&text(&event, merchant)),
-            }
-        }
+        print_events(shell, &events, merchant);
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(())
+}
+
+fn print_events(shell: Shell, events: &[Notice], merchant: &Merchant) {
+    for event in events {
+        match shell.json {
+            true => shell.json_line(event),
+            false => shell.print(&text(event, merchant)),
+        }
+    }
 }
 
 fn text(notice: &Notice, merchant: &Merchant) -> String {

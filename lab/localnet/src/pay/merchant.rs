@@ -47,6 +47,8 @@ pub struct Merchant {
     /// When the node last failed to answer.
     away_at: Option<Instant>,
     states: States,
+    /// The events that no poll has returned yet.
+    notices: Vec<Notice>,
     /// The merchant's payments and deliveries.
     pub book: DeliveryBook,
 }
@@ -68,6 +70,7 @@ impl Merchant {
             payments: Payments::new(address, confirmations),
             away_at: None,
             states: States::default(),
+            notices: Vec::new(),
             book: DeliveryBook::new(confirmations),
         };
         for entry in merchant.arrivals.read(&merchant.peer).await? {
@@ -98,8 +101,7 @@ impl Merchant {
     /// Polls the node once and returns the new events. After an error the merchant can go on
     /// polling: it misses no payment while the node is unavailable ([`is_peer_away`]).
     pub async fn poll(&mut self) -> Result<Vec<Notice>, LocalnetError> {
-        let mut notices = Vec::new();
-        match self.observe_all(&mut notices).await {
+        match self.observe_all().await {
             // The node is loading its chain or reorganising; try again with the next poll.
             Err(error) if error.code() == ErrorCode::Unsettled.name() => {}
             Err(error) => {
@@ -108,26 +110,31 @@ impl Merchant {
                 }
                 // The book has already recorded the events before the error, so return them. The
                 // next poll gets the error again.
-                if notices.is_empty() {
+                if self.notices.is_empty() {
                     return Err(error);
                 }
             }
             Ok(()) => {}
         }
-        Ok(notices)
+        Ok(self.take_notices())
     }
 
-    async fn observe_all(&mut self, notices: &mut Vec<Notice>) -> Result<(), LocalnetError> {
+    /// Returns the events of a poll that was cut short. The book has already recorded them.
+    pub fn take_notices(&mut self) -> Vec<Notice> {
+        std::mem::take(&mut self.notices)
+    }
+
+    async fn observe_all(&mut self) -> Result<(), LocalnetError> {
         self.find_payments().await?;
         for id in self.payments.ids() {
             if !self.book.is_final(&id) {
-                self.observe_payment(id, notices).await?;
+                self.observe_payment(id).await?;
             }
         }
         let mempool = self.peer.client.mempool(MempoolQuery { limit: Some(LIST_MAX) }).await;
         for conflict in mempool.map_err(|error| self.peer.error(error))?.conflicts {
-            self.warn(conflict.kept, conflict.seen, notices);
-            self.warn(conflict.seen, conflict.kept, notices);
+            self.warn(conflict.kept, conflict.seen);
+            self.warn(conflict.seen, conflict.kept);
         }
         Ok(())
     }
@@ -152,17 +159,13 @@ impl Merchant {
         Ok(())
     }
 
-    async fn observe_payment(
-        &mut self,
-        id: TxId,
-        notices: &mut Vec<Notice>,
-    ) -> Result<(), LocalnetError> {
+    async fn observe_payment(&mut self, id: TxId) -> Result<(), LocalnetError> {
         let Some(payment) = self.payments.get(id) else { return Ok(()) };
         let lost =
             PaymentObservation { id, amount: payment.amount, confirmations: 0, is_lost: true };
         let Some(Progress { state, transaction }) = self.progress(payment.current).await? else {
             if self.away_at.is_none_or(|at| at.elapsed() >= RETURN_GRACE) {
-                self.observe(lost, notices);
+                self.observe(lost);
             }
             return Ok(());
         };
@@ -171,7 +174,7 @@ impl Merchant {
         if self.payments.reuses_coins(id) {
             // It is never delivered, so only its loss is news.
             if is_lost {
-                self.observe(lost, notices);
+                self.observe(lost);
             }
             return Ok(());
         }
@@ -179,30 +182,30 @@ impl Merchant {
             if self.states.is_new(id, block.block) {
                 // The payment was in this block, although no poll may have seen that.
                 let confirmations = self.depth_reached(*block).await;
-                self.observe(PaymentObservation { confirmations, is_lost: false, ..lost }, notices);
-                self.observe(PaymentObservation { is_lost, ..lost }, notices);
+                self.observe(PaymentObservation { confirmations, is_lost: false, ..lost });
+                self.observe(PaymentObservation { is_lost, ..lost });
             }
         }
         let now = PaymentObservation { confirmations: transaction.confirmations, is_lost, ..lost };
         if state == WaitState::Done {
-            self.observe_done(now, notices);
+            self.observe_done(now);
         } else {
-            self.observe(now, notices);
+            self.observe(now);
         }
         for conflict in &transaction.conflicts {
-            self.warn(id, conflict.id, notices);
+            self.warn(id, conflict.id);
         }
         Ok(())
     }
 
-    fn observe(&mut self, seen: PaymentObservation, notices: &mut Vec<Notice>) {
+    fn observe(&mut self, seen: PaymentObservation) {
         let events = self.book.observe(seen);
-        self.report(seen, events, notices);
+        self.report(seen, events);
     }
 
     /// Records a payment whose wait is over. If it is final, it may have fewer confirmations than
     /// the book asks for, and the events report the actual number.
-    fn observe_done(&mut self, seen: PaymentObservation, notices: &mut Vec<Notice>) {
+    fn observe_done(&mut self, seen: PaymentObservation) {
         let confirmations = seen.confirmations.max(self.confirmations_min);
         let mut events = self.book.observe(PaymentObservation { confirmations, ..seen });
         for event in &mut events {
@@ -212,30 +215,25 @@ impl Merchant {
                 *confirmations = seen.confirmations;
             }
         }
-        self.report(seen, events, notices);
+        self.report(seen, events);
     }
 
-    fn report(
-        &mut self,
-        seen: PaymentObservation,
-        events: Vec<MerchantEvent>,
-        notices: &mut Vec<Notice>,
-    ) {
+    fn report(&mut self, seen: PaymentObservation, events: Vec<MerchantEvent>) {
         if self.book.is_delivered(&seen.id) {
             self.payments.note_delivery(seen.id);
         }
-        notices.extend(self.states.notices(seen, events));
+        self.notices.extend(self.states.notices(seen, events));
     }
 
     /// Warns of `other` if `transaction` is one of a payment, and `other` is not of the same.
-    fn warn(&mut self, transaction: TxId, other: TxId, notices: &mut Vec<Notice>) {
+    fn warn(&mut self, transaction: TxId, other: TxId) {
         let Some(id) = self.payments.payment_of(transaction) else { return };
         if self.payments.payment_of(other) != Some(id)
             && let Some(warning) = self.book.add_conflict(id, other)
         {
             // One poll can find both the conflicting transaction and its victory.
-            let loss = notices.iter().position(|notice| notice.is_loss_of(id));
-            notices.insert(loss.unwrap_or(notices.len()), Notice::Event(warning));
+            let loss = self.notices.iter().position(|notice| notice.is_loss_of(id));
+            self.notices.insert(loss.unwrap_or(self.notices.len()), Notice::Event(warning));
         }
     }
 
