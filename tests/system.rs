@@ -147,6 +147,8 @@ mod stalls;
 mod states;
 #[path = "system/statistics.rs"]
 mod statistics;
+#[path = "system/statuses.rs"]
+mod statuses;
 #[path = "system/strained_overlays.rs"]
 mod strained_overlays;
 #[path = "system/supervisor.rs"]

@@ -161,7 +161,7 @@ impl Watcher {
     }
 
     /// The complete lines so far.
-    fn printed(&self) -> String {
+    pub(crate) fn printed(&self) -> String {
         let bytes = fs::read(&self.output).expect("our file");
         String::from_utf8_lossy(&bytes).rsplit_once('\n').unwrap_or_default().0.to_owned()
     }
