@@ -25,6 +25,7 @@ use self::changes::States;
 pub use self::changes::{Change, Notice};
 use self::payments::Payments;
 use crate::error::LocalnetError;
+use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
 
 /// The maximum number of lost transactions and of double spends to request.
@@ -55,8 +56,22 @@ pub struct Merchant {
 
 impl Merchant {
     /// Opens a merchant. Earlier payments to the address are ignored, and so are their
-    /// replacements.
+    /// replacements. Waits for a node that is loading its chain or reorganising.
     pub async fn open(
+        peer: ReachablePeer,
+        address: Address,
+        confirmations: u64,
+    ) -> Result<Self, LocalnetError> {
+        let poll = Poll::within(RETURN_GRACE);
+        loop {
+            match Self::try_open(peer.clone(), address, confirmations).await {
+                Err(error) if is_peer_away(&error) && poll.again().await => {}
+                opened => return opened,
+            }
+        }
+    }
+
+    async fn try_open(
         peer: ReachablePeer,
         address: Address,
         confirmations: u64,
@@ -80,7 +95,7 @@ impl Merchant {
                 merchant.payments.add_earlier(&progress.transaction);
             }
         }
-        for info in merchant.losers().await? {
+        for info in merchant.losers(None).await? {
             merchant.payments.add_earlier(&info);
         }
         Ok(merchant)
@@ -144,7 +159,7 @@ impl Merchant {
         let arrived = self.arrivals.read(&self.peer).await?;
         self.unread.extend(arrived.iter().map(|entry| entry.id));
         // These are read second, so that they include whatever the arrivals have displaced.
-        for info in self.losers().await? {
+        for info in self.losers(None).await? {
             self.payments.note_loss(&info);
             self.unread.insert(info.id);
         }
@@ -171,6 +186,13 @@ impl Merchant {
         };
         self.payments.update(id, &transaction);
         let is_lost = state == WaitState::Lost;
+        let is_due = state == WaitState::Done && !self.book.is_delivered(&id);
+        if is_due && !self.payments.reuses_coins(id) {
+            // It may have reversed an earlier payment since this poll began.
+            for info in self.losers(Some(transaction.id)).await? {
+                self.payments.note_loss(&info);
+            }
+        }
         if self.payments.reuses_coins(id) {
             // It is never delivered, so only its loss is news.
             if is_lost {
@@ -245,10 +267,11 @@ impl Merchant {
         }
     }
 
-    /// The latest transactions from or to the address that have lost to a double spend.
-    async fn losers(&self) -> Result<Vec<TransactionInfo>, LocalnetError> {
+    /// The latest transactions from or to the address that have lost to a double spend, or to the
+    /// transaction `rival_of`.
+    async fn losers(&self, rival_of: Option<TxId>) -> Result<Vec<TransactionInfo>, LocalnetError> {
         let query =
-            ConflictedQuery { address: Some(self.address), limit: Some(LIST_MAX), rival_of: None };
+            ConflictedQuery { address: Some(self.address), limit: Some(LIST_MAX), rival_of };
         let list = self.peer.client.conflicted(query).await;
         Ok(list.map_err(|error| self.peer.error(error))?.transactions)
     }
