@@ -1,6 +1,6 @@
-//! Networks that earlier releases have stored open whole. `tests/released` has a folder for each
-//! release, with archives of networks and what the release said about their blocks and balances,
-//! and one for each later schema of the store.
+//! What earlier releases have stored opens whole. `tests/released` has a folder for each release or
+//! schema of the store, with archives of networks and results, and with what the release said about
+//! the networks' blocks and balances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -93,6 +93,46 @@ fn killed_dags_with_unequal_stakes_keep_their_leaders_until_a_switch() {
     }
 }
 
+#[test]
+fn switched_networks_open_whole_and_return_to_their_snapshots() {
+    for (name, snapshots) in [
+        ("../da3bc40/play-eras", &["staked", "voted"][..]),
+        ("../4efed55/eras", &[]),
+        ("../4efed55/paces", &["timed"]),
+    ] {
+        let net = unpack(&sample(&format!("{name}.tar.gz")));
+        assert_whole(&net, name);
+        for snapshot in snapshots {
+            let saved = read_json(&net.path.join("snapshots").join(snapshot).join("snapshot.json"));
+            net.run(&format!("snapshot revert {snapshot}"));
+            let block = net.run(&format!("block show {}", saved["height"]));
+            assert_eq!(block["id"], saved["tip"], "{name}: {snapshot}");
+        }
+        net.run("tx send --from alice --to bob --amount 1 --wait 1");
+    }
+}
+
+#[test]
+fn a_report_of_stored_results_has_every_figure_that_they_had() {
+    let folder = NetDir::new();
+    extract(&sample("../4efed55/results.tgz"), &folder.path);
+    let table = folder.path.join("records.csv");
+    let read_rows = || -> Vec<BTreeMap<String, String>> {
+        let mut reader = csv::Reader::from_path(&table).expect("a table");
+        reader.deserialize().map(|row| row.expect("a row")).collect()
+    };
+    let stored = read_rows();
+    fs::remove_file(&table).expect("a writable folder");
+    folder.run(&format!("report {}", folder.path.display()));
+    let reported = read_rows();
+    assert_eq!((stored.len(), reported.len()), (6, 6));
+    for (stored, reported) in stored.iter().zip(&reported) {
+        for (column, value) in stored {
+            assert_eq!(reported.get(column), Some(value), "{column}");
+        }
+    }
+}
+
 /// Switches a network before any node has migrated its store.
 fn assert_switches(name: &str, engine: &str) {
     let net = unpack(&sample(&format!("{name}.tar.gz")));
@@ -157,18 +197,25 @@ fn assert_whole(net: &NetDir, name: &str) {
 
 /// What the release said about the chain or the balances of a network.
 fn said(name: &str, what: &str) -> Value {
-    let bytes = fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample");
-    serde_json::from_slice(&bytes).expect("JSON")
+    read_json(&sample(&format!("{name}.{what}.json")))
+}
+
+fn read_json(path: &Path) -> Value {
+    serde_json::from_slice(&fs::read(path).expect("a sample")).expect("JSON")
 }
 
 fn unpack(archive: &Path) -> NetDir {
     let net = NetDir::new();
-    fs::create_dir(&net.path).expect("the folder can be created");
-    let mut tar = Command::new("tar");
-    tar.arg("-xzf").arg(archive).arg("--strip-components=1").current_dir(&net.path);
-    assert!(tar.status().expect("tar runs").success());
+    extract(archive, &net.path);
     take_free_ports(&net.path);
     net
+}
+
+fn extract(archive: &Path, folder: &Path) {
+    fs::create_dir(folder).expect("the folder can be created");
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(archive).arg("--strip-components=1").current_dir(folder);
+    assert!(tar.status().expect("tar runs").success());
 }
 
 /// Another test may have chosen a sample's port, and not have bound it yet. The files are edited as
