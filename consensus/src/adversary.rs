@@ -30,25 +30,12 @@ pub use self::grinding::GrindingMinter;
 pub use self::harness::{ValidatorHarness, ValidatorHarnessParams};
 pub use self::proof_of_stake::{NothingAtStakeMinter, forge_evidence};
 pub use self::selfish_mining::{SelfishAction, SelfishMining};
-pub use crate::compat::adversary::*;
 use crate::pbft::Proposal;
 
 /// A proposal type with which a faulty primary can equivocate.
 pub trait Equivocable: Proposal {
     /// Another proposal with the same parent. It is as valid as this one, if possible.
-    ///
-    /// New implementations must provide this method, because the default only calls the old method
-    /// `sibling`.
-    fn conflicting(&self) -> Self {
-        crate::compat::old_methods::sibling(self)
-    }
-
-    /// The old name of [`conflicting`](Self::conflicting).
-    #[deprecated(note = "renamed to `conflicting`")]
-    #[doc(hidden)]
-    fn sibling(&self) -> Self {
-        self.conflicting()
-    }
+    fn conflicting(&self) -> Self;
 }
 
 /// How a validator behaves.

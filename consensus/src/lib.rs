@@ -22,7 +22,6 @@ pub mod adversary;
 mod block_template;
 mod chain;
 mod committee;
-mod compat;
 mod costs;
 pub mod engine;
 #[doc(hidden)]
@@ -47,7 +46,6 @@ mod testing;
 mod tests;
 
 pub use chain::{BlockRelay, Chain, ChainError, NoLeader, PaymentRoute, RelayMode};
-pub use compat::root::*;
 pub use headers::SafetyViolation;
 pub use light::Light;
 pub use message::{ChainTip, Message};

@@ -31,7 +31,6 @@ use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 pub use self::proofs::{HeaderInfo, Inclusion, LightError};
 use self::tx_relay::TxRelay;
-pub use crate::compat::light::*;
 use crate::engine::Makers;
 use crate::eras::{DiskEra, Entrance};
 use crate::headers::Headers;

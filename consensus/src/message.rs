@@ -12,7 +12,6 @@ use synod_ledger::{Block, BlockId, Evidence, Height, Payload, PublicKey, SharedH
 use synod_machine::{Bytes, Wire};
 
 use crate::Reply;
-pub use crate::compat::message::*;
 use crate::engine::{Engine, OtherMessage};
 use crate::pbft::{self, PbftEngine, Signed};
 

@@ -95,7 +95,6 @@ pub use self::types::{
     Validators, ValidatorsError, View, VotingRules,
 };
 pub use self::view_change::{PIPELINE_DEPTH_MAX, ViewChange};
-pub use crate::compat::pbft::*;
 use crate::costs::Costs;
 
 /// A command from the replica's host.

@@ -19,7 +19,6 @@ use synod_machine::Time;
 
 pub(crate) use self::mining::PowEngine;
 pub use self::mining::{MiningJob, Solution};
-pub use crate::compat::pow::*;
 use crate::retarget::Intervals;
 pub use crate::rule::{FUTURE_MIN, HeaderError};
 use crate::rule::{check_successor, era_ancestry};

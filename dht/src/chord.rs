@@ -52,7 +52,6 @@ pub use self::message::{
 use self::recursive::{Route, Routed};
 use self::ring::Ring;
 use self::stabilise::{RoundState, Stable};
-pub use crate::compat::chord::*;
 use crate::overlay::requests::{PendingRequest, PendingRequests};
 use crate::overlay::{Entry, Id, Lease, Node, Read, Store};
 

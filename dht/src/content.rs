@@ -26,7 +26,6 @@ pub use self::message::{Message, Record};
 #[doc(hidden)]
 pub use self::serve::KEYSPACE_ITEM;
 use self::serve::Load;
-pub use crate::compat::content::*;
 use crate::overlay::{Cost, Failure, Node, QueryId};
 use crate::search::{Hit, ITEMS_MAX, Item, Question, range_of};
 

@@ -45,7 +45,6 @@ use self::publish::Publisher;
 pub use self::publish::{OPEN_PUTS_MAX, provider_keys, search_key};
 pub use self::wiring::{Member, OutOfRange, Setup, Spread, Wiring};
 use crate::added::AddedSearch;
-pub use crate::compat::content_routing::*;
 pub use crate::content::Source;
 use crate::overlay::provider::ProviderRules;
 use crate::overlay::{Node, Quorum};

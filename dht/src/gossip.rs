@@ -25,7 +25,6 @@ pub(crate) use self::seen_cache::{SeenCache, SeenTag};
 pub(crate) use self::ticks::TickSchedule;
 pub(crate) use self::validation::{ACCEPTED, PENDING_MAX, ValidationQueue};
 use crate::broadcast::Span;
-pub use crate::compat::gossip::*;
 
 /// The id of an item: the hash of its whole content.
 pub type ItemId = Bytes<32>;

@@ -51,7 +51,6 @@ use self::republish::Publication;
 pub use self::republish::{PUBLICATIONS_MAX, REPUBLISHING_MAX};
 pub use self::routing_table::{Bucket, BucketContact};
 use self::routing_table::{BucketParams, RoutingTable, Seen};
-pub use crate::compat::kademlia::*;
 use crate::overlay::requests::{PendingRequest, PendingRequests};
 use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, Read, Store};
 

@@ -19,7 +19,6 @@ pub mod added;
 pub mod averaging;
 pub mod broadcast;
 pub mod chord;
-mod compat;
 pub mod content;
 pub mod content_routing;
 pub mod flood;
@@ -37,7 +36,6 @@ mod testing;
 
 pub use averaging::Averaging;
 pub use chord::Chord;
-pub use compat::root::*;
 pub use content::ContentExchange;
 pub use content_routing::ContentRouting;
 pub use flood::Flood;

@@ -22,7 +22,6 @@ pub use self::entry::{ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Quorum, QuorumError};
 pub use self::id::{Distance, Id};
 pub use self::provider::{PROVIDER_INTERVAL, PROVIDER_LIFETIME, ProviderKey};
 pub use self::store::{Lease, PUBLISHERS_MAX, PutResult, STORED_MAX, Store};
-pub use crate::compat::overlay::*;
 use crate::content::CONTENT_BYTES_MAX;
 
 /// A node of an overlay, as one host knows it.

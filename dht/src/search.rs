@@ -30,7 +30,6 @@ pub use self::index::Index;
 pub use self::neighbours::Sampling;
 pub use self::superpeer::Superpeer;
 pub use self::text::{NAME_BYTES_MAX, Name, TextError, WORDS_BYTES_MAX, Words};
-pub use crate::compat::search::*;
 use crate::overlay::{Cost, Failure, Node, QueryId};
 
 /// An item that a peer shares.

@@ -20,7 +20,6 @@ mod certificate;
 mod check;
 mod coinbase;
 mod coins;
-mod compat;
 #[cfg(test)]
 mod conformance;
 mod connect_cache;
@@ -59,7 +58,6 @@ pub use check::{
     CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max,
 };
 pub use coinbase::Coinbase;
-pub use compat::root::*;
 pub use connect_cache::ConnectedBlock;
 pub use errors::{BlockError, TxError};
 pub use evidence::{EVIDENCE_MAX, Evidence, EvidenceError};

@@ -17,8 +17,6 @@ fn a_keyed_hash_is_valid_for_its_key_and_message_only_and_never_in_a_node() {
         is_valid
     };
     let signature = real.sign(b"a message");
-    #[expect(deprecated, reason = "an earlier program calls it, and must stay safe")]
-    synod_ledger::remember_valid_signatures();
     assert_eq!(simulated.sign(b"a message"), signature, "no simulation has begun");
 
     accept_keyed_hashes();

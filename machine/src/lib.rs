@@ -140,7 +140,6 @@ extern crate alloc;
 extern crate std;
 
 mod bytes;
-mod compat;
 mod counters;
 mod decimal;
 mod host;
@@ -158,7 +157,6 @@ mod time;
 pub mod wire;
 
 pub use bytes::{Bytes, ParseBytesError};
-pub use compat::root::*;
 pub use counters::{Counters, MessageCount, Traffic, TrafficTable};
 pub use decimal::Decimal;
 pub use host::Host;

@@ -67,27 +67,15 @@ pub trait Protocol: Sized {
         message.encoded_len()
     }
 
-    /// Passes to `prefetch` the addresses that [`handle`](Self::handle) will read for `message`.
+    /// Passes to `prefetch` the addresses that [`handle`](Self::handle) will read for a message.
     ///
     /// A host that knows which message comes next may call this method to have memory fetched into
     /// the cache. The call is optional, and the message may still be lost or go to another peer.
     /// This method must not panic.
-    fn prefetch(
-        &self,
-        message: &Self::Message,
-        hint: PrefetchHint,
-        prefetch: impl FnMut(*const u8),
-    ) {
-        crate::compat::old_items::foresee(self, message, hint, prefetch);
-    }
+    fn prefetch(&self, _: &Self::Message, _: PrefetchHint, _prefetch: impl FnMut(*const u8)) {}
 
     /// As [`prefetch`](Self::prefetch), for the timer that is due next.
     fn prefetch_for_timer(&self, _hint: PrefetchHint, _prefetch: impl FnMut(*const u8)) {}
-
-    /// The old name of [`prefetch`](Self::prefetch). By default, `prefetch` calls this method.
-    #[deprecated(note = "renamed to `prefetch`")]
-    #[doc(hidden)]
-    fn foresee(&self, _: &Self::Message, _: PrefetchHint, _: impl FnMut(*const u8)) {}
 }
 
 /// An input of a protocol.
@@ -160,17 +148,10 @@ pub enum Effect<P: Protocol> {
 
 /// A protocol that owns another protocol, its child. [`Out::adopt`] uses it to wrap the child's
 /// effects.
-///
-/// Implementations define [`KEYSPACE`](Self::KEYSPACE) and the three functions.
 pub trait Parent<C: Protocol>: Protocol {
     /// The offset that is added to the keyspace of each of the child's keys. Children with
     /// different ranges of keyspaces never write the same key.
-    const KEYSPACE: u8 = crate::compat::old_items::shelf::<Self, C>();
-
-    /// The old name of [`KEYSPACE`](Self::KEYSPACE).
-    #[deprecated(note = "renamed to `KEYSPACE`")]
-    #[doc(hidden)]
-    const SHELF: u8 = Self::KEYSPACE;
+    const KEYSPACE: u8;
 
     /// Wraps a message of the child.
     fn message(message: C::Message) -> Self::Message;

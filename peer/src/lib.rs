@@ -20,7 +20,6 @@ mod attacks;
 mod behaviour;
 mod chain_node;
 pub mod codec;
-mod compat;
 pub mod detail;
 mod gossip_router;
 mod interface;
@@ -49,7 +48,6 @@ use synod_machine::{
 pub use self::behaviour::Behaviour;
 use self::chain_node::to_light_input;
 pub use self::chain_node::{ChainNode, ChainNodeParams};
-pub use self::compat::root::*;
 use self::gossip_router::{GossipInput, to_replica_input};
 pub use self::gossip_router::{GossipParams, GossipRouter, Item};
 pub use self::interface::{Command, Event, Message, Record, Timer};

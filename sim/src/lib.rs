@@ -15,7 +15,6 @@
 
 mod busy;
 mod clock;
-mod compat;
 mod disk;
 mod experiment;
 pub mod model;
@@ -33,7 +32,6 @@ mod usage;
 mod world;
 
 pub use busy::{BusyShare, BusyTimes, Resource};
-pub use compat::root::*;
 pub use disk::{Disk, UnsyncedWrites};
 pub use experiment::{Experiment, NetOf};
 pub use net::{CutId, Direction, LinkShape, Net, NetStats, PeerTraffic, Setup, Shapes};

@@ -19,7 +19,6 @@ mod topology;
 mod transport;
 mod units;
 
-pub use crate::compat::model::*;
 pub use churn::{Churn, ChurnEvent, ChurnModel, ChurnProcess};
 pub use distribution::Distribution;
 pub use error::ModelError;

@@ -10,7 +10,6 @@ mod text;
 
 use synod_machine::{PeerId, Time};
 
-pub use crate::compat::trace::*;
 pub use chrome::chrome_trace;
 pub use event::{LossCause, TEXT_MAX, TraceEvent, TraceEventKind};
 pub use filter::{TRACED_PEERS_MAX, TraceFilter};

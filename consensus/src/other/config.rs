@@ -30,8 +30,8 @@ pub trait Parameters:
 
     /// The name of a parameter that [`check`](Self::check) refuses only because it has no effect.
     /// A switch drops such a parameter if it is inherited from an earlier era.
-    fn without_effect(&self, validators: usize) -> Option<String> {
-        crate::compat::old_methods::param_without_effect(self, validators)
+    fn without_effect(&self, _validators: usize) -> Option<String> {
+        None
     }
 
     /// The parameters for a run of the swarm. The more they vary, the more the swarm finds.

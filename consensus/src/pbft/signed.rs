@@ -25,12 +25,7 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
     ///
     /// The result must depend on the statement and the arguments alone, because [`Signed::check`]
     /// caches it.
-    ///
-    /// Every new statement must implement this method: its default calls the old method, whose
-    /// default calls this one.
-    fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
-        crate::compat::old_methods::holds(self, by, rules)
-    }
+    fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject>;
 
     /// The number of votes in it that [`check_content`](Self::check_content) checks.
     fn votes_within(&self) -> usize {
@@ -41,13 +36,6 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
     #[doc(hidden)]
     fn certificates_within(&self) -> Vec<usize> {
         Vec::new()
-    }
-
-    /// The old name of [`check_content`](Self::check_content).
-    #[deprecated(note = "renamed to `check_content`")]
-    #[doc(hidden)]
-    fn holds(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
-        self.check_content(by, rules)
     }
 }
 

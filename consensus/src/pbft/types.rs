@@ -24,16 +24,7 @@ pub trait Proposal: Wire + PartialEq {
 
     /// Whether the content matches [`id`](Self::id). Without this check, a relay could attach other
     /// content to a valid id.
-    fn matches_id(&self) -> bool {
-        crate::compat::old_methods::is_whole(self)
-    }
-
-    /// The old name of [`matches_id`](Self::matches_id).
-    #[deprecated(note = "renamed to `matches_id`")]
-    #[doc(hidden)]
-    fn is_whole(&self) -> bool {
-        self.matches_id()
-    }
+    fn matches_id(&self) -> bool;
 }
 
 /// A view number. Each view has one primary (section 4).

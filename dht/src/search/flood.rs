@@ -29,7 +29,6 @@ use super::active_searches::{ActiveSearches, Searcher, new_message_query_id, ref
 use super::neighbours::{Sampling, SearchNeighbours};
 use super::query_routes::QueryRoutes;
 use super::{Event, HITS_MAX, Hit, Question, SharedItems};
-pub use crate::compat::search_flood::*;
 use crate::gossip::Record;
 use crate::overlay::{Failure, Node, QueryId};
 

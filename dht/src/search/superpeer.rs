@@ -33,7 +33,6 @@ use super::active_searches::{ActiveSearches, Searcher, refused_search};
 use super::neighbours::{Sampling, SearchNeighbours};
 use super::query_routes::QueryRoutes;
 use super::{Event, Item, SharedItems};
-pub use crate::compat::search_superpeer::*;
 use crate::gossip::{Record, TickSchedule};
 use crate::overlay::{Failure, Node, QueryId};
 
