@@ -542,38 +542,12 @@ fn no_other_code_asks_which_engine_runs() {
 }
 
 #[test]
-fn only_compat_and_tests_use_deprecated_items() {
-    // The strings are split so that this file does not match.
-    let waivers = ["allow(", "expect("].map(|lint| [lint, "deprecated"].concat());
+fn nothing_is_kept_for_old_programs() {
+    // The string is split so that this file does not match.
+    let attribute = ["#[", "deprecated"].concat();
     for (path, text) in our_files("rs") {
-        let path = path.strip_prefix(root()).expect("it lies in the workspace");
-        let is_exempt = |part| ["compat", "compat.rs", "tests", "tests.rs"].contains(&part);
-        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        let code: String = code.split_whitespace().collect();
-        assert!(
-            path.iter().filter_map(|part| part.to_str()).any(is_exempt)
-                || !waivers.iter().any(|waiver| code.contains(waiver)),
-            "{} uses a deprecated item; convert it in `compat`",
-            path.display()
-        );
-    }
-}
-
-#[test]
-fn released_plans_actions_and_grids_are_deprecated() {
-    let sources = our_files("rs");
-    let grids =
-        ["DoubleSpend", "Grinding", "Partition", "SelfishMining", "StakeAttack", "Strategy"];
-    let plans = ["enum FaultAction", "struct Plan", "struct RunPlan"].map(String::from);
-    for item in plans.into_iter().chain(grids.map(|name| format!("struct {name}Grid"))) {
-        let definition = format!("\npub {item} {{");
-        let mut of_scenario =
-            sources.iter().filter(|(path, _)| path.starts_with(root().join("scenario")));
-        let (before, _) = of_scenario
-            .find_map(|(_, text)| text.split_once(&definition))
-            .unwrap_or_else(|| panic!("`{item}` is gone"));
-        let mut attributes = before.lines().rev().take_while(|line| line.starts_with("#["));
-        assert!(attributes.any(|line| line.starts_with("#[deprecated")), "{item}");
+        let is_old = text.contains(&attribute) || path.ends_with("compat.rs");
+        assert!(!is_old, "delete what {} keeps, and add a step to CHANGELOG.md", path.display());
     }
 }
 

@@ -22,7 +22,6 @@
 
 mod balance;
 mod case;
-mod compat;
 mod delay;
 pub mod depth;
 pub mod double_spend;
@@ -41,6 +40,8 @@ pub mod stake;
 pub mod strategy;
 mod study;
 mod tally;
+#[cfg(test)]
+mod tests;
 pub mod theory;
 mod validators;
 
@@ -48,7 +49,6 @@ use serde::Serialize;
 
 pub use self::balance::{Balance, BreakEven, Prices};
 pub use self::case::{Case, Parameter, PlotAxis, Value};
-pub use self::compat::root::*;
 pub use self::findings::{Finding, Findings};
 pub use self::grid::{Axis, Grid};
 pub use self::model::{Measure, Model};

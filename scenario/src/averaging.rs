@@ -7,8 +7,6 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Graph, LinkModel};
 use synod_sim::{Experiment, NetOf, Setup, World};
 
-pub use crate::compat::averaging::*;
-
 /// The results of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct AveragingRun {

@@ -67,7 +67,7 @@ impl CheckedRun {
 /// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps.
 /// `watch` is called periodically with the progress and can stop the run.
 pub fn examine(
-    plan: impl Into<ScenarioPlan>,
+    plan: ScenarioPlan,
     options: &RunOptions,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> CheckedRun {
@@ -77,12 +77,12 @@ pub fn examine(
 /// Like [`examine`]. `prepare` gets the world before the run, so that it can
 /// [observe](synod_sim::Net::observe) it.
 pub fn examine_observed(
-    plan: impl Into<ScenarioPlan>,
+    plan: ScenarioPlan,
     options: &RunOptions,
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> CheckedRun {
-    examine_plan(plan.into(), options, prepare, watch).0
+    examine_plan(plan, options, prepare, watch).0
 }
 
 /// Like [`examine`], and also returns the kind of the check that has failed. A panic,

@@ -49,7 +49,6 @@ use crate::plan::twins;
 use crate::plan::{Roster, Workload};
 use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input};
 
-pub use crate::compat::config::*;
 pub(crate) use actions::Impact;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};

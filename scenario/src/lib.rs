@@ -9,7 +9,6 @@ pub mod averaging;
 pub mod bundled;
 pub mod check;
 pub mod checked_run;
-mod compat;
 pub mod config;
 pub mod energy;
 pub mod forge;
@@ -32,7 +31,6 @@ pub mod shrink;
 pub mod stats;
 pub mod swarm;
 
-pub use compat::root::*;
 pub use config::{Scenario, ScenarioError};
 pub use plan::arrival_schedule::ArrivalSchedule;
 pub use plan::churn_schedule::ChurnSchedule;

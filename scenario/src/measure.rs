@@ -51,7 +51,6 @@ pub use self::throughput::{Throughput, carried_per_second};
 use self::totals::Totals;
 pub(crate) use self::totals::sent_by_kind;
 pub(crate) use self::traffic::is_sent_per_transaction;
-pub use crate::compat::measure::*;
 use crate::energy::EnergyModel;
 use crate::metrics::{ChainMetric, EraFigures, Figures};
 use crate::overlay::compare::SearchMeter;
@@ -239,7 +238,7 @@ impl From<Measurement> for Measured {
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure(
-    plan: impl Into<ScenarioPlan>,
+    plan: ScenarioPlan,
     params: &MeasureParams,
     mut watch: impl FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
@@ -252,12 +251,12 @@ pub fn measure(
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure_with_energy(
-    plan: impl Into<ScenarioPlan>,
+    plan: ScenarioPlan,
     params: &MeasureParams,
     energy: &EnergyModel,
     watch: &mut dyn FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
-    let run = Measurement::of_window(plan.into(), params, energy, watch)?;
+    let run = Measurement::of_window(plan, params, energy, watch)?;
     Ok(run.map(|(measurement, world)| (measurement.into(), world)))
 }
 

@@ -43,7 +43,6 @@ use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
-pub use crate::compat::oracle::*;
 use crate::config::Action;
 use crate::payer::signer;
 use crate::run::chain_experiment::FullPeers;

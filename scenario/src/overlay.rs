@@ -33,4 +33,3 @@ pub use self::{
     results::OverlayCounts,
     truth::Ring,
 };
-pub use crate::compat::overlay::*;

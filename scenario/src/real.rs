@@ -5,7 +5,6 @@ use synod_consensus::engine::Makers;
 use synod_dht::content_routing::Wiring;
 use synod_sim::model::Span;
 
-pub use crate::compat::real::*;
 use crate::config::{
     Action, Certificates, Check, GossipConfig, PeerBehaviour, PeerSelection, Relay, SCHEDULED,
     SignatureScheme, Tail, ValidatorBehaviour,

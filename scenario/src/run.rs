@@ -82,11 +82,11 @@ pub struct Ended {
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn run(
-    plan: impl Into<ScenarioPlan>,
+    plan: ScenarioPlan,
     record: Option<TraceFilter>,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> Result<Ended, Broken> {
-    run_watched(plan.into(), record, &mut watch)
+    run_watched(plan, record, &mut watch)
 }
 
 /// Like [`run`], but compiled once, in this crate.

@@ -21,7 +21,6 @@ use std::ops::RangeInclusive;
 
 use self::fixed::Fixed;
 pub use self::runner::{SeedRun, SwarmTest};
-pub use crate::compat::swarm::*;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{RunReport, run_with_budget};
 use crate::{ScenarioError, ScenarioPlan};

@@ -169,6 +169,10 @@ impl Parameter {
         Self::new("has_trusted_block", |it| Value::Flag(it.has_trusted_block));
     pub(super) const VALIDATORS: Self = Self::new("validators", |it| Value::Count(it.validators));
     pub(super) const VARIANTS: Self = Self::new("variants", |it| Value::Count(it.variants));
+    pub(super) const WAIT: Self = Self::new("wait", |it| match it.wait {
+        Wait::Held => Value::Name("held"),
+        Wait::Raced => Value::Name("raced"),
+    });
 
     /// A parameter from 0 to 1.
     const fn new(name: &'static str, value: fn(&Case) -> Value) -> Self {

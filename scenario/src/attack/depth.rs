@@ -21,7 +21,6 @@ use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Rng, Time};
 
 use super::case::{Case, PARTS, Parameter};
-pub use super::compat::depth::*;
 use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::tally::{SUCCESSES_MIN, Tally};
@@ -85,13 +84,13 @@ fn expected(case: &Case, depth: u64) -> f64 {
     theory::partition_depth(case.rounded_share(), case.span, depth)
 }
 
-pub(super) fn expected_mean(case: &Case) -> f64 {
+fn expected_mean(case: &Case) -> f64 {
     (1..).map(|depth| expected(case, depth)).take_while(|chance| *chance > MEAN_TERM_MIN).sum()
 }
 
 /// For each case, the depths from 1 up to the deepest that occurred or is expected. The joint
 /// intervals hold for the depths of all cases.
-pub(super) fn depths(findings: &Findings) -> Vec<Vec<ReorgDepth>> {
+fn depths(findings: &Findings) -> Vec<Vec<ReorgDepth>> {
     let planned_runs = *findings.study.runs.start() as f64;
     let is_tested = |case: &Case, depth| expected(case, depth) * planned_runs >= SUCCESSES_MIN;
     let tests = |found: &Finding| (1..).take_while(|it| is_tested(&found.case, *it)).count();

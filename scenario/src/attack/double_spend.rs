@@ -10,10 +10,9 @@
 use std::collections::BTreeMap;
 
 use synod_consensus::engine::Makers;
-use synod_machine::{Rng, Time};
+use synod_machine::Rng;
 
 use super::case::{Case, Parameter};
-pub use super::compat::double_spend::*;
 use super::delay::{self, DelayedOutcome};
 use super::depth::{EXPECTED_MIN, ReorgDepth};
 use super::grid::Axis;
@@ -36,6 +35,7 @@ pub(super) static MODEL: Model = Model {
         Parameter::DELAY.within(0.0, DELAY_MAX),
         Parameter::IN_HAND.within(0.0, BLOCKS_MAX as f64),
         Parameter::GIVE_UP.within(1.0, BEHIND_MAX as f64),
+        Parameter::WAIT,
     ],
     figures: &[
         ("rosenfeld", |case, _| Some(theory::rosenfeld(case.share, case.confirmations))),
@@ -83,7 +83,6 @@ fn prepare(&case: &Case) -> Prepared {
         Some(Tally {
             honest_blocks: outcome.honest,
             honest_blocks_stale: stale,
-            duration: outcome.at.since(Time::ZERO),
             ..Tally::of_race(outcome.is_reversed.then_some(outcome.depth), outcome.attacker)
         })
     })
@@ -92,7 +91,7 @@ fn prepare(&case: &Case) -> Prepared {
 /// How often the merchant's replica disconnected at least d blocks, for each d from the number of
 /// confirmations. The joint intervals hold for the depths of this case. Theory predicts none with a
 /// delay.
-pub(super) fn depths(case: &Case, runs: u64, counts: &BTreeMap<u64, u64>) -> Vec<ReorgDepth> {
+fn depths(case: &Case, runs: u64, counts: &BTreeMap<u64, u64>) -> Vec<ReorgDepth> {
     if case.delay > 0.0 {
         return Vec::new();
     }

@@ -79,14 +79,30 @@ impl Findings {
         self.study.model.depths.map_or_else(Vec::new, |depths| depths(self))
     }
 
-    /// Whether a tested case contradicts theory.
+    /// Whether a test contradicts theory.
     pub fn is_refuted(&self) -> bool {
-        self.cells.iter().any(|cell| !cell.is_untested && !cell.is_as_expected)
+        self.tests().contains(&false)
     }
 
-    /// Whether some cases were tested, and all of these agree with theory.
+    /// Whether there were tests, and all of them agree with theory. A revenue can be tested wherever
+    /// theory has a value, so none of those may be undecided.
     pub fn is_as_expected(&self) -> bool {
-        self.cells_tested() > 0 && !self.is_refuted()
+        let tests = self.tests();
+        let is_undecided = |cell: &Finding| cell.is_untested && cell.expected.is_some();
+        let is_revenue = self.study.model.measure != Measure::Success;
+        let is_open = tests.is_empty() || is_revenue && self.cells.iter().any(is_undecided);
+        !is_open && !tests.contains(&false)
+    }
+
+    /// For each tested case, or each tested depth, whether it agrees with theory.
+    fn tests(&self) -> Vec<bool> {
+        if self.study.model.tests_depths {
+            let tested = self.depths().into_iter().flatten().filter(|depth| !depth.is_untested);
+            tested.map(|depth| depth.is_as_expected()).collect()
+        } else {
+            let tested = self.cells.iter().filter(|cell| !cell.is_untested);
+            tested.map(|cell| cell.is_as_expected).collect()
+        }
     }
 }
 
@@ -131,6 +147,11 @@ impl Finding {
         }
     }
 
+    /// The number of runs in which the attacker succeeded.
+    pub fn successes(&self) -> u64 {
+        self.tally.successes()
+    }
+
     /// One of the [`figures`](Self::figures).
     pub fn figure(&self, name: &str) -> Option<f64> {
         self.figures.iter().find(|(other, _)| *other == name)?.1
@@ -143,7 +164,7 @@ impl Finding {
         }
         fields.extend(self.figures.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
         if model.measure == Measure::Success {
-            fields.insert("successes".to_owned(), json!(self.tally.successes()));
+            fields.insert("successes".to_owned(), json!(self.successes()));
         }
         let results = [
             ("runs", json!(self.runs)),
@@ -158,10 +179,14 @@ impl Finding {
     }
 }
 
-/// A cell has its parameters, its results and its figures as fields.
+/// A cell has its parameters, its results, its figures and any depths as fields.
 impl Serialize for Findings {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Study { model, runs, seed, .. } = &self.study;
+        let mut cells: Vec<_> = self.cells.iter().map(|cell| cell.to_json(model)).collect();
+        for (cell, depths) in cells.iter_mut().zip(self.depths()) {
+            cell["depths"] = json!(depths);
+        }
         let report = json!({
             "grid": {
                 "strategy": model.name,
@@ -169,7 +194,7 @@ impl Serialize for Findings {
                 "runs_max": runs.end(),
                 "seed": seed,
             },
-            "cells": self.cells.iter().map(|cell| cell.to_json(model)).collect::<Vec<_>>(),
+            "cells": cells,
             "runs": self.runs(),
             "is_complete": self.is_complete,
             "cells_tested": self.cells_tested(),

@@ -7,7 +7,7 @@ use synod_ledger::Lottery;
 
 use super::model::{Model, Runs};
 use super::stake::Branches;
-use super::{Case, Findings, Study, compat};
+use super::{Case, Study};
 use crate::private_mining::Wait;
 
 /// A model with values for each of its parameters.
@@ -110,11 +110,6 @@ impl Grid {
     pub fn study(&self) -> Study {
         let study = Study::new(self.model, Case::default(), self.runs.clone(), self.seed);
         self.axes.iter().fold(study, |study, axis| axis.combine_with(study))
-    }
-
-    /// The findings of its [study](Self::study), as `synod attack --sim --json` prints them.
-    pub fn report(&self, findings: &Findings) -> serde_json::Value {
-        compat::released_report(self, findings).unwrap_or_else(|| serde_json::json!(findings))
     }
 }
 

@@ -27,7 +27,6 @@ use synod_ledger::{
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
 use super::case::{Case, PARTS, Parameter};
-pub use super::compat::grinding::*;
 use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::selfish::MAIN_BLOCKS;

@@ -50,7 +50,6 @@ pub use self::split::{Side, Split};
 use self::strategy::Script;
 pub use self::strategy::{Family, Strategy};
 pub(super) use self::twins::colluders_needed;
-pub use super::compat::script::*;
 
 /// The network under attack. Its nodes are the indices of `names`.
 #[derive(Clone, Debug)]

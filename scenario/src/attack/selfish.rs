@@ -30,7 +30,6 @@ use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Rng};
 
 use super::case::{Case, PARTS, Parameter, parts};
-pub use super::compat::selfish::*;
 use super::grid::Axis;
 use super::model::{Figure, Measure, Model, Prepared, Run, Runs};
 use super::tally::Tally;

@@ -31,7 +31,6 @@ use synod_ledger::{Amount, Balance, Block, Engine, Genesis, PosParams, Retarget}
 use synod_machine::{PeerId, Time};
 
 use super::case::{Case, PARTS, Parameter};
-pub use super::compat::stake::*;
 use super::double_spend::seed_of;
 use super::grid::Axis;
 use super::model::{FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};

@@ -16,7 +16,6 @@ mod vector76;
 use synod_machine::Rng;
 
 use super::case::{Case, PARTS, Parameter, parts};
-pub use super::compat::strategy::*;
 use super::model::{ATTACKER_BLOCKS, Figure, Prepared, Runs};
 use super::tally::Tally;
 use super::theory;

@@ -113,15 +113,6 @@ impl Study {
         watch: &mut dyn FnMut(GridProgress) -> Watch,
     ) -> Result<Findings, StudyError> {
         self.check()?;
-        Ok(self.run_checked(threads, watch))
-    }
-
-    /// Like [`run`](Self::run), for cases that are known to be valid.
-    pub(super) fn run_checked(
-        &self,
-        threads: usize,
-        watch: &mut dyn FnMut(GridProgress) -> Watch,
-    ) -> Findings {
         let prepared: Vec<Prepared> = self.cases.iter().map(self.model.prepare).collect();
         let sizes: Vec<SampleSize> = prepared.iter().map(|it| self.size(it.expected)).collect();
         let run_counts: Vec<u64> = sizes.iter().map(|size| size.runs).collect();
@@ -137,7 +128,7 @@ impl Study {
             watch,
         );
         let expected = prepared.iter().map(|it| it.expected);
-        Findings::new(self, expected.zip(sizes).collect(), tallies, is_complete)
+        Ok(Findings::new(self, expected.zip(sizes).collect(), tallies, is_complete))
     }
 
     fn size(&self, expected: Option<f64>) -> SampleSize {

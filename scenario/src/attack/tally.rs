@@ -35,7 +35,6 @@ pub(super) struct Tally {
     pub(super) culprits: u64,
     /// The attacker's stake that was slashed, in base units.
     pub(super) slashed: u64,
-    pub(super) duration: Duration,
     /// The time from the payment to the delivery.
     pub(super) merchant_wait: Duration,
     pub(super) ties: Ties,
@@ -90,7 +89,6 @@ impl Tally {
         self.honest_blocks_stale += other.honest_blocks_stale;
         self.culprits += other.culprits;
         self.slashed += other.slashed;
-        self.duration += other.duration;
         self.merchant_wait += other.merchant_wait;
         self.ties.others_on_others += other.ties.others_on_others;
         self.ties.others_on_pool += other.ties.others_on_pool;

@@ -157,7 +157,6 @@ pub enum Action {
         /// The nodes to which the action applies.
         peers: PeerSelection,
     },
-    // New variants go below, so that the released ones keep their discriminants.
     /// Limits what each node sends, over all its links together.
     Bandwidth {
         /// The time of the action, from the start of the run.

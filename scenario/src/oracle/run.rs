@@ -155,8 +155,8 @@ const PAYMENT_ATTEMPTS: u32 = 20;
 const PAYMENT_VIEWS: u64 = 4;
 
 /// Runs a plan until it ends or an oracle finds a violation.
-pub fn run_with_oracles(plan: impl Into<ScenarioPlan>) -> RunReport {
-    run_with_budget(plan.into(), u64::MAX)
+pub fn run_with_oracles(plan: ScenarioPlan) -> RunReport {
+    run_with_budget(plan, u64::MAX)
 }
 
 /// Like [`run_with_oracles`], but a run that has had `budget` events ends once its chain has grown
@@ -212,7 +212,7 @@ fn judge(world: &mut World<Trial>, budget: u64, events_max: u64) -> RunReport {
 }
 
 /// Creates the simulation of a plan for [`run_world_with_oracles`].
-pub fn world(plan: impl Into<ScenarioPlan>) -> World<Trial> {
+pub fn world(plan: ScenarioPlan) -> World<Trial> {
     Trial::world(plan)
 }
 

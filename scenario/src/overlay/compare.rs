@@ -26,7 +26,6 @@ pub use self::settings::ComparisonSettings;
 pub use self::short::ShortComparison;
 pub use super::Overlay as Mode;
 use super::SearchResults;
-pub use crate::compat::overlay_compare::*;
 use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
 use crate::run::EVENTS_PER_REPORT;
 use crate::{ScenarioPlan, Trial};

@@ -37,7 +37,6 @@ pub(crate) use self::limits::LimitLog;
 use self::mining::mining_pace;
 use self::schedule::Schedule;
 use self::starts::Starts;
-use crate::compat::ReleasedPlan;
 use crate::history::History;
 use crate::measure::{LoadSamples, SwitchLog, is_sent_per_transaction};
 use crate::overlay::{Overlay, OverlayHost, SearchResults};
@@ -51,19 +50,16 @@ use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
 
 /// Nodes start at random times within this span, so that their timers are not synchronised.
 pub const START_SPREAD: Duration = Duration::from_secs(1);
-/// The alarm for the next search. [`Alarm`] can get no new variant.
-const SEARCH: Alarm = Alarm::Deed(usize::MAX);
 
 /// A scheduled action of the trial.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Alarm {
+    /// The action with this index in [`ScenarioPlan::actions`] is due.
+    Action(usize),
     /// The node with this index in [`ScenarioPlan::churn`] goes offline or online.
     Churn(usize, ChurnEvent),
     /// The client with this number in the closed loop submits a transaction.
     Client(u32),
-    /// The action with this index in [`ScenarioPlan::actions`] is due. The greatest index stands
-    /// for the next search.
-    Deed(usize),
     /// The next transaction of the open loop is due.
     Pay,
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
@@ -71,6 +67,8 @@ pub enum Alarm {
     Seal(u64),
     /// This transaction, the second of a double spend, is due.
     Rival(Tx),
+    /// The next search is due.
+    Search,
     /// The deadline for the answer to the client's transaction with this ticket has passed.
     Unheard(u64),
 }
@@ -89,7 +87,6 @@ pub struct Acknowledged {
 /// The state of a run, apart from the simulated network itself.
 pub struct Trial {
     pub(crate) plan: Arc<ScenarioPlan>,
-    pub(crate) released_plan: ReleasedPlan,
     /// The plan's chain for the nodes that replace by fee, which share it.
     replacing_chain: OnceLock<Arc<Chain>>,
     pub(crate) overlays: Option<OverlayHost>,
@@ -153,20 +150,7 @@ pub struct Trial {
 
 impl Trial {
     /// Creates a world at time 0 with the start of the plan scheduled.
-    pub fn world(plan: impl Into<ScenarioPlan>) -> World<Self> {
-        Self::world_of(plan.into())
-    }
-
-    /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised,
-    /// and takes time for each node, block and transaction.
-    #[doc(hidden)]
-    #[inline(never)]
-    pub fn discard(world: World<Self>) {
-        drop(world);
-    }
-
-    /// Like [`world`](Self::world), but compiled once, in this crate.
-    fn world_of(plan: ScenarioPlan) -> World<Self> {
+    pub fn world(plan: ScenarioPlan) -> World<Self> {
         let setup = Setup {
             seed: plan.seed,
             graph: plan.graph.clone(),
@@ -229,9 +213,16 @@ impl Trial {
             reach: None,
             is_cut: false,
             plan: Arc::new(plan),
-            released_plan: ReleasedPlan::default(),
             replacing_chain: OnceLock::new(),
         }
+    }
+
+    /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised,
+    /// and takes time for each node, block and transaction.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub fn discard(world: World<Self>) {
+        drop(world);
     }
 
     /// The plan.
@@ -371,7 +362,7 @@ impl Trial {
         }
         self.schedule_search(net);
         for (number, action) in self.plan.actions.iter().enumerate() {
-            net.alarm(Time(action.at().nanos()), Alarm::Deed(number));
+            net.alarm(Time(action.at().nanos()), Alarm::Action(number));
         }
         for index in 0..self.churn.len() {
             self.schedule_churn(net, index);
@@ -386,7 +377,7 @@ impl Trial {
 
     fn schedule_search(&self, net: &mut NetOf<Self>) {
         if let Some(at) = self.overlays.as_ref().and_then(|host| host.searches.next_time()) {
-            net.alarm(at, SEARCH);
+            net.alarm(at, Alarm::Search);
         }
     }
 

@@ -5,8 +5,6 @@ mod censorship;
 mod content_routing;
 mod formulas;
 mod healing;
-#[expect(deprecated, reason = "the old hosts must keep working")]
-mod old_hosts;
 mod swarms;
 
 use std::path::Path;

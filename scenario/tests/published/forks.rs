@@ -14,15 +14,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_consensus::{Chain, Limits, pow};
-use synod_dht::flood;
-use synod_ledger::{Amount, Engine, Genesis, LedgerParams, PowParams, Retarget};
-use synod_machine::{Rng, Time};
-use synod_peer::GossipParams;
-use synod_scenario::payer::balances;
 use synod_scenario::stats::{Interval, probability};
-use synod_scenario::{Load, Plan, Stop, Watch, run};
-use synod_sim::model::{Distribution, Links, Span, Topology};
+use synod_scenario::{Scenario, ScenarioPlan, Watch, run};
 
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
@@ -38,53 +31,20 @@ pub(crate) fn plan(
     degree: u32,
     blocks: u64,
     interval: Duration,
-    delay: Distribution,
-) -> Plan {
-    let block_time_ms = interval.as_millis() as u64;
-    let target = pow::target_for(1_000, interval);
-    let pow = PowParams { target, block_time_ms, retarget: Retarget::Off, declared: true };
-    let ledger = LedgerParams {
-        subsidy: Amount(50 * Amount::COIN),
-        halving_interval: 100_000,
-        maturity: 100,
-        block_bytes_max: 1_000_000,
-        fee_min: Amount(1),
-    };
-    let balances = balances(1, Amount(Amount::COIN));
-    let genesis = Genesis {
-        name: "published".into(),
-        time_unix_ms: 0,
-        engine: Engine::Pow(pow),
-        ledger,
-        balances,
-    };
-    let topology = Topology::RandomRegular { degree };
-    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| {
-        unreachable!("no model refers to a file")
-    });
-    let links = Links { delay: Some(delay), ..Links::default() };
-    Plan {
-        name: "published".into(),
-        seed,
-        chain: Chain::simulated(genesis).expect("the genesis is valid"),
-        gossip: GossipParams::Flood(flood::Params { rng: Rng::new(seed, 0, "gossip") }),
-        limits: Limits::default(),
-        power: vec![1; peers as usize],
-        hash_rate: 1.0,
-        graph: graph.expect("the topology is valid"),
-        links: links
-            .compile(seed, |_| unreachable!("no model refers to a file"))
-            .expect("the link model is valid"),
-        disk_sync: Duration::ZERO,
-        codec: false,
-        load: Load::NONE,
-        deeds: Vec::new(),
-        churn: Vec::new(),
-        stop: Stop { blocks, time: Time::MAX },
-        absent: Vec::new(),
-        confirmations: 6,
-        adversaries: BTreeMap::new(),
-    }
+    delay: &str,
+) -> ScenarioPlan {
+    let interval_ms = interval.as_millis();
+    let text = format!(
+        "name = 'published'
+        peers = {peers}
+        chain.block-time = '{interval_ms} ms'
+        gossip.kind = 'flood'
+        topology = {{ kind = 'random-regular', degree = {degree} }}
+        links.delay = {delay}
+        stop.blocks = {blocks}"
+    );
+    let plan = Scenario::parse(&text).and_then(|it| it.draw_in(seed, ".".as_ref()));
+    plan.unwrap_or_else(|error| panic!("{error}"))
 }
 
 /// The results of a run.
@@ -100,9 +60,9 @@ struct Forks {
 impl Forks {
     /// Runs a network. `median` is the median delay of a link in seconds.
     fn of(seed: u64, blocks: u64, interval: Duration, median: f64) -> Self {
-        let median = Span::from_nanos((median * 1e9) as u64);
-        let delay = Distribution::LogNormal { median, sigma: 0.5 };
-        let plan = plan(seed, PEERS, DEGREE, blocks, interval, delay);
+        let micros = (median * 1e6) as u64;
+        let delay = format!("{{ kind = 'log-normal', median = '{micros} us', sigma = 0.5 }}");
+        let plan = plan(seed, PEERS, DEGREE, blocks, interval, &delay);
         let ended = run(plan, None, |_| Watch::GoOn).expect("no invariant is violated");
         let mut heights: BTreeMap<u64, Vec<_>> = BTreeMap::new();
         for block in &ended.world.experiment().observed().found()[1..] {

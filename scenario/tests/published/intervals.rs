@@ -13,7 +13,6 @@ use std::time::Duration;
 use synod_machine::Time;
 use synod_scenario::stats::{exponential_mean, kolmogorov, probability};
 use synod_scenario::{Watch, run};
-use synod_sim::model::{Distribution, Span};
 
 use crate::forks::plan;
 use crate::{SIGNIFICANCE, sample_multiplier, show};
@@ -25,8 +24,8 @@ const POWER: [u64; 12] = [0, 1, 2, 3, 4, 6, 8, 11, 14, 15, 16, 20];
 
 #[test]
 fn block_intervals_are_exponential_and_peers_find_blocks_in_proportion_to_their_hash_power() {
-    let links = Distribution::constant(Span::from_millis(1));
-    let mut plan = plan(1, POWER.len() as u32, 4, BLOCKS * sample_multiplier(), BLOCK_TIME, links);
+    let blocks = BLOCKS * sample_multiplier();
+    let mut plan = plan(1, POWER.len() as u32, 4, blocks, BLOCK_TIME, "'1 ms'");
     plan.power = POWER.into();
     let ended = run(plan, None, |_| Watch::GoOn).expect("no invariant is violated");
     let found = &ended.world.experiment().observed().found()[1..];

@@ -13,9 +13,8 @@ mod averaging;
 mod chord;
 mod chord_churn;
 mod double_spend;
-#[expect(deprecated, reason = "it builds its plans field by field")]
 mod forks;
-#[expect(deprecated, reason = "it changes a plan of `forks`")]
+mod grids;
 mod intervals;
 mod kademlia;
 mod large_messages;
@@ -24,8 +23,6 @@ mod ring;
 mod rumours;
 mod search;
 mod strategies;
-#[expect(deprecated, reason = "nodes elect their superpeers, and the formula fixes them")]
-mod superpeers;
 
 use synod_scenario::stats::Interval;
 

@@ -116,8 +116,8 @@ const fn parent(peer: u32) -> u32 {
     if peer <= 4 { 0 } else { (peer - 5) / 3 + 1 }
 }
 
-/// If N nodes have d neighbours each, a flood costs N(d − 1) + 1 messages. `superpeers.rs` has the
-/// cost with superpeers.
+/// If N nodes have d neighbours each, a flood costs N(d − 1) + 1 messages.
+/// `tests/overlays/formulas.rs` has the cost with superpeers.
 #[test]
 fn a_flat_flood_among_ten_thousand_nodes_finds_a_single_copy_at_the_published_cost() {
     let network = network(10_000, 1, &format!("{REGULAR}\noverlays.ttl = {TTL_MAX}"), "");

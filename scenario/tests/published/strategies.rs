@@ -8,78 +8,40 @@
 //! fast payments in Bitcoin", count races that succeeded on Bitcoin's network, where payments take
 //! time to spread; here, payments arrive at once.
 
-#![expect(deprecated, reason = "they also hold the released reports against theory")]
-
-use std::num::NonZero;
-use std::thread::available_parallelism;
-
-use synod_scenario::Watch;
-use synod_scenario::attack::strategy::{Strategy, StrategyCell, StrategyGrid, StrategyGridReport};
-use synod_scenario::attack::{depth, theory};
+use synod_scenario::attack::{Axis, Finding, Model, theory};
 use synod_scenario::stats::probability;
 
-use crate::{SIGNIFICANCE, sample_multiplier, show};
+use crate::grids::findings;
+use crate::{SIGNIFICANCE, sample_multiplier};
 
-fn run_grid(grid: &StrategyGrid) -> StrategyGridReport {
-    let threads = available_parallelism().map_or(1, NonZero::get);
-    let report = grid.run(threads, |_| Watch::GoOn).expect("the grid is valid");
-    println!("\n{}\n", grid.strategy.name());
-    println!(
-        "| q | merchant's share | z | duration | delay | expected | runs | delivered | successes \
-         | success rate | by power alone |"
-    );
-    println!("|---|---|---|---|---|---|---|---|---|---|---|");
-    for cell in &report.cells {
-        let StrategyCell {
-            share,
-            merchant_share,
-            confirmations,
-            span,
-            delay,
-            runs,
-            delivered,
-            successes,
-            ..
-        } = cell;
-        let interval = show(if cell.is_untested { cell.interval } else { cell.interval_together });
-        let note = if cell.is_untested { " untested" } else { "" };
-        let expected =
-            cell.expected.map_or_else(|| "-".to_owned(), |expected| format!("{expected:.4}"));
-        let by_power = cell.expected_of_majority;
-        println!(
-            "| {share:.2} | {merchant_share:.2} | {confirmations} | {span} | {delay} | {expected} \
-             | {runs} | {delivered} | {successes} | {interval}{note} | {by_power:.4} |"
-        );
-    }
-    assert!(report.is_complete);
-    assert!(report.is_as_expected, "{report:#?}");
-    report
+/// The number of runs in which the merchant delivered.
+fn delivered(cell: &Finding) -> u64 {
+    (cell.figure("delivered").expect("the model has the figure") * cell.runs as f64).round() as u64
 }
 
 /// An attacker with a tenth of the hash power that mines in secret reverses six confirmations with
 /// a probability of 0.0006 (Rosenfeld). During a long eclipse it almost always succeeds.
 #[test]
 fn a_long_eclipse_reverses_any_number_of_confirmations() {
-    let grid = StrategyGrid {
-        shares: vec![0.1, 0.3],
-        merchant_shares: vec![0.0, 0.25],
-        confirmations: vec![0, 1, 6],
-        spans: vec![2.0, 20.0, 100.0],
-        runs_min: 400 * sample_multiplier(),
-        runs_max: 2_000 * sample_multiplier(),
-        ..StrategyGrid::of(Strategy::Eclipse)
-    };
-    let report = run_grid(&grid);
-    assert!(report.cells_tested >= 30, "only {} cells were tested", report.cells_tested);
+    let axes = [
+        Axis::Share(vec![0.1, 0.3]),
+        Axis::MerchantShare(vec![0.0, 0.25]),
+        Axis::Confirmations(vec![0, 1, 6]),
+        Axis::Span(vec![2.0, 20.0, 100.0]),
+    ];
+    let runs = 400 * sample_multiplier()..=2_000 * sample_multiplier();
+    let found = findings(Model::ECLIPSE, runs, axes);
+    assert!(found.cells_tested() >= 30, "only {} cells were tested", found.cells_tested());
     // Three cells in a row differ only in the duration of the eclipse.
-    for cells in report.cells.chunks(3) {
+    for cells in found.cells.chunks(3) {
         assert!(
-            cells.is_sorted_by(|shorter, longer| shorter.success <= longer.success),
+            cells.is_sorted_by(|shorter, longer| shorter.value <= longer.value),
             "a longer eclipse must succeed at least as often: {cells:#?}"
         );
         let longest = &cells[2];
+        let by_power = longest.figure("majority_theory").expect("the model has the figure");
         assert!(
-            longest.interval.low > longest.expected_of_majority || longest.confirmations == 0,
+            longest.interval.low > by_power || longest.case.confirmations == 0,
             "a long eclipse must succeed more often than hash power alone: {longest:#?}"
         );
     }
@@ -93,27 +55,20 @@ fn a_long_eclipse_reverses_any_number_of_confirmations() {
 #[test]
 fn a_race_succeeds_sometimes_without_confirmations_and_never_with_six() {
     let runs = 4_000 * sample_multiplier();
-    let grid = StrategyGrid {
-        shares: vec![0.1],
-        confirmations: vec![0, 1, 6],
-        delays: vec![0.0, 0.021, 0.5],
-        runs_min: runs,
-        runs_max: runs,
-        ..StrategyGrid::of(Strategy::Race)
-    };
-    let report = run_grid(&grid);
+    let axes = [Axis::Share(vec![0.1]), Axis::Confirmations(vec![0, 1, 6])];
+    let found = findings(Model::RACE, runs..=runs, axes);
     let cell = |confirmations: u64, delay: f64| {
         let is_wanted =
-            |cell: &&StrategyCell| (cell.confirmations, cell.delay) == (confirmations, delay);
-        report.cells.iter().find(is_wanted).expect("the cell is in the grid")
+            |cell: &&Finding| (cell.case.confirmations, cell.case.delay) == (confirmations, delay);
+        found.cells.iter().find(is_wanted).expect("the cell is in the grid")
     };
     assert_eq!(cell(0, 0.0).expected, Some(0.82));
     assert!(
-        (1..runs).contains(&cell(0, 0.0).successes),
+        (1..runs).contains(&cell(0, 0.0).successes()),
         "some races must succeed, and some must fail"
     );
     assert_eq!(
-        (cell(6, 0.0).successes, cell(6, 0.021).successes),
+        (cell(6, 0.0).successes(), cell(6, 0.021).successes()),
         (0, 0),
         "six confirmations must not be reversed"
     );
@@ -121,7 +76,7 @@ fn a_race_succeeds_sometimes_without_confirmations_and_never_with_six() {
     assert!(cell(6, 0.021).interval.high < 0.0014, "{:?}", cell(6, 0.021));
     // The merchant delivers if its node finds the first block, which happens in 18 of 100 runs.
     assert!(
-        cell(6, 0.0).delivered > runs / 10,
+        delivered(cell(6, 0.0)) > runs / 10,
         "the merchant must deliver in some runs: {:?}",
         cell(6, 0.0)
     );
@@ -136,19 +91,15 @@ fn a_race_succeeds_sometimes_without_confirmations_and_never_with_six() {
 
 #[test]
 fn a_vector76_attack_succeeds_as_often_as_theory_says() {
-    let grid = StrategyGrid {
-        runs_min: 1_000 * sample_multiplier(),
-        runs_max: 4_000 * sample_multiplier(),
-        ..StrategyGrid::of(Strategy::Vector76)
-    };
-    let report = run_grid(&grid);
+    let runs = 1_000 * sample_multiplier()..=4_000 * sample_multiplier();
+    let found = findings(Model::VECTOR76, runs, []);
     // Once the merchant has delivered, the attack succeeds unless the merchant's node finds the
     // next block.
-    let tested: Vec<_> = report.cells.iter().filter(|cell| !cell.is_untested).collect();
+    let tested: Vec<_> = found.cells.iter().filter(|cell| !cell.is_untested).collect();
     for cell in &tested {
         let success =
-            probability(cell.successes, cell.delivered, SIGNIFICANCE / tested.len() as f64);
-        let merchant_power = cell.merchant_share * (1.0 - cell.share);
+            probability(cell.successes(), delivered(cell), SIGNIFICANCE / tested.len() as f64);
+        let merchant_power = cell.case.merchant_share * (1.0 - cell.case.share);
         assert!(
             success.contains(1.0 - merchant_power),
             "{} is not in {success:?}: {cell:#?}",
@@ -159,34 +110,14 @@ fn a_vector76_attack_succeeds_as_often_as_theory_says() {
 
 #[test]
 fn after_a_partition_all_blocks_of_the_weaker_part_are_reversed() {
-    let grid = depth::PartitionGrid {
-        runs: 1_000 * sample_multiplier(),
-        ..depth::PartitionGrid::default()
-    };
-    let threads = available_parallelism().map_or(1, NonZero::get);
-    let report = grid.run(threads, |_| Watch::GoOn).expect("the grid is valid");
-    println!(
-        "\nPartitions\n\n| share | duration | runs | mean depth | expected | deepest \
-         |\n|---|---|---|---|---|---|"
-    );
-    for cell in &report.cells {
-        let depth::PartitionCell {
-            share, span, runs, depth_mean, expected_mean, depth_max, ..
-        } = cell;
-        println!(
-            "| {share:.1} | {span} | {runs} | {depth_mean:.3} | {expected_mean:.3} | {depth_max} |"
-        );
-    }
-    println!("\n{} depths tested", report.depths_tested);
-    assert!(report.is_complete && report.is_as_expected, "{report:#?}");
+    let runs = 1_000 * sample_multiplier();
+    let found = findings(Model::PARTITION, runs..=runs, []);
     // A part with a fifth of the power finds 9.6 blocks on average, and its branch is almost never
     // the longer one.
-    let fifth = report
-        .cells
-        .iter()
-        .find(|cell| (cell.share, cell.span) == (0.2, 48.0))
-        .expect("the cell is in the grid");
-    assert!((fifth.expected_mean - 9.6).abs() < 0.01, "{}", fifth.expected_mean);
+    let is_fifth = |cell: &&Finding| (cell.case.share, cell.case.span) == (0.2, 48.0);
+    let fifth = found.cells.iter().find(is_fifth).expect("the cell is in the grid");
+    let expected = fifth.figure("depth_theory").expect("the model has the figure");
+    assert!((expected - 9.6).abs() < 0.01, "{expected}");
     assert!(
         theory::partition_depth(0.5, 12.0, 6) < 0.5,
         "fewer than half of the partitions must reverse six blocks"

@@ -107,23 +107,21 @@ impl SimulationArgs {
                 write_plot(pricing.svg, || balances::plot(&found, pricing))?;
                 balances::report(&found, pricing.prices)
             }
-            None => grid.report(&found),
+            None => serde_json::json!(found),
         };
         let output = Output { attack, commit: COMMIT, report };
-        let is_refuted = if model.tests_depths {
+        if model.tests_depths {
             write_plot(self.svg.as_deref(), || depths::plot(&found))?;
             shell.result(&output, || depths::text(shell, &found, prices));
-            depths::is_refuted(&found.depths())
         } else {
             write_plot(self.svg.as_deref(), || findings::plot(attack, &found))?;
             shell.result(&output, || match pricing {
                 Some(pricing) => balances::text(shell, &found, pricing),
                 None => findings::text(shell, &found),
             });
-            found.is_refuted()
-        };
+        }
         // The tests against theory are made for the planned number of runs.
-        Ok(match (found.is_complete, is_refuted) {
+        Ok(match (found.is_complete, found.is_refuted()) {
             (false, _) => Exit::Interrupted,
             (true, true) => Exit::Check,
             (true, false) => Exit::Ok,

@@ -94,7 +94,6 @@ impl Trial {
         // The oracles and reports then read who was meant.
         if has_roles {
             Arc::make_mut(&mut self.plan).actions[number] = action.clone();
-            self.released_plan = Default::default();
         }
         self.execute(net, &action);
     }

@@ -7,7 +7,7 @@ use synod_machine::{Effect, Input, Key, PeerId, Reject, Wire};
 use synod_peer::{Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
 use synod_sim::{Experiment, NetOf, Work};
 
-use super::{Alarm, SEARCH, Trial, work};
+use super::{Alarm, Trial, work};
 use crate::oracle::check_disk_loss;
 use crate::overlay::OverlayHost;
 
@@ -31,13 +31,13 @@ impl Experiment for Trial {
         match alarm {
             Alarm::Churn(index, change) => self.on_churn(net, index, change),
             Alarm::Client(client) => self.on_client(net, client),
-            Alarm::Deed(_) if alarm == SEARCH => {
+            Alarm::Search => {
                 if let Some(overlays) = &mut self.overlays {
                     overlays.on_search_due(net, &self.dishonest);
                 }
                 self.schedule_search(net);
             }
-            Alarm::Deed(number) => self.on_action_due(net, number),
+            Alarm::Action(number) => self.on_action_due(net, number),
             Alarm::Pay => self.on_pay(net),
             Alarm::Rival(tx) => {
                 self.submit(net, tx);

@@ -145,7 +145,6 @@ impl Trial {
             self.dishonest.entry(*peer).or_default();
         }
         Arc::make_mut(&mut self.plan).enter(era);
-        self.released_plan = Default::default();
         self.observed.on_switch(net, &self.plan, dropped);
         self.replacing_chain.take();
         self.engine_log.on_switch(&self.plan.chain);

@@ -41,7 +41,7 @@ pub(super) fn text(shell: Shell, found: &Findings, prices: Option<Prices>) -> St
     }
     let conclusion = if !found.is_complete {
         "Interrupted before all runs ended."
-    } else if is_refuted(&depths) {
+    } else if found.is_refuted() {
         "Some depths disagree with theory."
     } else if depths.iter().flatten().all(|depth| depth.is_untested) {
         "No depth could be tested: a test needs 100 expected occurrences. Increase --runs."
@@ -61,11 +61,6 @@ pub(super) fn text(shell: Shell, found: &Findings, prices: Option<Prices>) -> St
         text += &format!("\n\n{}", wrap(shell, &balance));
     }
     text
-}
-
-/// Whether a tested depth contradicts theory.
-pub(super) fn is_refuted(depths: &[Vec<ReorgDepth>]) -> bool {
-    depths.iter().flatten().any(|depth| !depth.is_untested && !depth.is_as_expected())
 }
 
 /// A series for each case whose depths theory predicts.
