@@ -60,7 +60,8 @@ enum State {
     /// Wait until a transaction has its confirmations at all full nodes, or is final there
     #[command(after_help = "Example:\n  synod wait tx 5f1c9a")]
     Tx {
-        /// The transaction's id, or its beginning. The wait follows a replacement that pays the same
+        /// The transaction's id, or its beginning. The wait follows a replacement that pays the
+        /// same
         id: IdBeginning,
         /// The number of confirmations; 0 waits until the nodes know the transaction
         #[arg(long, default_value_t = 1, value_name = "N")]

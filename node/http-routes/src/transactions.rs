@@ -168,7 +168,8 @@ pub(crate) async fn mempool(
 }
 
 /// Lists transactions that are neither confirmed nor pending, although this node has acknowledged
-/// them, or seen them in a stale block or a double spend. Those with `taken_back` were confirmed here before.
+/// them, or seen them in a stale block or a double spend. Those with `taken_back` were confirmed
+/// here before.
 #[utoipa::path(
     get,
     path = "/v1/conflicted",

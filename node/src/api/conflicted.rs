@@ -1,7 +1,8 @@
 //! Finds the transactions that have lost a double spend, and the amounts that they would spend.
 //!
 //! A node has them in its stale blocks, among the double spends that its mempool has noticed, and
-//! among the transactions that it has acknowledged. These are few, so they are searched without an index.
+//! among the transactions that it has acknowledged. These are few, so they are searched without an
+//! index.
 
 use std::collections::{BTreeMap, BTreeSet};
 
