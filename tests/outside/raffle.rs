@@ -52,7 +52,7 @@ fn a_scenario_takes_the_engine_and_checks_its_parameters() {
 #[test]
 fn the_swarm_passes() {
     assert_has(
-        &Program::new(RAFFLE, "swarm").run("swarm --engine raffle --seeds 500"),
+        &Program::new(RAFFLE, "swarm").run("swarm --consensus raffle --seeds 500"),
         &["500", "twins"],
     );
 }

@@ -21,7 +21,7 @@ async fn twins_run_on_a_real_node_and_a_lost_quorum_is_named() {
         "peer2=twins",
     ]);
     net.pay("alice", "peer1", "1");
-    net.run(&["fault", "kill", "peer2,peer3"]);
+    net.run(&["fault", "crash", "peer2,peer3"]);
     net.pay("bob", "peer1", "0");
     let status = || String::from_utf8_lossy(&synod_in(&net.dir(), &["status"]).stdout).into_owned();
     wait("the reason", async || status().contains("no quorum: 2 of 4 validators connected")).await;

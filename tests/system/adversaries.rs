@@ -123,7 +123,7 @@ fn invalid_adversary_options_are_refused() {
             "expected selfish-miner, got silent",
         ),
         (
-            &["--consensus", "pow", "--light", "1", "--adversary", "peer5=selfish-miner"],
+            &["--consensus", "pow", "--light-clients", "1", "--adversary", "peer5=selfish-miner"],
             3,
             "expected the miners peer1 to peer4, got peer5",
         ),

@@ -48,7 +48,7 @@ const VALUES: [&str; 30] = [
     "000000000000",
 ];
 /// Commands that would end the network which the others need.
-const EXCLUDED: [&str; 4] = ["down", "node", "fault kill", "fault pause"];
+const EXCLUDED: [&str; 4] = ["down", "node", "fault crash", "fault pause"];
 const LINES: u64 = 120;
 
 #[tokio::test(flavor = "multi_thread")]

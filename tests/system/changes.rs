@@ -117,7 +117,7 @@ impl Sequence {
             log: Vec::new(),
         };
         let engine = sequence.engine();
-        let kind = ["4 --mine on-demand", "5 --light 1", "4"][(seed % 3) as usize];
+        let kind = ["4 --mine on-demand", "5 --light-clients 1", "4"][(seed % 3) as usize];
         sequence.must(&format!("up --detach --dht chord --nodes {kind} --consensus {engine}"));
         sequence
     }

@@ -141,7 +141,7 @@ fn a_history_from_a_file_is_checked_and_a_wrong_one_is_refused() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let check = |text: &str| {
         std::fs::write(folder.path().join("history.csv"), text).expect("a writable folder");
-        classic(folder.path(), "--check history.csv --json")
+        classic(folder.path(), "--history history.csv --json")
     };
     let answers = json(&[], &check("a,write,x,1,0,1\nb,read,x,,2,3\n"));
     assert_eq!(

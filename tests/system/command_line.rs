@@ -72,7 +72,7 @@ async fn failed_commands_have_an_exit_code_and_print_one_json_object() {
         (&["wallet", "new", "alice"], 7),
         (&["up", "--nodes", "9", "--detach"], 3),
         (&["logs", "peer77"], 2),
-        (&["fault", "kill", "peer77"], 2),
+        (&["fault", "crash", "peer77"], 2),
     ];
     for (args, exit_code) in table {
         let output = net.synod(&[args, &["--json"]].concat());

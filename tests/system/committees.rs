@@ -234,7 +234,7 @@ fn the_swarm_passes_only_the_seeds_that_it_runs_whole() {
 fn the_longest_seeds_of_the_swarm_pass_when_they_run_whole() {
     synod_engines::register_all();
     for engine in synod_lab::engine::all().map(|about| about.name) {
-        let args = ["swarm", "--engine", engine, "--seeds", "60", "--json"];
+        let args = ["swarm", "--consensus", engine, "--seeds", "60", "--json"];
         let output = Command::new(program()).args(args).output().expect("the program runs");
         assert_eq!(json(&args, &output)["verdicts"]["pass"], 60, "{engine}");
     }
@@ -244,7 +244,7 @@ fn the_longest_seeds_of_the_swarm_pass_when_they_run_whole() {
 fn the_largest_committees_confirm_their_whole_load() {
     for engine in ["pbft", "tendermint"] {
         let kind = format!("chain.engine.kind={engine}");
-        let size = ["--peers", "128", "--set", "chain.engine.validators=128"];
+        let size = ["--nodes", "128", "--set", "chain.engine.validators=128"];
         let args = [&["sim", "run", "pbft-64", "--json", "--set", &kind], &size[..]].concat();
         let output = Command::new(program()).args(&args).output().expect("the program runs");
         assert_all_confirmed(engine, &json(&args, &output));

@@ -86,7 +86,7 @@ fn damage_stores(engine: &str, seeds: std::ops::Range<u64>) {
     assert!(!expected.contains(&Value::Null), "{engine}: {expected:?}");
 
     let data = net.path.join("peer1/data");
-    net.run("fault kill peer1");
+    net.run("fault crash peer1");
     net.run("down");
     let killed = read_files(&data, &["store.redb", "store.log0", "store.log1"]);
     // From here on it runs alone, so it has nothing but its store.

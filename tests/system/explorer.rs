@@ -71,7 +71,7 @@ async fn both_halves_of_a_double_spend_are_shown_before_and_after_the_healing() 
     assert_eq!(each(&found["transactions"], "/id"), json!([honest]));
 
     net.run("fault pause peer1");
-    net.run("fault kill peer2");
+    net.run("fault crash peer2");
     let silent = explorer.get("/addresses/bob").await;
     assert_eq!(each(&silent["absent"], "/reason"), json!(["paused", "down"]));
     assert_eq!(silent["groups"], json!([]));

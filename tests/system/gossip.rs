@@ -43,8 +43,8 @@ async fn a_network_with_flooding_confirms_payments() {
 async fn check_tree(gossip: Gossip) {
     let net = Net::up(6, |settings| settings.gossip = gossip).await;
     pay_and_count(&net, 6).await;
-    net.synod_json(&["fault", "kill", "peer5"]);
-    net.synod_json(&["fault", "kill", "peer6"]);
+    net.synod_json(&["fault", "crash", "peer5"]);
+    net.synod_json(&["fault", "crash", "peer6"]);
     pay_and_count(&net, 4).await;
 }
 

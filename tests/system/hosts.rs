@@ -119,7 +119,7 @@ async fn a_network_of_a_scenario_gets_its_payments_and_its_faults_on_schedule() 
 async fn an_exported_episode_has_every_fault_and_the_simulator_repeats_them_on_time() {
     let folder = Folder::new();
     folder.json("up --nodes 4 --regions us-east-1,eu-west-1 --detach");
-    for fault in ["partition peer1,peer2", "kill peer3", "delay peer1 80ms", "heal"] {
+    for fault in ["partition peer1,peer2", "crash peer3", "delay peer1 80ms", "heal"] {
         folder.json(&format!("fault {fault}"));
     }
     let api = folder.json("status")["peers"][1]["api"].clone();

@@ -243,7 +243,9 @@ async fn light_mode_is_refused_where_it_cannot_work() {
 
     let folder = tempfile::tempdir().expect("a temporary folder");
     let dir = folder.path().join("net");
-    for args in [["--nodes", "2", "--light", "2"], ["--consensus", "pos", "--light", "1"]] {
+    for args in
+        [["--nodes", "2", "--light-clients", "2"], ["--consensus", "pos", "--light-clients", "1"]]
+    {
         let output = crate::support::synod_in(&dir, &[&["up", "--detach"], &args[..]].concat());
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(text.contains("light"), "{text}");

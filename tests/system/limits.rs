@@ -56,12 +56,12 @@ fn a_size_on_the_command_line_is_refused_with_its_limit() {
     let shares = vec!["0.1"; 101].join(",");
     let sim = |options: &str| format!("sim run small.toml {options}");
     let cases = [
-        (sim("--peers 11000"), 3, "at most 50000000 links"),
+        (sim("--nodes 11000"), 3, "at most 50000000 links"),
         (sim(&format!("--set {}=1", dots(60_000))), 2, "at most 32 names"),
         (sim(&format!("--set about={nested}")), 2, "at most 32 levels"),
         (sim("--set chain.engine={kind='pbft',validators=1000000000}"), 3, "at most 128"),
         (sim("--set chain.engine={kind='pos',minters=1000000000}"), 3, "at most 100000"),
-        (sim("--trace t.json --trace-peers 0-4000000000"), 2, "--trace-nodes"),
+        (sim("--trace t.json --trace-nodes 0-4000000000"), 2, "--trace-nodes"),
         (format!("compare consensus --only {}=1", dots(60_000)), 3, "at most 32 names"),
         ("compare search --only peers=1000000000".to_owned(), 3, "at most 1000000,"),
         ("compare search --only search.queries=1000000000".to_owned(), 3, "at most 10000000,"),
@@ -70,7 +70,7 @@ fn a_size_on_the_command_line_is_refused_with_its_limit() {
         ("node --config /dev/zero".to_owned(), 3, "limit of 16777216 bytes"),
         ("bench sync --empty 18446744073709551615".to_owned(), 2, "at most 2000000 blocks"),
         ("bench sync --payments 6000".to_owned(), 2, "at most 5250 transactions"),
-        (format!("attack selfish-mining --sim --alpha {shares} --gamma {shares}"), 2, "10000 comb"),
+        (format!("attack selfish-mining --sim --share {shares} --gamma {shares}"), 2, "10000 comb"),
         (format!("attack double-spend --sim --share {shares} --delay {shares}"), 2, "10000 comb"),
     ];
     for (line, code, words) in cases {
@@ -97,9 +97,9 @@ fn an_axis_of_300_000_values_is_refused() {
 fn a_run_that_exceeds_ulimit_is_refused() {
     let folder = folder();
     for line in [
-        "sim run small.toml --peers 6000",
-        "sim replay small.toml --peers 6000 --seed 1",
-        "sim run small.toml --peers 100 --set stop.time=20d",
+        "sim run small.toml --nodes 6000",
+        "sim replay small.toml --nodes 6000 --seed 1",
+        "sim run small.toml --nodes 100 --set stop.time=20d",
         "compare search --only peers=1000000",
     ] {
         assert_refused(&synod(folder.path(), line, None), 3, "that `ulimit -v` leaves");
@@ -113,7 +113,7 @@ fn parallel_runs_and_real_peers_share_the_memory() {
     let experiment =
         "name = 'two'\nrepetitions = 2\nsearch = { mode = 'flood', peers = 280, queries = 1 }";
     fs::write(folder.path().join("two.toml"), experiment).expect("the file can be written");
-    for line in ["sim run small.toml --peers 52 --seed-range 1..=2", "run two.toml"] {
+    for line in ["sim run small.toml --nodes 52 --seed-range 1..=2", "run two.toml"] {
         let run = |jobs: &str| synod(folder.path(), &format!("{line}{jobs}"), Some("1"));
         assert_refused(&run(" --jobs 2"), 3, "at most the 1 parallel runs");
         assert!(run(" --jobs 1").status.success(), "{line}");

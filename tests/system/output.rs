@@ -124,7 +124,7 @@ fn paths_that_are_not_utf8_can_be_printed_as_json() {
         "engine=pbft",
         "--repetitions",
         "1",
-        "--runs",
+        "--results",
     ];
     for args in [
         [words(&["wallet", "new", "alice", "--dir"]), vec![path("net")]].concat(),
@@ -153,7 +153,8 @@ fn a_run_without_blocks_has_no_figures_of_blocks() {
     ] {
         assert_eq!(outcome.pointer(figure), Some(&Value::Null), "{figure}: {outcome}");
     }
-    for args in [&["sim", "run", "idle.toml"][..], &["sim", "run", "idle.toml", "--seeds", "1..=2"]]
+    for args in
+        [&["sim", "run", "idle.toml"][..], &["sim", "run", "idle.toml", "--seed-range", "1..=2"]]
     {
         let output = run(folder.path(), args);
         let text = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -111,7 +111,7 @@ fn a_seed_and_the_pace_survive_a_repeated_start_a_revert_and_a_reset() {
 #[test]
 fn what_needs_timed_blocks_keeps_a_network_from_blocks_on_demand() {
     let net = NetDir::new();
-    net.up("--nodes 2 --light 1 --dht chord --block-time 500ms");
+    net.up("--nodes 2 --light-clients 1 --dht chord --block-time 500ms");
     assert!(net.refuse("switch --mine on-demand").contains("synod node remove peer2"));
     net.run("node remove peer2");
     assert!(net.refuse("switch gasper --mine on-demand").contains("by the clock"));
@@ -190,7 +190,7 @@ fn every_engine_goes_on_after_a_revert() {
 #[test]
 fn a_snapshot_of_a_partition_has_both_branches_and_its_copy_stays_apart() {
     let [net, copy] = [NetDir::new(), NetDir::new()];
-    let apis = net.up("--nodes 5 --light 1 --dht chord --block-time 500ms");
+    let apis = net.up("--nodes 5 --light-clients 1 --dht chord --block-time 500ms");
     net.run("fault partition peer1,peer2|rest");
     // A block that each side makes now is on its own branch.
     let start = apis.iter().map(|api| number(&get(api, "/v1/status")["height"])).max();

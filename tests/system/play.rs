@@ -292,7 +292,7 @@ async fn a_copy_runs_beside_its_original_and_never_meets_it() {
     net.synod_json(&["mine", "2"]);
     let dir = net.folder.path().join("copy");
     let from = net.network.dir().to_str().expect("a path in UTF-8").to_owned();
-    let up = ["up", "--from", &from, "--detach", "--json"];
+    let up = ["up", "--copy-of", &from, "--detach", "--json"];
     let copy = crate::support::json(&up, &crate::support::synod_in(&dir, &up));
     assert_eq!(copy["height_max"], 2);
     crate::support::json(&["mine"], &crate::support::synod_in(&dir, &["mine", "--json"]));

@@ -43,7 +43,7 @@ fn commands_wait_for_a_first_peer_that_has_missed_blocks() {
     let net = NetDir::new();
     net.up("--nodes 2 --mine on-demand");
     net.run("fault delay peer2 200ms");
-    net.run("fault kill peer1");
+    net.run("fault crash peer1");
     let mined = net.run("mine 3");
     assert_eq!(mined["left_out"], json!([{ "peer": "peer1", "error": "peer1 is not running" }]));
     assert!(net.refuse("time forward 1h").starts_with("peer1"));
@@ -78,7 +78,7 @@ fn a_restarted_peer_is_still_cut_off_by_the_other_end() {
 fn another_peer_makes_the_blocks_for_payments_while_the_first_cannot() {
     let net = NetDir::new();
     let apis = net.up("--nodes 3 --mine payments");
-    for (height, fault, repair) in [(1, "kill", "restart"), (3, "pause", "resume")] {
+    for (height, fault, repair) in [(1, "crash", "restart"), (3, "pause", "resume")] {
         net.run(&format!("fault {fault} peer1"));
         let id = pay(&net, "--from alice --peer peer3 --wait 1");
         assert_eq!(payment(&apis[2], &id)["height"], height, "{fault}");

@@ -72,7 +72,7 @@ async fn a_merchant_goes_on_after_its_peer_has_restarted() {
         &["merchant", "--address", "bob", "--peer", "peer2", "--confirmations", "1"],
     );
     merchant.wait_for("Watching payments");
-    net.synod_json(&["fault", "kill", "peer2"]);
+    net.synod_json(&["fault", "crash", "peer2"]);
     merchant.wait_for("peer2 does not answer");
     net.synod_json(&[
         "tx", "send", "--from", "alice", "--to", "bob", "--amount", "3", "--peer", "peer1",

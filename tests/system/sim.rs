@@ -98,7 +98,7 @@ fn built_in_scenarios_can_be_listed_and_run_by_name_in_any_folder() {
 #[test]
 fn parallel_runs_are_listed_by_seed_and_equal_single_runs() {
     let file = scenarios().join("pow-small.toml");
-    let runs = json(&sim(&["run", path(&file), "--seeds", "5..=8", "--jobs", "3", "--json"]));
+    let runs = json(&sim(&["run", path(&file), "--seed-range", "5..=8", "--jobs", "3", "--json"]));
     let runs = runs.as_array().expect("the output is a list");
     assert_eq!(
         runs.iter().filter_map(|run| run["seed"].as_u64()).collect::<Vec<_>>(),
@@ -132,9 +132,9 @@ fn assert_threads_change_nothing(has_size: fn(u64) -> bool) {
         let end = if text.contains("[searches]") { "searches.count=20" } else { "stop.blocks=3" };
         // Each call is a process of its own.
         let [one, two, four] = ["1", "2", "4"].map(|jobs| {
-            let size = ["--peers", &peers, "--set", end];
+            let size = ["--nodes", &peers, "--set", end];
             let mut runs = json(&sim(&[
-                &["run", name, "--seeds", "1..=4", "--jobs", jobs, "--json"],
+                &["run", name, "--seed-range", "1..=4", "--jobs", jobs, "--json"],
                 &size[..],
             ]
             .concat()));
@@ -210,7 +210,7 @@ fn traces_are_written_for_chrome_and_shiviz() {
             path(&file),
             "--trace",
             path(trace),
-            "--trace-peers",
+            "--trace-nodes",
             "0-2",
             "--trace-until",
             "20s",

@@ -59,7 +59,7 @@ async fn a_return_has_the_killed_and_paused_peers_of_its_snapshot_and_their_paym
     let id = pay(&net, "--from alice --peer peer2");
     net.run("snapshot save healthy");
     wait("the payment to spread", async || payment(&apis[0], &id)["status"] == "pending").await;
-    for command in ["fault delay peer3 7ms", "fault kill peer2", "fault pause peer3"] {
+    for command in ["fault delay peer3 7ms", "fault crash peer2", "fault pause peer3"] {
         net.run(command);
     }
     net.run("snapshot save ill");
@@ -161,7 +161,7 @@ fn a_damaged_snapshot_is_refused_before_anything_is_changed() {
             let copy = NetDir::new();
             for refusal in [
                 net.refuse("snapshot revert damaged"),
-                copy.refuse(&format!("up --detach --from {}", folder.display())),
+                copy.refuse(&format!("up --detach --copy-of {}", folder.display())),
             ] {
                 assert!(refusal.contains(reason), "damage {index}, old: {is_old}: {refusal}");
             }
@@ -186,7 +186,8 @@ fn a_network_without_a_store_or_a_key_is_not_copied() {
     net.run("down");
     for file in ["identity.key", "store.redb"] {
         fs::remove_file(net.path.join("peer1/data").join(file)).expect("a file");
-        let refusal = NetDir::new().refuse(&format!("up --detach --from {}", net.path.display()));
+        let refusal =
+            NetDir::new().refuse(&format!("up --detach --copy-of {}", net.path.display()));
         assert!(refusal.contains(file), "{refusal}");
     }
 }

@@ -55,7 +55,7 @@ fn a_diff_check_passes_only_if_it_compared_what_it_was_given() {
 fn a_simulated_attack_with_too_few_runs_confirms_no_theory() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     for (attack, says) in [
-        ("selfish-mining --alpha 0.3 --gamma 0.5 --runs 2 --blocks 10", "Undecided"),
+        ("selfish-mining --share 0.3 --gamma 0.5 --runs 2 --blocks 10", "Undecided"),
         ("grinding --share 0.3 --variants 1 --runs 2 --blocks 2", "Undecided"),
         ("double-spend --share 0.1 --confirmations 6 --runs 5 --runs-max 5", "No cell could be"),
     ] {

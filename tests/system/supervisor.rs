@@ -112,12 +112,12 @@ async fn a_network_to_play_with_outlasts_its_killed_peers_until_it_is_stopped() 
     let network = Network::open(&scratch.dir, program()).expect("the network exists");
     scratch.synod_json(&["snapshot", "save", "start"]);
     for repair in [["fault", "restart", "peer1"], ["snapshot", "revert", "start"]] {
-        scratch.synod_json(&["fault", "kill", "peer1"]);
+        scratch.synod_json(&["fault", "crash", "peer1"]);
         assert!(processes::awaits_restart(&network));
         scratch.synod_json(&repair);
         assert_eq!(network.running_count(), 1, "{repair:?}");
     }
-    scratch.synod_json(&["fault", "kill", "peer1"]);
+    scratch.synod_json(&["fault", "crash", "peer1"]);
     assert!(up.0.try_wait().expect("the process can be asked").is_none());
     scratch.synod_json(&["down"]);
     wait("`up` to end", async || up.0.try_wait().is_ok_and(|status| status.is_some())).await;

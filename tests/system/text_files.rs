@@ -94,7 +94,7 @@ fn an_experiment_runs_the_same_in_every_encoding() {
             "1",
             "--json",
         ];
-        let args = [&["run", &file, "--runs", &runs], &small[..]].concat();
+        let args = [&["run", &file, "--results", &runs], &small[..]].concat();
         json(&args, &synod_in(folder.path(), &args))["summary"]["cells"].clone()
     };
     let plain = run(utf8);

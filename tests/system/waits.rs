@@ -105,7 +105,7 @@ fn validators_with_blocks_on_demand_say_what_a_transaction_waits_for() {
 #[test]
 fn an_address_is_funded_from_several_wallets_at_any_pace() {
     for options in [
-        "--nodes 3 --light 1 --block-time 500ms",
+        "--nodes 3 --light-clients 1 --block-time 500ms",
         "--nodes 4 --consensus pbft",
         "--nodes 2 --mine on-demand",
     ] {

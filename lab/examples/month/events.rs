@@ -61,7 +61,7 @@ pub(crate) async fn happen(
         }
         Kind::FullDisk => fill_disk(event, network, journal).await,
         Kind::Kill => {
-            fault(&["kill", &names]).await?;
+            fault(&["crash", &names]).await?;
             network.wait_blocks(BLOCKS).await?;
             let seconds = network.timed(&["fault", "restart", &names]).await?;
             Ok(Outcome::restarted(&format!("{names}: killed, and back"), seconds))
@@ -80,7 +80,7 @@ pub(crate) async fn happen(
             Ok(Outcome::new(format!("{names}: suspended for {BLOCKS} blocks")))
         }
         Kind::PowerCut => {
-            fault(&["kill", "all"]).await?;
+            fault(&["crash", "all"]).await?;
             Ok(Outcome::restarted("all peers: killed at once, and back", network.up(&[]).await?))
         }
         Kind::Restart => {
@@ -162,7 +162,7 @@ async fn fill_disk(
     let index = event.peers[0];
     let all = network.open()?;
     let name = all.nodes()[NodeId(index)].name.as_str();
-    network.program.run(&["fault", "kill", name]).await?;
+    network.program.run(&["fault", "crash", name]).await?;
     let disk = SmallDisk::mount(
         &all.data_path(NodeId(index)),
         &journal.path("small-disk"),
@@ -179,7 +179,7 @@ async fn fill_disk(
     };
     disk.free().await?;
     network.program.run_by(&disk.runner(), &["fault", "restart", name]).await?;
-    network.program.run(&["fault", "kill", name]).await?;
+    network.program.run(&["fault", "crash", name]).await?;
     disk.unmount().await?;
     journal.set_small_disk(None)?;
     let seconds = network.timed(&["fault", "restart", name]).await?;

@@ -170,7 +170,7 @@ impl Suite<'_> {
         let leader = has_rounds.then(|| net.wait("a leader", || self.engine("peer1").leader));
         let killed = leader.as_deref().unwrap_or("peer1");
         let others = self.all_but(killed);
-        net.run(&["fault", "kill", killed]);
+        net.run(&["fault", "crash", killed]);
         let id = net.pay("bob", others[0]);
         net.wait_confirmed(&id, &others);
         if has_rounds {
@@ -237,7 +237,7 @@ impl Suite<'_> {
         let net = &self.net;
         let is_validator = !["miner", "staker"].contains(&self.engine("peer2").role.as_str());
         let height = net.wait("a status", || net.status("peer1")).height;
-        net.run(&["fault", "kill", "peer2"]);
+        net.run(&["fault", "crash", "peer2"]);
         net.wipe("peer2");
         net.run(&["fault", "restart", "peer2"]);
         net.wait("peer2 to catch up, and to say that it has lost its disk", || {

@@ -87,7 +87,7 @@ pub(super) enum BenchCommand {
         #[arg(long, default_value_t = SyncSize::default().empty, value_name = "N")]
         empty: usize,
         /// The number of full blocks after the empty ones
-        #[arg(long, alias = "full", default_value_t = SyncSize::default().full, value_name = "N")]
+        #[arg(long, default_value_t = SyncSize::default().full, value_name = "N")]
         full_blocks: usize,
         /// The number of transactions in each full block
         #[arg(long, default_value_t = SyncSize::default().payments, value_name = "N")]

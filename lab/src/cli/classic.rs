@@ -69,7 +69,7 @@ pub(super) struct ClassicArgs {
     jobs: Option<u16>,
     /// Check and draw a history: lines such as `P1: W(x)a R(x)b`, or a table of process, operation,
     /// key, value, begin and end. `FILE#begin=COLUMN` chooses a column
-    #[arg(long, alias = "check", value_name = "FILE", conflicts_with = "protocols")]
+    #[arg(long, value_name = "FILE", conflicts_with = "protocols")]
     history: Option<PathBuf>,
     #[command(flatten)]
     run: RunArgs,
@@ -95,7 +95,7 @@ struct RunArgs {
     #[arg(long, value_name = "NODES[@WHEN][+FOR]", help_heading = "Faults")]
     crash: Vec<String>,
     /// Let each crash erase the node's disk
-    #[arg(long = "wipe", alias = "amnesia", help_heading = "Faults")]
+    #[arg(long = "wipe", help_heading = "Faults")]
     amnesia: bool,
     /// Omission: these nodes fail to send half of their messages
     #[arg(long, value_name = "NODES", help_heading = "Faults")]
@@ -104,7 +104,7 @@ struct RunArgs {
     #[arg(long, value_name = "NODES[@WHEN][+FOR]", help_heading = "Faults")]
     pause: Vec<String>,
     /// Make these nodes Byzantine; a number N means the last N
-    #[arg(long = "byzantine", alias = "traitors", value_name = "NODES|N")]
+    #[arg(long = "byzantine", value_name = "NODES|N")]
     #[arg(help_heading = "Faults")]
     traitors: Option<String>,
     /// Cut nodes off from the others, for 30 s by default

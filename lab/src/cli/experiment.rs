@@ -80,11 +80,11 @@ struct GridArgs {
     #[arg(help_heading = "Where to run")]
     tasks: Option<u32>,
     /// The folder for the results of all experiments
-    #[arg(long, alias = "runs", value_name = "DIR", default_value = "runs")]
+    #[arg(long, value_name = "DIR", default_value = "runs")]
     #[arg(help_heading = "Output")]
     results: PathBuf,
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
-    #[arg(long, alias = "record", conflicts_with = "real")]
+    #[arg(long, conflicts_with = "real")]
     #[arg(help_heading = "Output")]
     record_pages: bool,
     /// Also print the further tables, the method and the assumptions
@@ -286,7 +286,7 @@ pub(super) struct ReportArgs {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
-    #[arg(long, alias = "record")]
+    #[arg(long)]
     record_pages: bool,
     /// Also print the further tables, the method and the assumptions
     #[arg(long)]

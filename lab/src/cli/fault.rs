@@ -187,7 +187,7 @@ Example:
         peers: Vec<String>,
     },
     /// Crash nodes: kill their processes without warning (SIGKILL)
-    #[command(name = "crash", alias = "kill")]
+    #[command(name = "crash")]
     #[command(after_help = "Example:\n  synod fault crash peer1,peer4")]
     Kill {
         /// The nodes, separated by commas or spaces, or all
@@ -226,8 +226,8 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
 }
 
 fn parse_behaviour(text: &str) -> Result<PeerBehaviour, String> {
-    let names = ALL.map(behaviours::name);
-    behaviours::named(text).ok_or_else(|| format!("expected one of: {}", names.join(", ")))
+    let named = ALL.into_iter().find(|behaviour| behaviours::name(*behaviour) == text);
+    named.ok_or_else(|| format!("expected one of: {}", ALL.map(behaviours::name).join(", ")))
 }
 
 /// What the nodes of a fault must be for it to be given.

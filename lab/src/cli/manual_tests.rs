@@ -48,7 +48,7 @@ fn every_example_in_the_help_parses() {
 fn each_mistake_is_reported_with_its_line() {
     let lines = [
         "`synod swarm --first-seed N` and `synod attack NAME --share X` are right.",
-        "`synod swarm --from N` has an old spelling,",
+        "`synod swarm --from N` has the option of another command,",
         "`synod wallet burn` no command,",
         "`synod up --fast` no option.",
         "`scripts/test` exists, and [this page](README.md).",
@@ -75,7 +75,7 @@ fn each_mistake_is_reported_with_its_line() {
         "```json",
         "{ \"height\": }",
         "```",
-        "`synod swarm --engine pbft` has an old word.",
+        "`synod swarm --engine pbft` has a synonym.",
     ];
     let mut review = Review::new();
     review.page(Path::new("page.md"), &lines.join("\n"));

@@ -41,7 +41,7 @@ pub(super) struct MerchantArgs {
     #[arg(long, value_name = "N|auto", default_value = "6", value_parser = parse_confirmations)]
     confirmations: Confirmations,
     /// With --confirmations auto: the attacker's assumed share of the hash rate, from 0 to 1
-    #[arg(long, alias = "attacker-share", value_name = "SHARE", default_value = "0.1")]
+    #[arg(long, value_name = "SHARE", default_value = "0.1")]
     #[arg(value_parser = units::share)]
     share: f64,
     /// With --confirmations auto: the highest acceptable probability of a successful double spend

@@ -62,7 +62,7 @@ pub(super) enum SimCommand {
 #[command(next_help_heading = "Changes to the scenario")]
 struct Overrides {
     /// The number of nodes [default: the scenario's]
-    #[arg(long = "nodes", alias = "peers", value_name = "N")]
+    #[arg(long = "nodes", value_name = "N")]
     peers: Option<u32>,
     /// Encode and decode every message and record, as real nodes do; slower, with the same results
     #[arg(long)]

@@ -46,7 +46,7 @@ right nodes, and searches all holders of an item.
 Each failure is printed with the command that replays it. The exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine [default: pow]
-    #[arg(long, alias = "engine", value_name = "ENGINE")]
+    #[arg(long, value_name = "ENGINE")]
     #[arg(value_parser = super::choices::swarm())]
     consensus: Option<Swarm>,
     /// The number of full nodes, which are all validators if the engine has any. The seeds take
@@ -83,7 +83,7 @@ pub(super) struct SwarmArgs {
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: u64,
     /// The first seed
-    #[arg(long, alias = "from", value_name = "SEED", default_value_t = 0)]
+    #[arg(long, value_name = "SEED", default_value_t = 0)]
     #[arg(value_parser = clap::value_parser!(u64).range(0..=SEEDS_MAX))]
     first_seed: u64,
     /// The number of parallel runs [default: one per core]

@@ -34,7 +34,6 @@ pub(super) enum WalletCommand {
     /// Create a wallet with a new key, which a passphrase encrypts
     #[command(after_help = "Example:\n  synod wallet new frank\n  SYNOD_PASSPHRASE=secret synod \
                             wallet new frank")]
-    #[command(alias = "create")]
     New {
         /// The wallet's name
         name: String,

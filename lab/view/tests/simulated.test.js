@@ -138,7 +138,7 @@ test("a thousand nodes are groups, which open on a click", async () => {
 
 test("the report of a comparison links to the recording of a run", async () => {
   const only = ["peers=4", "engine=pbft", "load=1.0"].flatMap((values) => ["--only", values]);
-  await bench.synod("compare", "consensus", ...only, "--repetitions", "1", "--record");
+  await bench.synod("compare", "consensus", ...only, "--repetitions", "1", "--record-pages");
   const report = pathToFileURL(join(bench.folder, "runs/consensus/latest/report.html"));
   const [, link] = /<a href="([^"]+)">[^<]*engine = pbft/.exec(readFileSync(report, "utf8"));
   const page = await bench.openAtEnd(new URL(link, report).href);
@@ -194,7 +194,7 @@ test("commands need the address that synod has printed, and a reload keeps its t
 test("the maker of Raft's blocks is its leader, whatever the term is", async () => {
   for (const seed of ["1", "2", "3"]) {
     const raft = ["--set", "chain.engine.kind=raft", "--set", "load.rate=1", "--set", "stop.time=20s"];
-    const run = ["--set", "searches.from=10s", "--peers", "5", "--seed", seed, "--record", "raft.jsonl"];
+    const run = ["--set", "searches.from=10s", "--nodes", "5", "--seed", seed, "--record", "raft.jsonl"];
     await bench.synod("sim", "run", "clicked.toml", ...raft, ...run);
     const viewer = await bench.serve("view", "raft.jsonl");
     const page = await bench.openAtEnd(viewer.url);

@@ -57,7 +57,7 @@ fn an_export_has_the_switches_and_the_validators_and_runs_in_the_simulator() {
 #[test]
 fn an_export_names_what_a_scenario_cannot_say_of_its_eras() {
     let net = NetDir::new();
-    net.up("--nodes 5 --light 1 --consensus pbft");
+    net.up("--nodes 5 --light-clients 1 --consensus pbft");
     switch(&net, "--adversary peer2=silent --at 0 --yes");
     net.run("node remove peer5");
     switch(&net, "pos --adversary peer2=honest");

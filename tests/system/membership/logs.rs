@@ -46,7 +46,7 @@ async fn lose_and_regain(engine: &str, killed: &str, expected: &str) {
     let net = NetDir::new();
     net.up(&format!("--nodes 4 --consensus {engine}"));
     wait_logged(&net, "peer1", "there is a quorum").await;
-    net.run(&format!("fault kill {killed}"));
+    net.run(&format!("fault crash {killed}"));
     net.run("tx send --from alice --to bob --amount 1 --peer peer1");
     wait_logged(&net, "peer1", &format!("no quorum: {expected}")).await;
     net.run(&format!("fault restart {killed}"));

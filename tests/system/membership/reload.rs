@@ -86,7 +86,7 @@ async fn a_removed_node_is_not_dialled_even_by_one_that_was_down() {
     net.up("--nodes 3 --mine payments");
     let address = list(&node(&net, "peer1")["status"]["listen"])[0].to_string();
     let port: u16 = address.split('/').nth(4).and_then(|it| it.parse().ok()).expect("a port");
-    net.run("fault kill peer3");
+    net.run("fault crash peer3");
     net.run("node remove peer1");
     let listener = std::net::TcpListener::bind(("127.0.0.1", port)).expect("the port is free");
     listener.set_nonblocking(true).expect("an open socket");

@@ -40,7 +40,7 @@ pub(in crate::cli) struct SelfishArgs {
     sim: bool,
     /// The pool's share of the total hash rate, which includes the pool; with --sim a list
     /// [default: 0.4, with --sim 0.1 to 0.45]
-    #[arg(long, alias = "alpha", value_name = "SHARE", value_delimiter = ',')]
+    #[arg(long, value_name = "SHARE", value_delimiter = ',')]
     #[arg(value_parser = units::share)]
     share: Vec<f64>,
     /// The time limit of the attack
@@ -62,7 +62,7 @@ pub(in crate::cli) struct SelfishArgs {
     )]
     joules_per_hash: f64,
     /// The wallet that receives the pool's rewards
-    #[arg(long, alias = "from", conflicts_with = "sim")]
+    #[arg(long, conflicts_with = "sim")]
     #[arg(value_name = "WALLET", default_value = "erin")]
     to: String,
     #[command(flatten)]

@@ -87,15 +87,9 @@ fn is_option(word: &str) -> bool {
         && word.trim_start_matches('-').starts_with(|c: char| c.is_ascii_alphabetic())
 }
 
-/// Finds a subcommand by a name that the help shows.
 fn find_command<'a>(command: &'a clap::Command, name: &str) -> Result<&'a clap::Command, String> {
-    let Some(below) = command.find_subcommand(name) else {
-        return Err(format!("`{}` has no command `{name}`", command.get_name()));
-    };
-    if below.get_name() != name && !below.get_visible_aliases().any(|alias| alias == name) {
-        return Err(format!("`{name}` is an old spelling; write `{}`", below.get_name()));
-    }
-    Ok(below)
+    let below = command.find_subcommand(name);
+    below.ok_or_else(|| format!("`{}` has no command `{name}`", command.get_name()))
 }
 
 /// Finds an option by a name such as `--seed` or `-z`.
@@ -108,11 +102,6 @@ fn find_option<'a>(command: &'a clap::Command, name: &str) -> Result<&'a clap::A
         };
         if has_name {
             return Ok(option);
-        }
-        let aliases = option.get_all_aliases().unwrap_or_default();
-        if long.is_some_and(|long| aliases.contains(&long)) {
-            let new = option.get_long().unwrap_or_default();
-            return Err(format!("`{name}` is an old spelling; write `--{new}`"));
         }
     }
     Err(format!("`{}` has no option `{name}`", command.get_name()))

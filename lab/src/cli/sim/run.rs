@@ -59,7 +59,7 @@ pub(in crate::cli) struct RunArgs {
     #[arg(long, value_name = "N", conflicts_with = "seed_range")]
     seed: Option<u64>,
     /// Run the scenario once for each of these seeds, such as 1..=20
-    #[arg(long, alias = "seeds", value_name = "A..B", value_parser = parse_seeds)]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
     seed_range: Option<RangeInclusive<u64>>,
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]

@@ -22,7 +22,7 @@ pub(super) struct TraceArgs {
     #[arg(id = "trace", long = "trace", value_name = "FILE", value_parser = trace_file)]
     file: Option<PathBuf>,
     /// Record only these nodes, such as 0,3,10-19; required with more than 64 nodes
-    #[arg(id = "trace_peers", long = "trace-nodes", alias = "trace-peers", value_name = "NODES")]
+    #[arg(id = "trace_peers", long = "trace-nodes", value_name = "NODES")]
     #[arg(value_parser = peer_range, value_delimiter = ',')]
     peers: Vec<RangeInclusive<u32>>,
     /// Record only messages, timers and commands with these names, such as push_block,tip

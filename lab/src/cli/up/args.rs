@@ -88,13 +88,13 @@ pub(in crate::cli) struct UpArgs {
     #[arg(skip)]
     pub(super) has_pace_from_file: bool,
     /// Start from a copy of another devnet, or of its snapshot, on other ports
-    #[arg(long, alias = "from", value_name = "FOLDER")]
+    #[arg(long, value_name = "FOLDER")]
     #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
     #[arg(help_heading = "Testing your program")]
     pub(super) copy_of: Option<PathBuf>,
     /// The number of light clients, which store headers only and fetch blocks from others; needs
     /// --dht [default: 0]
-    #[arg(long, aliases = ["light", "light-peers"], value_name = "N")]
+    #[arg(long, value_name = "N")]
     #[arg(help_heading = "Networking and overlays")]
     light_clients: Option<usize>,
     /// The transport protocol; link faults need tcp [default: tcp]

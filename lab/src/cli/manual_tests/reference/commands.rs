@@ -132,7 +132,7 @@ fn a_command_shows_its_defaults_values_and_examples_but_nothing_hidden() {
     let mut command = Command::new("brew")
         .bin_name("brew")
         .about("Brew <tea>")
-        .arg(Arg::new("cups").long("cups").alias("mugs").default_value("2").help("How many"))
+        .arg(Arg::new("cups").long("cups").default_value("2").help("How many"))
         .arg(Arg::new("old").long("old").hide(true))
         .arg(Arg::new("leaf").long("leaf").value_parser(["red"]).help("Which [default: any]"))
         .after_help("Example:\n  brew --cups 3\n\nIt is hot.");
