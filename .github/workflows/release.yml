@@ -70,7 +70,7 @@ jobs:
           GH_TOKEN: ${{ github.token }}
           NOTES: >-
             Packages for Linux on x86-64 and aarch64. See docs/how-to/install.md to install them,
-            and docs/reference/upgrade.md for what has changed.
+            and CHANGELOG.md for what has changed.
         run: |
           if ! gh release view "$GITHUB_REF_NAME" >/dev/null; then
             gh release create "$GITHUB_REF_NAME" --verify-tag --notes "$NOTES"

@@ -125,7 +125,7 @@ NEEDS = [
     ),
     Need(
         "the history: git fetch --unshallow",
-        ["dist", "semver"],
+        ["dist"],
         "git rev-parse --is-shallow-repository | grep false",
     ),
     Need(
