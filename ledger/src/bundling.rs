@@ -118,13 +118,6 @@ impl Bundling {
         self.room_with_inputs(1, tx.len(), tx.inputs.len())
     }
 
-    /// The same for so many transactions with one input each, which really have so many bytes
-    /// together.
-    #[inline]
-    pub fn room_for_all(self, payments: usize, bytes: usize) -> usize {
-        self.room_with_inputs(payments, bytes, payments)
-    }
-
     #[inline]
     pub(crate) fn room_with_inputs(self, payments: usize, bytes: usize, inputs: usize) -> usize {
         self.payments_len(payments, bytes, inputs).max(bytes)

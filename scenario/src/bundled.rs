@@ -3,15 +3,20 @@
 
 use crate::Scenario;
 
-/// The name and the text of some bundled scenarios without overlays, sorted by name. [`all`] has
-/// every one.
-pub const BUNDLED: [(&str, &str); 18] = [
+/// The name and the text of each scenario that needs no plugin.
+const BUILT_IN: &[(&str, &str)] = &[
+    ("bitcoin", include_str!("../scenarios/bitcoin.toml")),
     ("byzantine", include_str!("../scenarios/byzantine.toml")),
+    ("chord-100k", include_str!("../scenarios/chord-100k.toml")),
     ("churn", include_str!("../scenarios/churn.toml")),
     ("crash-recovery", include_str!("../scenarios/crash-recovery.toml")),
     ("flood", include_str!("../scenarios/flood.toml")),
+    ("flood-10k", include_str!("../scenarios/flood-10k.toml")),
     ("forks", include_str!("../scenarios/forks.toml")),
     ("grinding", include_str!("../scenarios/grinding.toml")),
+    ("kademlia-10k", include_str!("../scenarios/kademlia-10k.toml")),
+    ("large-messages", include_str!("../scenarios/large-messages.toml")),
+    ("overlays", include_str!("../scenarios/overlays.toml")),
     ("partition", include_str!("../scenarios/partition.toml")),
     ("pbft", include_str!("../scenarios/pbft.toml")),
     ("pbft-64", include_str!("../scenarios/pbft-64.toml")),
@@ -23,18 +28,8 @@ pub const BUNDLED: [(&str, &str); 18] = [
     ("pow-small", include_str!("../scenarios/pow-small.toml")),
     ("pow-speed", include_str!("../scenarios/pow-speed.toml")),
     ("rumour", include_str!("../scenarios/rumour.toml")),
-    ("slasher", include_str!("../scenarios/slasher.toml")),
-];
-
-/// The scenarios that [`BUNDLED`] lacks. Its length is part of its type, so it cannot grow.
-const OTHERS: [(&str, &str); 8] = [
-    ("bitcoin", include_str!("../scenarios/bitcoin.toml")),
-    ("chord-100k", include_str!("../scenarios/chord-100k.toml")),
-    ("flood-10k", include_str!("../scenarios/flood-10k.toml")),
-    ("kademlia-10k", include_str!("../scenarios/kademlia-10k.toml")),
-    ("large-messages", include_str!("../scenarios/large-messages.toml")),
-    ("overlays", include_str!("../scenarios/overlays.toml")),
     ("searches", include_str!("../scenarios/searches.toml")),
+    ("slasher", include_str!("../scenarios/slasher.toml")),
     ("switch", include_str!("../scenarios/switch.toml")),
 ];
 
@@ -47,7 +42,7 @@ const OF_PLUGINS: [(&str, &str); 3] = [
 
 /// The name and the text of every bundled scenario whose engine the program has, sorted by name.
 pub fn all() -> Vec<(&'static str, &'static str)> {
-    let mut all = [&BUNDLED[..], &OTHERS].concat();
+    let mut all = BUILT_IN.to_vec();
     all.extend(OF_PLUGINS.into_iter().filter(|(_, text)| has_its_engine(text)));
     all.sort_unstable();
     all
@@ -56,7 +51,7 @@ pub fn all() -> Vec<(&'static str, &'static str)> {
 /// The text of the bundled scenario with this name, such as `pow-small`.
 pub fn text(name: &str) -> Option<&'static str> {
     let find = |list: &[(&str, &'static str)]| list.iter().find(|it| it.0 == name).map(|it| it.1);
-    find(&BUNDLED).or(find(&OTHERS)).or(find(&OF_PLUGINS).filter(|text| has_its_engine(text)))
+    find(BUILT_IN).or(find(&OF_PLUGINS).filter(|text| has_its_engine(text)))
 }
 
 fn has_its_engine(text: &str) -> bool {

@@ -185,9 +185,6 @@ pub(crate) struct Roster {
 }
 
 impl Roster {
-    pub(crate) const ALL_FULL: Self =
-        Self { has_chain: true, light: BTreeSet::new(), replacing: BTreeSet::new() };
-
     pub(crate) fn is_full(&self, peer: PeerId) -> bool {
         self.has_chain && !self.light.contains(&peer)
     }
@@ -201,7 +198,7 @@ pub(crate) fn blocks_above(chain: &Chain, confirmations: u64) -> Option<usize> {
     }
 }
 
-pub(crate) fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Gossip {
+fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Gossip {
     let rng = Rng::new(seed, u64::from(peer.0), "gossip");
     match &mut gossip {
         Gossip::Broadcast(params) => params.rng = rng,

@@ -1,6 +1,6 @@
 //! Small plans for tests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -75,7 +75,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         adversaries: BTreeMap::new(),
         schedule: Vec::new(),
         stall_max: None,
-        roster: Roster::ALL_FULL,
+        roster: Roster { has_chain: true, light: BTreeSet::new(), replacing: BTreeSet::new() },
         overlays: None,
         eras: Default::default(),
         workload: Workload::PLAIN,

@@ -15,7 +15,7 @@ mod short;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_machine::{PeerId, Rng, Time};
+use synod_machine::Time;
 use synod_sim::model::{Churn, ModelError};
 use synod_sim::{RunStatus, World};
 
@@ -215,27 +215,6 @@ pub fn run(
     assert_eq!(checked, Ok(()), "the parameters must be valid");
     let plan = plan(&scenario(config, settings), config.churn.as_ref(), settings.stable_servers);
     finish(&mut prepare(plan, is_stopped)?, is_stopped)
-}
-
-/// The items of all peers and the queries, to repeat a comparison elsewhere.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Workload {
-    /// By peer: the ranks of its items.
-    pub holdings: Vec<Vec<u32>>,
-    /// The queries in order: the querying peer and the rank of the item. The querying peer does not
-    /// have the item, but another peer has it.
-    pub asks: Vec<(PeerId, u32)>,
-}
-
-/// The workload of a comparison. The parameters must pass [`ComparisonConfig::check`].
-pub fn workload(config: &ComparisonConfig) -> Workload {
-    let plan = plan(&scenario(config, ComparisonSettings::default()), None, false);
-    let overlays = plan.overlays.as_ref().expect("the plan has overlays");
-    let catalogue = overlays.catalogue().expect("the plan has items");
-    let mut rng = Rng::new(config.seed, 0, "questions");
-    let draw = |_| catalogue.draw_search(&mut rng, |peer| !overlays.servers.contains(&peer));
-    let asks = (0..config.queries).filter_map(draw).map(|(peer, item)| (peer, item as u32));
-    Workload { holdings: catalogue.content.holdings.clone(), asks: asks.collect() }
 }
 
 /// Runs a plan until its first search is next. Returns `None` if it was stopped.

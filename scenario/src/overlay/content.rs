@@ -9,14 +9,14 @@ use crate::config::SearchesConfig;
 
 /// Zipf's law: rank r is drawn with a probability proportional to r^-exponent.
 #[derive(Clone, Debug)]
-pub struct Zipf {
+pub(crate) struct Zipf {
     /// By rank: the probability that this or an earlier rank is drawn, times [`UNIT`].
     cumulative: Vec<u64>,
 }
 
 impl Zipf {
     /// A distribution over `ranks` ranks. Panics if `ranks` is 0.
-    pub fn new(ranks: usize, exponent: f64) -> Self {
+    pub(crate) fn new(ranks: usize, exponent: f64) -> Self {
         assert!(ranks > 0, "Zipf's law needs at least one rank");
         let weights: Vec<f64> = (1..=ranks).map(|rank| libm::pow(rank as f64, -exponent)).collect();
         let sum: f64 = weights.iter().sum();
@@ -29,7 +29,7 @@ impl Zipf {
     }
 
     /// Draws a rank, counted from 0.
-    pub fn draw(&self, rng: &mut Rng) -> usize {
+    pub(crate) fn draw(&self, rng: &mut Rng) -> usize {
         let drawn = rng.next_u64() >> 1;
         self.cumulative.partition_point(|end| *end <= drawn).min(self.cumulative.len() - 1)
     }
@@ -40,11 +40,11 @@ const UNIT: u64 = 1 << 63;
 
 /// The items of a network and the peers that share them.
 #[derive(Clone, Debug)]
-pub struct Content {
+pub(crate) struct Content {
     /// All items, the most popular first.
-    pub things: Vec<Item>,
+    pub(crate) things: Vec<Item>,
     /// By peer: the ranks of its items.
-    pub holdings: Vec<Vec<u32>>,
+    pub(crate) holdings: Vec<Vec<u32>>,
 }
 
 impl Content {
@@ -53,7 +53,7 @@ impl Content {
     /// Gnutella"). After one copy of each item, `popularity` determines which items are copied.
     /// Each copy goes to a random peer that is not a free rider, and is dropped if that peer
     /// already has the item.
-    pub fn draw(
+    pub(crate) fn draw(
         rng: &mut Rng,
         peers: u32,
         things: usize,
@@ -78,7 +78,7 @@ impl Content {
     }
 
     /// The items that a peer shares.
-    pub fn items_of(&self, peer: u32) -> impl Iterator<Item = &Item> {
+    pub(crate) fn items_of(&self, peer: u32) -> impl Iterator<Item = &Item> {
         self.holdings[peer as usize].iter().map(|rank| &self.things[*rank as usize])
     }
 

@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn a_plain_rate_has_the_draws_of_the_released_function() {
+    fn a_plain_rate_has_the_draws_of_its_load() {
         let plan = plan("rate = 7.0");
         let mut rng = Rng::new(1, 0, "test");
         let mut due_at = plan.load.from;

@@ -63,10 +63,12 @@ pub enum Alarm {
     /// The next transaction of the open loop is due.
     Pay,
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
-    /// that old ticks can be ignored. With validators, it ends moves that stall them instead.
+    /// that old ticks can be ignored.
     Seal(u64),
     /// This transaction, the second of a double spend, is due.
     Rival(Tx),
+    /// The schedule's timer with this number ticks, and ends moves that stall the validators.
+    Schedule(u64),
     /// The next search is due.
     Search,
     /// The deadline for the answer to the client's transaction with this ticket has passed.

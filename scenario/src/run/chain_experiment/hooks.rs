@@ -42,7 +42,7 @@ impl Experiment for Trial {
             Alarm::Rival(tx) => {
                 self.submit(net, tx);
             }
-            Alarm::Seal(number) if !self.race.has_miners() => self.on_schedule_timer(net, number),
+            Alarm::Schedule(number) => self.on_schedule_timer(net, number),
             Alarm::Seal(seal_timer) => {
                 if seal_timer == self.seal_timer {
                     self.on_seal(net);

@@ -125,9 +125,7 @@ impl Trial {
     /// Follows the rounds of a new era. Twins get further splits if it has validators.
     pub(super) fn restart_schedule(&mut self, net: &mut NetOf<Self>) {
         self.end_moves(net, |_, _| true);
-        // Miners have the same alarm, so no number may come twice.
-        let timer = self.schedule.timer.max(self.seal_timer) + 1;
-        self.seal_timer = timer;
+        let timer = self.schedule.timer + 1;
         self.schedule = Schedule { timer, ..Schedule::new(&self.plan) };
         if self.plan.validators().count() > 0 {
             self.begin_schedule(net);
@@ -209,7 +207,7 @@ impl Trial {
         }
     }
 
-    /// Without miners, [`Alarm::Seal`] is the schedule's timer. It may ring after the last move.
+    /// The timer may ring after the last move.
     pub(super) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
         if number == self.schedule.timer {
             self.end_moves(net, |step, _| !step.repeats());
@@ -269,7 +267,7 @@ impl Trial {
         let schedule = &mut self.schedule;
         schedule.timer += 1;
         if schedule.in_force.keys().any(|index| !schedule.moves[*index].repeats()) {
-            net.alarm(net.now() + schedule.patience, Alarm::Seal(schedule.timer));
+            net.alarm(net.now() + schedule.patience, Alarm::Schedule(schedule.timer));
         }
     }
 
