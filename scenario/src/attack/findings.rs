@@ -70,7 +70,7 @@ impl Findings {
 
     /// The number of cases that were compared with theory.
     pub fn cells_tested(&self) -> u64 {
-        self.cells.iter().filter(|cell| !cell.is_untested).count() as u64
+        self.tests().iter().filter(|of_case| !of_case.is_empty()).count() as u64
     }
 
     /// For each case, how often a reorganisation had at least each depth. It is empty unless the
@@ -81,27 +81,30 @@ impl Findings {
 
     /// Whether a test contradicts theory.
     pub fn is_refuted(&self) -> bool {
-        self.tests().contains(&false)
+        self.tests().concat().contains(&false)
     }
 
     /// Whether there were tests, and all of them agree with theory. A revenue can be tested wherever
     /// theory has a value, so none of those may be undecided.
     pub fn is_as_expected(&self) -> bool {
-        let tests = self.tests();
         let is_undecided = |cell: &Finding| cell.is_untested && cell.expected.is_some();
         let is_revenue = self.study.model.measure != Measure::Success;
-        let is_open = tests.is_empty() || is_revenue && self.cells.iter().any(is_undecided);
-        !is_open && !tests.contains(&false)
+        let is_open = is_revenue && self.cells.iter().any(is_undecided);
+        self.cells_tested() > 0 && !is_open && !self.is_refuted()
     }
 
-    /// For each tested case, or each tested depth, whether it agrees with theory.
-    fn tests(&self) -> Vec<bool> {
+    /// For each case, whether each of its tests agrees with theory. It has one for its measure, or
+    /// one for each depth, unless the runs are too few.
+    fn tests(&self) -> Vec<Vec<bool>> {
+        let of_depths = |depths: Vec<ReorgDepth>| {
+            depths.iter().filter(|it| !it.is_untested).map(ReorgDepth::is_as_expected).collect()
+        };
+        let of_measure =
+            |cell: &Finding| Vec::from_iter((!cell.is_untested).then_some(cell.is_as_expected));
         if self.study.model.tests_depths {
-            let tested = self.depths().into_iter().flatten().filter(|depth| !depth.is_untested);
-            tested.map(|depth| depth.is_as_expected()).collect()
+            self.depths().into_iter().map(of_depths).collect()
         } else {
-            let tested = self.cells.iter().filter(|cell| !cell.is_untested);
-            tested.map(|cell| cell.is_as_expected).collect()
+            self.cells.iter().map(of_measure).collect()
         }
     }
 }
@@ -163,11 +166,15 @@ impl Finding {
             fields.insert(parameter.name.to_owned(), json!((parameter.value)(&self.case)));
         }
         fields.extend(self.figures.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
+        fields.insert("runs".to_owned(), json!(self.runs));
+        // Such a model counts every run as a success, to tally its depth.
+        if model.tests_depths {
+            return fields.into();
+        }
         if model.measure == Measure::Success {
             fields.insert("successes".to_owned(), json!(self.successes()));
         }
         let results = [
-            ("runs", json!(self.runs)),
             (model.measure.name(), json!(self.value)),
             ("interval", json!(self.interval)),
             ("interval_together", json!(self.interval_together)),

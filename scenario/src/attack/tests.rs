@@ -206,6 +206,9 @@ fn cells_without_a_closed_form_are_untested_and_impossible_attacks_are_tested() 
 fn the_depths_after_a_partition_agree_with_theory_and_grow_with_its_duration() {
     let found = run(&partition());
     assert!(found.is_complete && found.is_as_expected(), "{found:#?}");
+    let report = json!(found);
+    assert_eq!(report["cells_tested"], 4, "only cells with blocks have depths to test");
+    assert!(report["cells"][8]["success"].is_null(), "a partition has no success");
     let depths = found.depths();
     assert!(depths.iter().flatten().filter(|depth| !depth.is_untested).count() > 10, "{depths:?}");
     let figure = |cell: &Finding, name| cell.figure(name).expect("the model has the figure");

@@ -31,7 +31,7 @@ pub(super) fn arguments(words: &[String]) -> Option<&[String]> {
 const KEYWORDS: [&str; 10] =
     ["!", "do", "else", "env", "exec", "if", "then", "time", "until", "while"];
 
-/// Checks that the program accepts the arguments, and that they have no old spelling.
+/// Checks that the program accepts the arguments.
 pub(super) fn check(program: &clap::Command, arguments: &[String]) -> Result<(), String> {
     check_names(program, arguments)?;
     // The parser knows the engine of `--protocol` only once that has run.
