@@ -41,7 +41,7 @@ pub(crate) fn plan(
         gossip.kind = 'flood'
         topology = {{ kind = 'random-regular', degree = {degree} }}
         links.delay = {delay}
-        stop.blocks = {blocks}"
+        stop = {{ blocks = {blocks}, time = '10000 h' }}"
     );
     let plan = Scenario::parse(&text).and_then(|it| it.draw_in(seed, ".".as_ref()));
     plan.unwrap_or_else(|error| panic!("{error}"))
