@@ -84,8 +84,8 @@ impl Findings {
         self.tests().concat().contains(&false)
     }
 
-    /// Whether there were tests, and all of them agree with theory. A revenue can be tested wherever
-    /// theory has a value, so none of those may be undecided.
+    /// Whether there were tests, and all of them agree with theory. A revenue can be tested
+    /// wherever theory has a value, so none of those may be undecided.
     pub fn is_as_expected(&self) -> bool {
         let is_undecided = |cell: &Finding| cell.is_untested && cell.expected.is_some();
         let is_revenue = self.study.model.measure != Measure::Success;

@@ -1,8 +1,8 @@
 //! A merchant that delivers goods when a payment has enough confirmations or is final, and then
 //! monitors the payment.
 //!
-//! The node says what became of each payment. [`Arrivals`] finds the transactions to the address,
-//! [`Payments`] decides which of them are new payments, and [`DeliveryBook`] has the deliveries.
+//! The node says what became of each payment. `Arrivals` finds the transactions to the address,
+//! `Payments` decides which of them are new payments, and [`DeliveryBook`] has the deliveries.
 
 mod arrivals;
 mod changes;
