@@ -507,6 +507,7 @@ fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
     if let Some(tip) =
         attack::strategy_tip(&error, arguments).or_else(|| tips::of(&error, arguments))
     {
+        error.remove(ContextKind::SuggestedArg);
         error.remove(ContextKind::SuggestedSubcommand);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }

@@ -20,6 +20,12 @@ pub(super) fn of(error: &clap::Error, arguments: &[OsString]) -> Option<String> 
                 refused.trim_start_matches('-')
             )
         }
+        "--engine" if is_in(&["swarm"]) || is_in(&["up"]) => "write `--consensus`".to_owned(),
+        "--peers" if is_in(&["sim"]) || is_in(&["up"]) => "write `--nodes`".to_owned(),
+        "--seeds" if is_in(&["sim", "run"]) => "write `--seed-range A..B`".to_owned(),
+        "--traitors" if is_in(&["classic"]) => "write `--byzantine`".to_owned(),
+        "create" if is_in(&["wallet"]) => "`synod wallet new` creates one".to_owned(),
+        "kill" if is_in(&["fault"]) => "`synod fault crash` kills nodes".to_owned(),
         "restore" if is_in(&["snapshot"]) => "`synod snapshot revert` goes back to one".to_owned(),
         "--spend" if is_in(&["tx", "send"]) => {
             "`synod tx sign --spend` chooses the UTXOs, and `synod tx submit` sends it".to_owned()
@@ -53,6 +59,12 @@ mod tests {
             ("synod stop", "`synod down`"),
             ("synod compare consensus --nodes 4", "`--only nodes=VALUES`"),
             ("synod tx send --spend 12a8:0", "`synod tx sign --spend`"),
+            ("synod swarm --engine pbft", "`--consensus`"),
+            ("synod sim run forks --peers 5", "`--nodes`"),
+            ("synod sim run forks --seeds 1..3", "`--seed-range A..B`"),
+            ("synod classic paxos --traitors 1", "`--byzantine`"),
+            ("synod wallet create zoe", "`synod wallet new`"),
+            ("synod fault kill peer1", "`synod fault crash`"),
             ("synod snapshot restore a", "`synod snapshot revert`"),
             ("synod block 3", "`synod block show 3`"),
             ("synod reorg 2", "`synod reorg --depth 2`"),
