@@ -25,7 +25,6 @@
 
 mod pool;
 
-use serde::Serialize;
 use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Rng};
 
@@ -113,13 +112,13 @@ pub const RUNS_MAX: u64 = 1_000_000;
 
 /// The number of ties, which are two competing branches of one block each, by the block that ended
 /// them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Ties {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Ties {
     /// Ended by an honest block on the honest branch.
-    pub others_on_others: u64,
+    pub(super) others_on_others: u64,
     /// Ended by an honest block on the pool's branch. Theory expects the fraction γ of all ties
     /// that an honest block ended.
-    pub others_on_pool: u64,
+    pub(super) others_on_pool: u64,
     /// Ended by a block of the pool.
-    pub pool: u64,
+    pub(super) pool: u64,
 }
