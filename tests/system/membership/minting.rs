@@ -62,17 +62,12 @@ async fn a_guest_mints_for_a_wallet_whose_key_no_other_node_gets() {
         (init(&second, "miner-peer1"), "peer1 already mints"),
         ("node add --miner miner-peer1".into(), "peer1 already mints"),
         (init(&second, &stranger), "no wallet has this address"),
+        (init(&second, "bob --hash-rate 2k"), "`--hash-rate` has no effect"),
     ] {
         let message = net.refuse(&command);
         assert!(message.contains(expected), "{command}: {message}");
     }
     assert!(!second.exists());
-    for miner in ["alice", "miner-peer1", &stranger] {
-        let out = net.path.with_file_name(format!("idle-{miner}"));
-        net.run(&format!("{} --hash-rate 2k", init(&out, miner)));
-        let mut files = fs::read_dir(out.join("data")).expect("a folder").flatten();
-        assert!(!files.any(|file| file.file_name().to_string_lossy().starts_with("stake-")));
-    }
 
     drop(process);
     let key = first.join(format!("data/stake-{}.key", text(&alice)));

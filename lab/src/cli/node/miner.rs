@@ -46,8 +46,7 @@ pub(super) fn choose(
     Ok(miner)
 }
 
-/// What `--miner` and `--hash-rate` mean for a guest. Scripts pass both under any engine, so one
-/// that has no effect only gets a warning.
+/// What `--miner` and `--hash-rate` mean for a guest. Among validators they only get a warning.
 pub(super) fn for_external_node(
     context: &Context,
     text: &str,
@@ -59,13 +58,11 @@ pub(super) fn for_external_node(
         write_remark("warning", &no_effect(genesis));
         return Ok(None);
     }
-    // Scripts for earlier releases pass both, with any wallet or address, and expect no prompt.
-    if let (Makers::Stakers, Some(hash_rate)) = (makers(genesis)?, hash_rate) {
-        let miner = Miner::paying(context.wallets().resolve(text)?);
-        let warning = "under proof of stake, `--miner` with `--hash-rate` gives the node no key \
-                       to mint with; leave out `--hash-rate` to mint with a wallet's stake";
-        write_remark("warning", warning);
-        return Ok(Some(NewMining { miner, hash_rate }));
+    if makers(genesis)? == Makers::Stakers && hash_rate.is_some() {
+        return Err(CommandError::usage(
+            "`--hash-rate` has no effect under proof of stake; leave it out, and the node mints \
+             with the stake of `--miner`",
+        ));
     }
     let miner = choose(context, text, passphrase, genesis)?;
     let hash_rate = if miner.mints() {
