@@ -58,3 +58,20 @@ fn superpeers_settle_near_the_number_that_is_needed() {
         assert!(results.found * 100 >= results.asked * 95, "{faults}: {results:?}");
     }
 }
+
+/// The mean session is ten minutes, much shorter than Gnutella's median of an hour (Saroiu et al.
+/// 2002).
+#[test]
+fn most_floods_and_searches_of_superpeers_succeed_under_churn() {
+    let fields = "peers = 300
+        overlays.kinds = ['flood', 'superpeer']
+        searches = { count = 600, copies = 2000, from = '200 s' }
+        churn.sessions = { kind = 'exponential', mean = '10 min' }
+        churn.gaps = { kind = 'exponential', mean = '2 min' }
+        stop.time = '400 s'";
+    let all = results(1, fields);
+    assert_eq!(all.len(), 2);
+    for results in all {
+        assert!(results.asked > 200 && results.found * 100 > results.asked * 85, "{results:?}");
+    }
+}
