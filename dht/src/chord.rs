@@ -16,8 +16,7 @@
 //!
 //! The entries under a key are replicated on its owner and the following nodes (ToN, section
 //! IV-E.3). Owners regularly offer the entries to their replicas, and nodes offer entries that do
-//! not belong to them to the owner. Entries are on disk and never expire, except provider records,
-//! which are soft state.
+//! not belong to them to the owner. Entries are soft state: they expire, and are not on disk.
 
 mod api;
 mod fingers;
@@ -27,7 +26,6 @@ mod lookup;
 mod merge;
 mod message;
 mod quorum;
-mod recursive;
 mod ring;
 mod stabilise;
 
@@ -39,21 +37,19 @@ use synod_machine::{
     CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
 };
 
-pub use self::api::{Command, Event, LookupStyle, Params, Timer};
+pub use self::api::{Command, Event, Params, Timer};
 use self::fingers::FixFingers;
 use self::handover::{Handover, TRANSFERS_MAX};
 use self::join::Joining;
 pub use self::lookup::{HOST_REQUESTS_MAX, LOOKUP_MESSAGES_MAX};
 use self::lookup::{Lookup, OWN_LOOKUPS_MAX};
 pub use self::merge::LOST_NODES_MAX;
-pub use self::message::{
-    AVOIDED_MAX, FINGERS_SENT_MAX, HOPS_MAX, Message, OFFERED_MAX, Record, SUCCESSORS_MAX,
-};
-use self::recursive::{Route, Routed};
+pub use self::message::{AVOIDED_MAX, FINGERS_SENT_MAX, Message, OFFERED_MAX, SUCCESSORS_MAX};
 use self::ring::Ring;
 use self::stabilise::{RoundState, Stable};
+use crate::gossip::Record;
 use crate::overlay::requests::{PendingRequest, PendingRequests};
-use crate::overlay::{Entry, Id, Lease, Node, Read, Store};
+use crate::overlay::{Entry, Id, Node, Read, Store};
 
 /// The node's relation to the ring.
 #[derive(Debug)]
@@ -85,8 +81,6 @@ enum RequestKind {
     PingPredecessor,
     /// `Store` entries on a replica that a read found to lack them.
     ReadRepair,
-    /// `Route` a recursive lookup: its id and its token. Any node that knows the token may answer.
-    Route(u32, u64),
     /// `Stabilise` with a successor.
     Stabilise,
     /// `Step`, for the lookup with this id.
@@ -127,8 +121,6 @@ struct Config {
     rng: CompactRng,
     round: Duration,
 }
-
-const KEYSPACE_ENTRIES: u8 = 0x00;
 
 impl Chord {
     /// Whether the node is on a ring.
@@ -175,7 +167,7 @@ impl Chord {
             }
             Command::Join { via } => self.on_join(now, via, out),
             Command::Leave => self.on_leave_command(now, out),
-            Command::Lookup { query, key, style } => self.on_lookup(now, query, key, style, out),
+            Command::Lookup { query, key } => self.on_lookup(now, query, key, out),
             Command::Put { query, key, entry, quorum } => {
                 self.on_put(now, query, key, entry, quorum, out)
             }
@@ -203,12 +195,6 @@ impl Chord {
             Message::Ping { number } => self.on_ping(from, number, out),
             Message::Pong { number, predecessor } => {
                 self.on_pong(now, from, number, predecessor, out)
-            }
-            Message::Route { token, origin, key, count, hops } => {
-                self.on_route(from, Route { token, origin, key, count, hops }, out);
-            }
-            Message::Routed { token, hops, node, more } => {
-                self.on_routed(now, from, Routed { token, hops, node, more }, out);
             }
             Message::Same { number } => self.on_same(from, number, out),
             Message::Stable { number, version, predecessor, successors } => {
@@ -305,16 +291,12 @@ impl Chord {
                 | RequestKind::HandOver(_)
                 | RequestKind::Offer
                 | RequestKind::ReadRepair
-                | RequestKind::Route(..)
                 | RequestKind::Step(_)
                 | RequestKind::Store(_)
                 | RequestKind::Table => {}
             }
         }
-        // If a recursive lookup times out, any node on its path may have failed.
-        if !timed_out || !matches!(request.kind, RequestKind::Route(..)) {
-            self.on_node_failed(now, request.node, out);
-        }
+        self.on_node_failed(now, request.node, out);
         self.on_request_failed(now, request, true, out);
     }
 
@@ -338,7 +320,6 @@ impl Chord {
                 self.on_step_failed(now, lookup, node, is_unanswered, out);
             }
             RequestKind::PingPredecessor | RequestKind::ReadRepair => {}
-            RequestKind::Route(lookup, _) => self.on_route_failed(now, lookup, out),
             RequestKind::Stabilise => self.on_successor_failed(now, node, out),
             RequestKind::Table => self.fix_fingers(now, u16::MAX, out),
         }
@@ -364,15 +345,9 @@ impl Protocol for Chord {
     type Event = Event;
     type Record = Record;
 
-    fn restore(mut params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
+    fn restore(mut params: Params, _: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
         let version = params.rng.next_u64() as u32;
-        let mut store = Store::default();
-        for (key, Record(entries)) in disk {
-            let lease =
-                Lease { expires_at: Time::MAX, replicas: params.replicas, sender: params.own.peer };
-            entries.iter().for_each(|entry| _ = store.put(key.name.into(), entry, lease));
-        }
         Self {
             ring: Ring::new(params.own, params.successors, params.shortcut, version),
             state: State::Outside,
@@ -382,7 +357,7 @@ impl Protocol for Chord {
             fixing: FixFingers::default(),
             rounds: RoundState::default(),
             lost: Vec::new(),
-            store,
+            store: Store::default(),
             handover: Handover::default(),
             request_timeout: params.time_out,
             config: Box::new(Config {
@@ -414,7 +389,7 @@ impl Protocol for Chord {
 
     fn prefetch(&self, message: &Message, hint: PrefetchHint, mut fetch: impl FnMut(*const u8)) {
         match (message, hint) {
-            (Message::Step { key, .. } | Message::Route { key, .. }, PrefetchHint::First) => {
+            (Message::Step { key, .. }, PrefetchHint::First) => {
                 self.ring.prefetch_next_hop(*key, fetch);
             }
             // The answer needs only this struct, which the host has already fetched.
@@ -464,10 +439,6 @@ impl Protocol for Chord {
         );
         self.store.check();
     }
-}
-
-fn record_key(key: Id) -> Key {
-    Key::new(KEYSPACE_ENTRIES, key.into())
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ use core::ops::Range;
 use core::time::Duration;
 
 use synod_machine::registry::Tag;
-use synod_machine::{Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time};
+use synod_machine::{Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Time};
 
 pub use self::api::{Command, Event};
 use self::find::{Searches, Witness};
@@ -167,7 +167,7 @@ impl ContentRouting {
                     Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name),
                     record,
                 )),
-                Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
+                Record::Chord(_) | Record::Kademlia(..) => obsolete.push(key),
             }
         }
         let Setup { parts, added, defences, key, round, strategy, timeout } = setup;
@@ -321,9 +321,6 @@ impl ContentRouting {
     /// cannot know which components are enabled.
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
         match message {
-            // Peers make no recursive lookups, whose answers go to whichever peer the request
-            // names.
-            Message::Chord(chord::Message::Route { .. }) => out.reject(from, Reject::Unsolicited),
             Message::Chord(message) => self.step_chord(now, Input::Message { from, message }, out),
             Message::Content(message) => {
                 self.step_content(now, Input::Message { from, message }, out)

@@ -11,9 +11,8 @@
 //! request ids against forged addresses (section 2.3). Request ids need not be random, because the
 //! transport authenticates the sender.
 //!
-//! A node answers requests from the start, but joins only on command. The values that it publishes
-//! are on disk, and are published again after a restart. The routing table and the entries that it
-//! stores for others are not on disk.
+//! A node answers requests from the start, but joins only on command. Nothing is on disk, and the
+//! host publishes its entries again before they expire.
 //!
 //! Content routing can give a node [`Defences`] against Sybils that surround a key.
 
@@ -44,13 +43,13 @@ pub use self::defences::{DIVERGENCE_MAX, Defences, INSPECTIONS_MAX, Inspection};
 pub use self::handover::HANDOVER_ENTRIES_MAX;
 use self::handover::Handover;
 pub use self::lookup::{CANDIDATES_MAX, HOPS_MAX, LOOKUP_REQUESTS_MAX};
-pub use self::message::{Message, NODES_MAX, Record, StoredEntry};
+pub use self::message::{Message, NODES_MAX, StoredEntry};
 use self::operation::{LookupPurpose, Operation};
 pub use self::region::REGION_LOOKUPS_MAX;
-use self::republish::Publication;
-pub use self::republish::{PUBLICATIONS_MAX, REPUBLISHING_MAX};
+pub use self::republish::REPUBLISHING_MAX;
 pub use self::routing_table::{Bucket, BucketContact};
 use self::routing_table::{BucketParams, RoutingTable, Seen};
+use crate::gossip::Record;
 use crate::overlay::requests::{PendingRequest, PendingRequests};
 use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, Read, Store};
 
@@ -76,8 +75,6 @@ pub struct Kademlia {
     pub(crate) store: Store,
     /// The contacts that are being sent the entries that they must store. The first is in progress.
     handovers: Vec<Handover>,
-    /// Sorted by key.
-    publications: Vec<Publication>,
     /// When [`Timer::Keep`] fires, or [`Time::MAX`] if it is not set.
     keep_timer_at: Time,
     /// The rest of the configuration. It is boxed because it is rarely read.
@@ -90,7 +87,6 @@ struct Config {
     /// `None` without defences.
     defender: Option<Box<Defender>>,
     expire: Duration,
-    publish: Duration,
     republish: Duration,
     rng: CompactRng,
 }
@@ -131,8 +127,7 @@ impl Kademlia {
         self.store.keys()
     }
 
-    /// Returns the entries that this node stores under a key, sorted by publisher, including
-    /// withdrawals.
+    /// Returns the entries that this node stores under a key, sorted by publisher.
     pub fn entries(&self, now: Time, key: Id) -> impl Iterator<Item = &Entry> {
         self.store.live(now, key, None).map(|(entry, _)| entry)
     }
@@ -175,8 +170,8 @@ impl Kademlia {
                 let nodes = self.starting_nodes(key);
                 self.start_lookup(now, key, LookupPurpose::Lookup { query }, &nodes, out);
             }
-            Command::Put { query, key, value, quorum } => {
-                self.on_put(now, query, key, value, quorum, out)
+            Command::Put { query, key, entry, quorum } => {
+                self.on_put(now, query, key, entry, quorum, out)
             }
         }
     }
@@ -435,17 +430,10 @@ impl Protocol for Kademlia {
     type Event = Event;
     type Record = Record;
 
-    fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
+    fn restore(params: Params, _: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
-        let publication = |(key, record): (Key, Record)| Publication {
-            key: key.name.into(),
-            record,
-            due: Time::ZERO,
-        };
-        let mut publications: Vec<Publication> = disk.map(publication).collect();
-        publications.shared_sort_by_key(|publication| publication.key);
         let Params { alpha, expire, failures_max, k, node, probe, .. } = params;
-        let Params { publish, refresh, republish, request_time, rng, spares_max, .. } = params;
+        let Params { refresh, republish, request_time, rng, spares_max, .. } = params;
         Self {
             table: RoutingTable::new(node.id),
             bucket_params: BucketParams { k, spares_max, failures_max, probe, refresh },
@@ -460,13 +448,11 @@ impl Protocol for Kademlia {
             last_operation: 0,
             store: Store::default(),
             handovers: Vec::new(),
-            publications,
             keep_timer_at: Time::MAX,
             config: Box::new(Config {
                 alpha,
                 defender: None,
                 expire,
-                publish,
                 republish,
                 rng: rng.to_compact(),
             }),

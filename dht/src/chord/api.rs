@@ -75,15 +75,6 @@ impl Params {
     }
 }
 
-/// How a lookup travels from node to node (SIGCOMM, section 6.1).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LookupStyle {
-    /// The node that starts the lookup queries each node on the path itself.
-    Iterative,
-    /// Each node on the path forwards the lookup to the next.
-    Recursive,
-}
-
 /// A command from the host.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
@@ -100,7 +91,7 @@ pub enum Command {
     /// Hand over all stored entries and leave the ring. Answered by [`Event::Left`].
     Leave,
     /// Find the owner of a key. Answered by [`Event::LookedUp`].
-    Lookup { query: QueryId, key: Id, style: LookupStyle },
+    Lookup { query: QueryId, key: Id },
     /// Store an entry under a key. This fails if the entry's value is too long. Answered by
     /// [`Event::Put`].
     /// - `quorum`: the number of replicas to write, and how many of them must confirm.

@@ -11,8 +11,8 @@ use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::RequestKind;
 use super::lookup::{LookupPurpose, Replicas};
-use super::message::{Message, OFFERED_MAX, Record};
-use super::{Chord, State, Timer, record_key};
+use super::message::{Message, OFFERED_MAX};
+use super::{Chord, State, Timer};
 use crate::overlay::provider::provider_expiry;
 use crate::overlay::{ENTRIES_MAX, Entry, FNV_BASIS, FNV_PRIME, Id, Lease, Node, PutResult, fnv};
 
@@ -24,8 +24,6 @@ struct Transfer {
     cursor: Id,
     /// The end of the arc.
     end: Id,
-    /// Whether this node deletes entries once the receiver has them.
-    deletes: bool,
 }
 
 /// The transfers and their progress.
@@ -75,7 +73,7 @@ impl Chord {
         end: Id,
         out: &mut Out<Self>,
     ) {
-        self.add_transfer(Transfer { to, cursor: begin, end, deletes: false });
+        self.add_transfer(Transfer { to, cursor: begin, end });
         self.start_transfer(now, out);
     }
 
@@ -109,12 +107,7 @@ impl Chord {
     /// IV-E.4).
     pub(super) fn hand_over_all(&mut self, now: Time, out: &mut Out<Self>) {
         if let (Some(to), Some(predecessor)) = (self.ring.successor(), self.ring.predecessor()) {
-            self.add_transfer(Transfer {
-                to,
-                cursor: predecessor.id,
-                end: self.ring.own.id,
-                deletes: false,
-            });
+            self.add_transfer(Transfer { to, cursor: predecessor.id, end: self.ring.own.id });
         }
         self.start_transfer(now, out);
     }
@@ -232,17 +225,11 @@ impl Chord {
         }
     }
 
-    /// Moves on to the next keys. Misplaced keys that the receiver has are deleted.
+    /// Moves on to the next keys.
     fn end_batch(&mut self, now: Time, out: &mut Out<Self>) {
-        let Handover { transfers, batch, refused, .. } = &mut self.handover;
-        if let Some(transfer) = transfers.first_mut() {
-            for (index, &key) in batch.iter().enumerate() {
-                transfer.cursor = key;
-                let is_moved = transfer.deletes && *refused >> index & 1 == 0;
-                if is_moved && self.store.remove_key(key) {
-                    out.forget(record_key(key));
-                }
-            }
+        let Handover { transfers, batch, .. } = &mut self.handover;
+        if let (Some(transfer), Some(last)) = (transfers.first_mut(), batch.last()) {
+            transfer.cursor = *last;
         }
         self.send_offer(now, out);
     }
@@ -281,12 +268,7 @@ impl Chord {
             let receivers: Vec<Node> =
                 self.ring.successors().iter().take(replicas).copied().collect();
             for to in receivers {
-                self.add_transfer(Transfer {
-                    to,
-                    cursor: predecessor.id,
-                    end: self.ring.own.id,
-                    deletes: false,
-                });
+                self.add_transfer(Transfer { to, cursor: predecessor.id, end: self.ring.own.id });
             }
             self.start_transfer(now, out);
         }
@@ -311,15 +293,15 @@ impl Chord {
         self.continue_lookup(now, id, out);
     }
 
-    /// Offers misplaced keys to their owner. This node deletes them unless it is one of their
-    /// replicas.
+    /// Offers misplaced keys to their owner. This node keeps them until they expire, because the
+    /// answer may be false.
     pub(super) fn on_owner_of_misplaced(
         &mut self,
         now: Time,
         found: Option<Replicas>,
         out: &mut Out<Self>,
     ) {
-        let (Some((owner, more)), Some(cursor)) = (found, self.handover.misplaced_from) else {
+        let (Some((owner, _)), Some(cursor)) = (found, self.handover.misplaced_from) else {
             self.handover.misplaced_from = None;
             return;
         };
@@ -329,9 +311,7 @@ impl Chord {
             self.handover.misplaced_from = None;
             return;
         }
-        // Provider records are left to expire, because the answer may be false.
-        let deletes = self.store.providers.is_none() && more.iter().all(|node| node.id != own);
-        self.add_transfer(Transfer { to: owner, cursor, end: owner.id, deletes });
+        self.add_transfer(Transfer { to: owner, cursor, end: owner.id });
         self.start_transfer(now, out);
         let has_more =
             self.ring.predecessor().is_some_and(|node| owner.id.is_between(cursor, node.id));
@@ -351,34 +331,25 @@ impl Chord {
         if let Some(reason) = self.store.fault(key, None, entries.iter()) {
             return out.reject(from, reason);
         }
-        let kept = self.is_member() && self.store_entries(now, from, key, entries, out);
+        let kept = self.is_member() && self.store_entries(now, from, key, entries);
         out.send(from, Message::Stored { number, kept });
     }
 
-    /// Stores entries, and writes changes to disk before any message reports them. Returns whether
-    /// this node has all of them, or later ones.
+    /// Stores entries. Returns whether this node has all of them, or later ones.
     pub(super) fn store_entries(
         &mut self,
         now: Time,
         sender: PeerId,
         key: Id,
         entries: &[Entry],
-        out: &mut Out<Self>,
     ) -> bool {
-        let is_soft = self.store.providers.is_some();
         let replicas = self.config.replicas;
-        let mut is_changed = false;
         let mut has_all = true;
         for entry in entries {
-            let expiry = if is_soft { provider_expiry(now, entry) } else { Some(Time::MAX) };
-            let result = expiry.map(|expires_at| {
+            let result = provider_expiry(now, entry).map(|expires_at| {
                 self.store.put(key, entry, Lease { expires_at, replicas, sender })
             });
-            is_changed |= result == Some(PutResult::Added);
             has_all &= result.is_some_and(|result| result != PutResult::Full);
-        }
-        if is_changed && !is_soft {
-            out.persist(record_key(key), Record(self.store.get(key).to_vec()));
         }
         has_all
     }

@@ -1,5 +1,5 @@
-//! Iterative lookups: this node queries each node on the path to a key's owner, and avoids those
-//! that fail.
+//! Lookups, in the iterative style (SIGCOMM, section 6.1): this node queries each node on the path
+//! to a key's owner, and avoids those that fail.
 //!
 //! The host can request a lookup. Lookups also find the replicas for reads and writes, and the
 //! successor and fingers of this node.
@@ -10,10 +10,10 @@ use core::mem;
 use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::RequestKind;
-use super::message::{AVOIDED_MAX, HOPS_MAX, Message};
+use super::message::{AVOIDED_MAX, Message};
 use super::quorum::QuorumState;
 use super::ring::NextHop;
-use super::{Chord, Event, LookupStyle};
+use super::{Chord, Event};
 use crate::overlay::{Cost, Failure, Id, Node, QueryId, Quorum};
 
 /// A lookup that is in progress.
@@ -49,14 +49,13 @@ pub(super) enum LookupPurpose {
     Misplaced,
     /// Reads or writes entries for the host.
     Quorum(QuorumState),
-    /// Finds a key's owner for the host recursively, after this number of failed attempts.
-    Recursive(QueryId, u8),
 }
 
 /// The maximum number of open requests of the host.
 pub const HOST_REQUESTS_MAX: usize = 256;
-/// The maximum number of messages of one lookup: four times the longest path, [`HOPS_MAX`].
-pub const LOOKUP_MESSAGES_MAX: u32 = 4 * HOPS_MAX as u32;
+/// The maximum number of messages of one lookup. On a ring of sixteen million nodes, a path has 12
+/// nodes on average and rarely 24.
+pub const LOOKUP_MESSAGES_MAX: u32 = 256;
 /// The maximum number of lookups that a node runs for itself: one each for a finger, a join,
 /// misplaced entries and a lost node.
 pub(super) const OWN_LOOKUPS_MAX: usize = 4;
@@ -67,25 +66,14 @@ pub(super) type Replicas = (Node, Vec<Node>);
 impl LookupPurpose {
     const fn is_for_host(&self) -> bool {
         match self {
-            Self::Lookup(_) | Self::Quorum(_) | Self::Recursive(..) => true,
+            Self::Lookup(_) | Self::Quorum(_) => true,
             Self::Finger(_) | Self::Join | Self::MergeRings | Self::Misplaced => false,
         }
     }
 }
 
 impl Chord {
-    pub(super) fn on_lookup(
-        &mut self,
-        now: Time,
-        query: QueryId,
-        key: Id,
-        style: LookupStyle,
-        out: &mut Out<Self>,
-    ) {
-        let purpose = match style {
-            LookupStyle::Iterative => LookupPurpose::Lookup(query),
-            LookupStyle::Recursive => LookupPurpose::Recursive(query, 0),
-        };
+    pub(super) fn on_lookup(&mut self, now: Time, query: QueryId, key: Id, out: &mut Out<Self>) {
         if let Err(failure) = self.admit_request() {
             return out.emit(Event::LookedUp {
                 query,
@@ -93,11 +81,8 @@ impl Chord {
                 cost: Cost::default(),
             });
         }
-        let id = self.new_lookup(key, 1, None, purpose);
-        match style {
-            LookupStyle::Iterative => self.continue_lookup(now, id, out),
-            LookupStyle::Recursive => self.send_route(now, id, out),
-        }
+        let id = self.new_lookup(key, 1, None, LookupPurpose::Lookup(query));
+        self.continue_lookup(now, id, out);
     }
 
     /// The number of lookups, reads and writes that have not ended.
@@ -327,13 +312,6 @@ impl Chord {
     ) {
         let Some(lookup) = self.lookup(id) else { return };
         lookup.cost.timeouts += u32::from(is_unanswered);
-        if let LookupPurpose::Recursive(query, _) = lookup.purpose {
-            // The owner that a recursive lookup found has failed. The same path would lead to that
-            // owner again, and a recursive lookup cannot avoid nodes. So the lookup continues
-            // iteratively.
-            lookup.purpose = LookupPurpose::Lookup(query);
-            lookup.avoid.clear();
-        }
         if lookup.avoid.len() >= AVOIDED_MAX {
             return self.on_path_end(now, id, Err(Failure::Silence), out);
         }
@@ -354,9 +332,7 @@ impl Chord {
         let Some(index) = self.lookup_index(id) else { return };
         match (&self.lookups[index].purpose, &result) {
             (LookupPurpose::Quorum(_), _) => self.on_replicas(now, index, result, out),
-            (LookupPurpose::Lookup(_) | LookupPurpose::Recursive(..), Ok((owner, _)))
-                if owner.id != self.ring.own.id =>
-            {
+            (LookupPurpose::Lookup(_), Ok((owner, _))) if owner.id != self.ring.own.id => {
                 self.ping_owner(now, id, *owner, 0, out);
             }
             _ => self.end_lookup(now, index, result, out),
@@ -433,7 +409,7 @@ impl Chord {
             LookupPurpose::Join => {
                 self.on_successor_found(now, lookup.cost, result.map(|(node, _)| node), out)
             }
-            LookupPurpose::Lookup(query) | LookupPurpose::Recursive(query, _) => {
+            LookupPurpose::Lookup(query) => {
                 let result = result.map(|(node, _)| node);
                 out.emit(Event::LookedUp { query, result, cost: lookup.cost });
             }
@@ -475,7 +451,7 @@ impl Chord {
                 | LookupPurpose::Join
                 | LookupPurpose::MergeRings
                 | LookupPurpose::Misplaced => {}
-                LookupPurpose::Lookup(query) | LookupPurpose::Recursive(query, _) => {
+                LookupPurpose::Lookup(query) => {
                     out.emit(Event::LookedUp { query, result: Err(failure), cost });
                 }
                 LookupPurpose::Quorum(mut state) => state.answer(Err(failure), cost, out),
@@ -488,7 +464,7 @@ impl Chord {
 const PATH_CAPACITY: usize = 8;
 
 /// Returns why an owner and the nodes that follow it are invalid, if they are.
-pub(super) fn replicas_fault(
+fn replicas_fault(
     owner: &Node,
     more: &[Node],
     count: u8,

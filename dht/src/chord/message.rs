@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::Wire;
 
-use crate::overlay::{ENTRIES_MAX, Entry, Id, Node, PUBLISHERS_MAX, Quorum};
+use crate::overlay::{ENTRIES_MAX, Entry, Id, Node, Quorum};
 
 /// A message between Chord nodes. `N` is the type that represents a node. Each request has a
 /// number, which its answer repeats.
@@ -42,16 +42,6 @@ pub enum Message<N = Node> {
     Ping { number: u32 },
     /// Answers `Ping`.
     Pong { number: u32, predecessor: Option<N> },
-    /// Forwards a recursive lookup. The last node on the path sends `Routed` to the first.
-    /// - `token`: identifies the lookup. It is random, so that only nodes on the path can answer.
-    /// - `count`: the number of nodes to find: the owner and its successors.
-    /// - `hops`: the number of nodes that have forwarded the lookup, not counting the origin.
-    Route { token: u64, origin: N, key: Id, count: u8, hops: u8 },
-    /// Answers `Route`.
-    /// - `hops`: the number of nodes on the path, including the sender but not the origin.
-    /// - `node`: the key's owner.
-    /// - `more`: the nodes that follow the owner.
-    Routed { token: u64, hops: u8, node: N, more: Vec<N> },
     /// Answers `Stabilise` if the sender's neighbours have not changed.
     Same { number: u32 },
     /// Answers `Stabilise` with the sender's neighbours.
@@ -100,9 +90,6 @@ pub const FINGERS_SENT_MAX: usize = 64;
 pub const AVOIDED_MAX: usize = 24;
 /// The maximum number of keys in one offer. The answer has a bit for each.
 pub const OFFERED_MAX: usize = 32;
-/// The longest path of a recursive lookup. On a ring of sixteen million nodes a path has 12 nodes
-/// on average and rarely 24.
-pub const HOPS_MAX: u8 = 64;
 
 impl<N> Message<N> {
     /// Replaces each node of the message by the result of `f`. A host on real sockets replaces
@@ -124,12 +111,6 @@ impl<N> Message<N> {
             Self::Ping { number } => Message::Ping { number },
             Self::Pong { number, predecessor } => {
                 Message::Pong { number, predecessor: predecessor.map(f) }
-            }
-            Self::Route { token, origin, key, count, hops } => {
-                Message::Route { token, origin: f(origin), key, count, hops }
-            }
-            Self::Routed { token, hops, node, more } => {
-                Message::Routed { token, hops, node: f(node), more: map_all(more, f) }
             }
             Self::Same { number } => Message::Same { number },
             Self::Stable { number, version, predecessor, successors } => {
@@ -198,8 +179,6 @@ impl<N: Wire> Wire for Message<N> {
             Self::Owner { .. } => "chord_owner",
             Self::Ping { .. } => "chord_ping",
             Self::Pong { .. } => "chord_pong",
-            Self::Route { .. } => "chord_route",
-            Self::Routed { .. } => "chord_routed",
             Self::Same { .. } => "chord_same",
             Self::Stable { .. } => "chord_stable",
             Self::Stabilise { .. } => "chord_stabilise",
@@ -210,18 +189,5 @@ impl<N: Wire> Wire for Message<N> {
             Self::Tabled { .. } => "chord_tabled",
             Self::Wanted { .. } => "chord_wanted",
         }
-    }
-}
-
-/// The record on disk: all entries under one key.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(transparent)]
-pub struct Record(pub Vec<Entry>);
-
-impl Wire for Record {
-    const BYTES_MAX: usize = 1 + PUBLISHERS_MAX * Entry::BYTES_MAX;
-
-    fn kind(&self) -> &'static str {
-        "chord_entries"
     }
 }

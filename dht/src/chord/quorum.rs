@@ -145,7 +145,7 @@ impl Chord {
                     }
                 }),
                 None if node.id == own => {
-                    let is_stored = self.store_entries(now, node.peer, key, &written, out);
+                    let is_stored = self.store_entries(now, node.peer, key, &written);
                     self.set_reply(id, node, write_reply(is_stored));
                 }
                 None => {
@@ -308,7 +308,7 @@ impl Chord {
             state.nodes(|reply| matches!(reply, Reply::Done(own) if *own != entries)).collect();
         for node in outdated {
             if node.id == self.ring.own.id {
-                self.store_entries(now, node.peer, key, &entries, out);
+                self.store_entries(now, node.peer, key, &entries);
             } else {
                 let store = |number| Message::Store { number, key, entries: entries.clone() };
                 self.send_request(now, node, RequestKind::ReadRepair, out, store);

@@ -142,8 +142,8 @@ fn step(number: u32, key: u8, avoid: &[u8]) -> Message {
     }
 }
 
-fn lookup(key: u8, style: LookupStyle) -> Command {
-    Command::Lookup { query: QueryId(1), key: id(key), style }
+fn lookup(key: u8) -> Command {
+    Command::Lookup { query: QueryId(1), key: id(key) }
 }
 
 fn found(

@@ -79,8 +79,6 @@ const fn role_in_chord<N>(message: &chord::Message<N>) -> Role {
         | M::Offer { .. }
         | M::Ping { .. }
         | M::Pong { .. }
-        | M::Route { .. }
-        | M::Routed { .. }
         | M::Same { .. }
         | M::Stabilise { .. }
         | M::Stable { .. }

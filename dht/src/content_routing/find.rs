@@ -165,12 +165,7 @@ impl ContentRouting {
     ) {
         match table {
             Dht::Chord if self.chord.is_some() => {
-                let style = chord::LookupStyle::Iterative;
-                self.step_chord(
-                    now,
-                    Input::Command(chord::Command::Lookup { query, key, style }),
-                    out,
-                );
+                self.step_chord(now, Input::Command(chord::Command::Lookup { query, key }), out);
             }
             Dht::Kademlia if self.kademlia.is_some() => {
                 self.step_kademlia(

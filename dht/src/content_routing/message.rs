@@ -1,9 +1,13 @@
 //! The messages and records of content routing. Each one is a message or record of a component,
 //! with a one-byte tag that names the component.
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
+use synod_machine::Time;
 use synod_machine::Wire;
 
+use crate::overlay::Entry;
 use crate::overlay::Node;
 use crate::search::{flood, index, larger, superpeer};
 use crate::{added, chord, content, kademlia};
@@ -64,15 +68,15 @@ impl<N: Wire> Wire for Message<N> {
     }
 }
 
-/// A record on disk.
+/// A record on disk. Those of the DHTs are only read, and deleted when the peer starts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Record {
     /// Entries that Chord stored in release 157a69d.
-    Chord(chord::Record),
+    Chord(Vec<Entry>),
     /// A shared item, or a piece of its content.
     Content(content::Record),
     /// A value that this peer published in Kademlia in release 157a69d.
-    Kademlia(kademlia::Record),
+    Kademlia(u64, u8, Time, Vec<u8>),
 }
 
 impl Wire for Record {
@@ -80,18 +84,9 @@ impl Wire for Record {
 
     fn kind(&self) -> &'static str {
         match self {
-            Self::Chord(record) => record.kind(),
+            Self::Chord(_) => "chord_entries",
             Self::Content(record) => record.kind(),
-            Self::Kademlia(record) => record.kind(),
+            Self::Kademlia(..) => "kad_publication",
         }
     }
 }
-
-const _: () = assert!(
-    chord::Record::BYTES_MAX <= content::Record::BYTES_MAX,
-    "a piece must be the longest record"
-);
-const _: () = assert!(
-    kademlia::Record::BYTES_MAX <= content::Record::BYTES_MAX,
-    "a piece must be the longest record"
-);

@@ -25,7 +25,7 @@ impl Parent<ContentExchange> for ContentRouting {
 }
 
 impl Parent<Chord> for ContentRouting {
-    const KEYSPACE: u8 = 0x01;
+    const KEYSPACE: u8 = KEYSPACE_UNUSED;
 
     fn message(message: chord::Message) -> Message {
         Message::Chord(message)
@@ -35,13 +35,13 @@ impl Parent<Chord> for ContentRouting {
         Timer::Chord(timer)
     }
 
-    fn record(record: chord::Record) -> Record {
-        Record::Chord(record)
+    fn record(record: gossip::Record) -> Record {
+        match record {}
     }
 }
 
 impl Parent<Kademlia> for ContentRouting {
-    const KEYSPACE: u8 = 0x02;
+    const KEYSPACE: u8 = KEYSPACE_UNUSED;
 
     fn message(message: kademlia::Message) -> Message {
         Message::Kademlia(message)
@@ -51,12 +51,12 @@ impl Parent<Kademlia> for ContentRouting {
         Timer::Kademlia(timer)
     }
 
-    fn record(record: kademlia::Record) -> Record {
-        Record::Kademlia(record)
+    fn record(record: gossip::Record) -> Record {
+        match record {}
     }
 }
 
-/// The keyspace of the searches, which store no records.
+/// The keyspace of the DHTs and searches, which store no records.
 const KEYSPACE_UNUSED: u8 = 0x03;
 
 impl Parent<FloodSearch> for ContentRouting {

@@ -308,9 +308,11 @@ impl ContentRouting {
                 Input::Command(chord::Command::Put { query, key, entry, quorum }),
                 out,
             ),
-            Dht::Kademlia => self.with_kademlia(now, out, |kademlia, out| {
-                kademlia.provide(now, query, key, entry, quorum, out)
-            }),
+            Dht::Kademlia => self.step_kademlia(
+                now,
+                Input::Command(crate::kademlia::Command::Put { query, key, entry, quorum }),
+                out,
+            ),
         }
     }
 

@@ -116,7 +116,7 @@ fn messages_and_records_have_the_expected_encoding() {
         (Message::Superpeer(superpeer::Message::Leave), "super_leave", vec![5, 4]),
     ]);
     assert_encodings([
-        (Record::Chord(chord::Record(vec![])), "chord_entries", vec![0, 0]),
+        (Record::Chord(vec![]), "chord_entries", vec![0, 0]),
         (Record::Content(content::Record::Piece(vec![5])), "content_piece", vec![1, 1, 1, 5]),
     ]);
 }

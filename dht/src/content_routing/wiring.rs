@@ -14,7 +14,7 @@ use super::Params;
 use crate::added::OverlayType;
 use crate::overlay::{Node, ProviderKey, Quorum};
 use crate::search::flood::Strategy;
-use crate::search::superpeer::{Election, ElectionRule};
+use crate::search::superpeer::ElectionRule;
 use crate::search::{Sampling, flood, index, superpeer};
 use crate::{Contact, added, chord, kademlia};
 
@@ -273,7 +273,7 @@ impl Wiring {
         superpeer::Params {
             beat,
             degree: self.superpeer_degree,
-            election: Election::ByCapacity(rule),
+            election: rule,
             hop_wait: self.hop,
             leaves_max: self.leaves,
             redundancy: self.redundancy,

@@ -25,8 +25,6 @@ pub struct Params {
     /// When a new node belongs in a full bucket, the least recently seen contact there is pinged,
     /// but at most once in this time.
     pub probe: Duration,
-    /// The interval at which a node publishes its own entries again.
-    pub publish: Duration,
     /// The time without a lookup in a bucket's range after which the bucket is refreshed.
     pub refresh: Duration,
     /// The interval at which a node republishes the entries that it stores for others, unless
@@ -56,9 +54,6 @@ impl Params {
             // The paper pings for each new node (section 2.2) or for none (section 4.1). In libp2p,
             // a new node waits for a minute before it replaces a contact.
             probe: Duration::from_secs(60),
-            // The paper has 24 hours (section 2.5), but then the replicas expire. libp2p
-            // republishes two hours earlier.
-            publish: Duration::from_secs(22 * HOUR.as_secs()),
             refresh: HOUR,   // Section 2.3.
             republish: HOUR, // Section 2.5.
             // Enough for a peer that must be dialled first. libp2p allows 10 s.
@@ -79,7 +74,6 @@ impl Params {
         assert!(self.failures_max >= 1, "`failures_max` must be at least 1");
         assert!(!self.refresh.is_zero(), "`refresh` must be longer than 0");
         assert!(!self.republish.is_zero(), "`republish` must be longer than 0");
-        assert!(!self.publish.is_zero(), "`publish` must be longer than 0");
     }
 }
 
@@ -96,13 +90,10 @@ pub enum Command {
     Join { via: Vec<Node> },
     /// Find the nodes closest to a key. Answered by [`Event::Found`].
     Lookup { query: QueryId, key: Id },
-    /// Publish a value under a key. It replaces this node's earlier value under the key. Answered
-    /// by [`Event::Stored`].
-    /// - `value`: the value, at most [`ENTRY_BYTES_MAX`](crate::overlay::ENTRY_BYTES_MAX) bytes
-    ///   long. An empty value withdraws the entry.
+    /// Store an entry under a key, once. Answered by [`Event::Stored`].
     /// - `quorum`: the number of closest nodes to store the value on, and how many of them must
     ///   confirm.
-    Put { query: QueryId, key: Id, value: Vec<u8>, quorum: Quorum },
+    Put { query: QueryId, key: Id, entry: Entry, quorum: Quorum },
 }
 
 /// An event for the host.

@@ -1,4 +1,4 @@
-//! The messages between Kademlia nodes, their encoding, and the record that a node stores on disk.
+//! The messages between Kademlia nodes, and their encoding.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::Wire;
 
-use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Id, Node, Quorum};
+use crate::overlay::{ENTRIES_MAX, Entry, Id, Node, Quorum};
 
 /// A message between Kademlia nodes: one of the paper's four requests (section 2.3) or an answer to
 /// one. `N` is the type that represents a node. A request names its sender, which the receiver adds
@@ -131,38 +131,14 @@ impl<N: Wire> Wire for Message<N> {
     }
 }
 
-/// The record on disk: the value that this node publishes under a key. It is published again after
-/// a restart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
-    /// The version of the entry.
-    pub version: u64,
-    /// The number of closest nodes that must store the entry.
-    pub replicas: u8,
-    /// When this version was first published. A withdrawal is published again until all older
-    /// copies have expired.
-    pub at: synod_machine::Time,
-    /// The value, or nothing if the entry was withdrawn.
-    #[serde(with = "serde_bytes")]
-    pub value: Vec<u8>,
-}
-
-impl Wire for Record {
-    // The version, the number of replicas, the time, the length of the value, and the value.
-    const BYTES_MAX: usize = 9 + 1 + 9 + 3 + ENTRY_BYTES_MAX;
-
-    fn kind(&self) -> &'static str {
-        "kad_publication"
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use alloc::vec;
 
-    use synod_machine::{PeerId, Time, wire};
+    use synod_machine::{PeerId, wire};
 
     use super::*;
+    use crate::overlay::ENTRY_BYTES_MAX;
     use crate::testing::{assert_encodings, hash_bytes, node};
 
     #[test]
@@ -227,18 +203,5 @@ mod tests {
             Message::Values { request: u32::MAX, values, nodes: vec![far; NODES_MAX] };
         assert_eq!(message.encoded_len(), Message::<Node>::BYTES_MAX);
         assert_eq!(wire::decode(&wire::encode(&message)), Ok(message));
-    }
-
-    #[test]
-    fn a_record_has_the_expected_encoding_and_length() {
-        let record = Record { version: 2, replicas: 3, at: Time(300), value: vec![9, 9] };
-        assert_encodings([(record, "kad_publication", vec![2, 3, 251, 44, 1, 2, 9, 9])]);
-        let longest = Record {
-            version: u64::MAX,
-            replicas: 20,
-            at: Time::MAX,
-            value: vec![1; ENTRY_BYTES_MAX],
-        };
-        assert_eq!(wire::encode(&longest).len(), Record::BYTES_MAX);
     }
 }

@@ -87,11 +87,10 @@ impl Kademlia {
     }
 
     /// Returns the number of closest nodes that must have answered before a lookup ends. The paper
-    /// has k. A DHT of provider records takes fewer: each node that is asked costs a connection,
+    /// has k. This takes fewer: each node that is asked costs a connection,
     /// and a record has few replicas. The defences against Sybils need all k.
     fn lookup_width(&self, target: Id, purpose: &LookupPurpose) -> u8 {
         match purpose {
-            _ if self.store.providers.is_none() => self.bucket_params.k,
             LookupPurpose::Get { .. } | LookupPurpose::Put { .. }
                 if self.defences() != Defences::default() =>
             {

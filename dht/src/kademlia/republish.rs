@@ -1,30 +1,17 @@
-//! Publishing and replication (section 2.5): a node publishes its own values regularly, and
-//! republishes the entries that it stores for others.
+//! Publishing and replication (section 2.5): a node stores the host's entries on the closest
+//! nodes, and republishes the entries that it stores for others.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Key, Out, PeerId, Time};
+use synod_machine::{Out, PeerId, Time};
 
-use super::message::{Record, StoredEntry};
+use super::message::StoredEntry;
 use super::operation::LookupPurpose;
-use super::{Config, Event, Kademlia, PENDING_REQUESTS_MAX, Timer};
+use super::{Event, Kademlia, PENDING_REQUESTS_MAX, Timer};
 use crate::overlay::provider::provider_expiry;
-use crate::overlay::{
-    Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Lease, PutResult, QueryId, Quorum,
-};
+use crate::overlay::{Cost, Entry, Id, Lease, PutResult, QueryId, Quorum};
 
-/// A value that this node publishes.
-#[derive(Clone, Debug)]
-pub(super) struct Publication {
-    pub(super) key: Id,
-    pub(super) record: Record,
-    /// When the value is published next.
-    pub(super) due: Time,
-}
-
-/// The maximum number of values that a node publishes.
-pub const PUBLICATIONS_MAX: usize = 16_384;
 /// The maximum number of keys that a node republishes at the same time.
 pub const REPUBLISHING_MAX: u8 = 4;
 
@@ -34,50 +21,9 @@ const LIFETIME_MIN: Duration = Duration::from_secs(1);
 /// The shortest time after which an expired entry causes a sweep, which is a pass over all entries.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-const KEYSPACE_PUBLICATION: u8 = 0x00;
-
 impl Kademlia {
-    /// Publishes a value: writes it to disk, and then stores it on the closest nodes.
-    pub(super) fn on_put(
-        &mut self,
-        now: Time,
-        query: QueryId,
-        key: Id,
-        value: Vec<u8>,
-        quorum: Quorum,
-        out: &mut Out<Self>,
-    ) {
-        let position = self.publications.binary_search_by_key(&key, |publication| publication.key);
-        let is_full = position.is_err() && self.publications.len() >= PUBLICATIONS_MAX;
-        let is_long = value.len() > ENTRY_BYTES_MAX;
-        let failure = is_long
-            .then_some(Failure::TooLong)
-            .or(self.refusal())
-            .or(is_full.then_some(Failure::Busy));
-        if let Some(failure) = failure {
-            return out.emit(Event::Stored { query, result: Err(failure), cost: Cost::default() });
-        }
-        let version = position.map_or(0, |index| self.publications[index].record.version);
-        let record = Record {
-            version: version.saturating_add(1),
-            replicas: quorum.replicas(),
-            at: now,
-            value,
-        };
-        out.persist(Key::new(KEYSPACE_PUBLICATION, key.into()), record.clone());
-        let publication = Publication { key, record, due: now + self.config.publish };
-        let entry = self.published_entry(&publication);
-        self.set_keep_timer(publication.due, out);
-        match position {
-            Ok(index) => self.publications[index] = publication,
-            Err(index) => self.publications.insert(index, publication),
-        }
-        let nodes = self.starting_nodes(key);
-        self.start_lookup(now, key, LookupPurpose::Put { query, quorum, entry }, &nodes, out);
-    }
-
     /// Stores a provider record on the closest nodes, once. The caller publishes it again.
-    pub(crate) fn provide(
+    pub(super) fn on_put(
         &mut self,
         now: Time,
         query: QueryId,
@@ -113,17 +59,6 @@ impl Kademlia {
         })
     }
 
-    /// Returns a published value as the entry that replicas store.
-    fn published_entry(&self, publication: &Publication) -> StoredEntry {
-        let Record { version, replicas, ref value, .. } = publication.record;
-        let entry = Entry { publisher: self.node.id, version, value: value.clone() };
-        StoredEntry {
-            entry,
-            replicas,
-            secs: u32::try_from(self.config.expire.as_secs()).unwrap_or(u32::MAX),
-        }
-    }
-
     /// Stores an entry for its publisher. Returns whether it is stored.
     ///
     /// The lifetime of the entry is halved for each contact that is closer to the key, beyond the
@@ -142,13 +77,9 @@ impl Kademlia {
         let beyond_k = closer.saturating_sub(usize::from(self.bucket_params.k));
         let lifetime =
             self.config.expire / 2_u32.saturating_pow(u32::try_from(beyond_k).unwrap_or(u32::MAX));
-        let lifetime = lifetime.min(match self.store.providers {
-            // `secs` is not signed, so it must not decide.
-            Some(_) => {
-                provider_expiry(now, &stored.entry).map_or(Duration::ZERO, |at| at.since(now))
-            }
-            None => Duration::from_secs(u64::from(stored.secs)),
-        });
+        // `secs` is not signed, so it must not decide.
+        let left = provider_expiry(now, &stored.entry).map_or(Duration::ZERO, |at| at.since(now));
+        let lifetime = lifetime.min(left);
         let republish = self.config.republish;
         // The replicas republish at different times, because the others need not do so after the
         // first (section 2.5).
@@ -173,7 +104,7 @@ impl Kademlia {
         self.republish(now, out);
     }
 
-    /// Publishes the due values and entries again, a few keys at a time.
+    /// Publishes the due entries again, a few keys at a time.
     pub(super) fn republish(&mut self, now: Time, out: &mut Out<Self>) {
         // A lookup that ends at once, on a node without contacts, calls this method again.
         if core::mem::replace(&mut self.is_republishing, true) {
@@ -183,17 +114,16 @@ impl Kademlia {
             && self.republish_lookups < REPUBLISHING_MAX
             && self.requests.all().len() < PENDING_REQUESTS_MAX
         {
-            let Some((key, entries)) = self.take_due(now, out) else { break };
+            let Some((key, entries)) = self.take_due(now) else { break };
             self.republish_lookups += 1;
             let nodes = self.starting_nodes(key);
             self.start_lookup(now, key, LookupPurpose::Republish { entries }, &nodes, out);
         }
-        let next_publication = self.publications.iter().map(|publication| publication.due).min();
         let next_stored = self
             .store
             .next_due()
             .map(|due| due.republish_at.min(due.expires_at.max(now + SWEEP_INTERVAL)));
-        if let Some(at) = next_publication.into_iter().chain(next_stored).min() {
+        if let Some(at) = next_stored {
             // What is still due is tried again when a running lookup ends, or after a while.
             let is_still_due = at <= now;
             self.set_keep_timer(if is_still_due { now + self.request_timeout } else { at }, out);
@@ -201,26 +131,10 @@ impl Kademlia {
         self.is_republishing = false;
     }
 
-    /// Returns a key that must be published again now, with its entries. Deletes withdrawals once
-    /// all replicas of the withdrawn values have expired.
-    fn take_due(&mut self, now: Time, out: &mut Out<Self>) -> Option<(Id, Vec<StoredEntry>)> {
-        let Config { publish, expire, republish, .. } = *self.config;
-        self.publications.retain(|Publication { key, record, due }| {
-            let is_obsolete =
-                *due <= now && record.value.is_empty() && now.since(record.at) >= expire;
-            if is_obsolete {
-                out.forget(Key::new(KEYSPACE_PUBLICATION, (*key).into()));
-            }
-            !is_obsolete
-        });
-        if let Some(index) = self.publications.iter().position(|publication| publication.due <= now)
-        {
-            self.publications[index].due = now + publish;
-            let publication = &self.publications[index];
-            return Some((publication.key, [self.published_entry(publication)].into()));
-        }
+    /// Returns a key that must be published again now, with its entries.
+    fn take_due(&mut self, now: Time) -> Option<(Id, Vec<StoredEntry>)> {
         let key = self.store.due_key(now)?;
-        self.store.postpone(key, now + republish);
+        self.store.postpone(key, now + self.config.republish);
         Some((key, self.stored_entries(now, key, None).collect()))
     }
 

@@ -96,7 +96,7 @@ fn put(value: &[u8], needed: u8, replicas: u8) -> Command {
     Command::Put {
         query: QueryId(1),
         key: id(9),
-        value: value.to_vec(),
+        entry: entry(0, 1, value),
         quorum: quorum(needed, replicas),
     }
 }

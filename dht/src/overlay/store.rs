@@ -4,7 +4,7 @@
 //!
 //! A full key or a full store gives up entries of the peers that have sent the most, so that no
 //! peer can keep others out. Quotas of publishers would not do, because a peer can make any number
-//! of keys. A store of entries that never expire refuses new ones instead.
+//! of keys.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -48,7 +48,7 @@ struct KeyEntries {
 /// For how long, on how many nodes and at whose request an entry is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lease {
-    /// When the entry expires. [`Time::MAX`] means never.
+    /// When the entry expires.
     pub expires_at: Time,
     /// The number of nodes that must store the entry.
     pub replicas: u8,
@@ -142,9 +142,6 @@ impl Store {
     /// again keeps the longer lease.
     pub fn put(&mut self, key: Id, entry: &Entry, lease: Lease) -> PutResult {
         if self.len >= STORED_MAX && position(self.get(key), entry.publisher).is_err() {
-            if lease.expires_at == Time::MAX {
-                return PutResult::Full;
-            }
             self.evict();
         }
         let stored = self.keys.entry(key).or_default();
@@ -192,11 +189,6 @@ impl Store {
         if stored.entries.is_empty() {
             self.keys.remove(&key);
         }
-    }
-
-    /// Removes all entries under a key. Returns whether there were any.
-    pub(crate) fn remove_key(&mut self, key: Id) -> bool {
-        self.keys.remove(&key).map(|stored| self.len -= stored.entries.len()).is_some()
     }
 
     /// Removes the expired entries, in one pass over all.
@@ -287,10 +279,10 @@ impl KeyEntries {
         let all = || [&new].into_iter().chain(&self.leases);
         let mut sent = BTreeMap::<PeerId, usize>::new();
         all().for_each(|lease| *sent.entry(lease.sender).or_default() += 1);
-        let (place, first) = all()
+        let (place, _) = all()
             .enumerate()
             .min_by_key(|(_, lease)| (Reverse(sent[&lease.sender]), lease.expires_at))?;
-        place.checked_sub(1).filter(|_| first.expires_at < Time::MAX)
+        place.checked_sub(1)
     }
 
     fn remove(&mut self, index: usize) {
@@ -397,13 +389,5 @@ mod tests {
         });
         assert_eq!(store.keys().nth(99), Some(id(99)));
         assert_eq!(store.keys().nth(100), Some(id(100 + EVICTED)));
-    }
-
-    #[test]
-    fn entries_that_never_expire_are_not_given_up() {
-        let mut store = Store::default();
-        (0..STORED_MAX).for_each(|key| assert_eq!(put(&mut store, key, 1, 1, Time::MAX), Added));
-        assert_eq!(put(&mut store, STORED_MAX, 1, 1, Time::MAX), Full);
-        assert_eq!(put(&mut store, 0, 1, 2, Time::MAX), Added);
     }
 }

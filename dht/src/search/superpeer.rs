@@ -24,7 +24,7 @@ use core::time::Duration;
 
 use synod_machine::{Bytes, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Rng, Time};
 
-pub use self::election::{Election, ElectionRule};
+pub use self::election::ElectionRule;
 use self::leaf_role::Attachment;
 pub use self::message::{Message, NODES_MAX};
 use self::searches::SearchState;
@@ -51,7 +51,7 @@ pub struct Params {
     /// The number of other superpeers that a superpeer connects to. It accepts up to twice as many.
     pub degree: usize,
     /// How superpeers are chosen.
-    pub election: Election,
+    pub election: ElectionRule,
     /// The longest delay from one peer to the next.
     pub hop_wait: Duration,
     /// The maximum number of leaves of a superpeer.
@@ -78,7 +78,7 @@ impl Params {
             capacity,
             // Gnutella 0.6's ultrapeers had between 6 (early LimeWire) and 30 such neighbours.
             degree: 8,
-            election: Election::ByCapacity(ElectionRule::DEFAULT),
+            election: ElectionRule::DEFAULT,
             hop_wait: Duration::from_millis(500), // The same as in `flood::Params`.
             leaves_max: 30,                       // The limit of LimeWire's ultrapeers.
             own,
@@ -227,10 +227,8 @@ impl Superpeer {
     /// Asks the new contact for superpeers. After a partition, it may know those of the other side.
     fn on_meet(&mut self, node: Node, out: &mut Out<Self>) {
         self.contacts.add_node(node, &mut self.params.rng);
-        if !self.params.election.is_fixed() {
-            self.seek_sent_to = Some(node.peer);
-            out.send(node.peer, Message::Seek);
-        }
+        self.seek_sent_to = Some(node.peer);
+        out.send(node.peer, Message::Seek);
     }
 
     fn on_share(&mut self, now: Time, item: Item, out: &mut Out<Self>) {
@@ -476,14 +474,13 @@ impl Protocol for Superpeer {
     fn restore(mut params: Params, _: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
         let sampling = params.sampling.take();
-        let (role, known_superpeers) = params.election.initial_role();
         Self {
             routes: QueryRoutes::new(&mut params.rng),
-            role,
+            role: Role::Leaf(Vec::new()),
             shared: SharedItems::default(),
             contacts: SearchNeighbours::new(params.own, sampling, &mut params.rng),
             searches: ActiveSearches::new(),
-            known_superpeers,
+            known_superpeers: Vec::new(),
             seek_sent_to: None,
             started_at: Time::ZERO,
             role_since: Time::ZERO,
@@ -501,7 +498,7 @@ impl Protocol for Superpeer {
         if let Some(at) = self.contacts.next_shuffle(now) {
             out.set(Timer::Shuffle, at);
         }
-        self.start_role(now, out);
+        self.maintain_attachments(now, out);
     }
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {

@@ -9,7 +9,7 @@ use synod_dht::content_routing::{
     Command, Dht, Event, Message, Params, QUORUM, Record, SearchMode, Source, search_key,
 };
 use synod_dht::overlay::{Entry, Failure, PROVIDER_LIFETIME, ProviderKey, QueryId, Quorum};
-use synod_dht::search::superpeer::{Election, ElectionRule};
+use synod_dht::search::superpeer::ElectionRule;
 use synod_dht::search::{Hit, Item, Question, Sampling, flood, index, superpeer};
 use synod_dht::{Contact, ContentRouting, Node, chord, kademlia};
 use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time};
@@ -80,7 +80,7 @@ impl Experiment for Hosts {
             records: quorum(1, 5),
             superpeer: Some(superpeer::Params {
                 beat: 2 * SECOND,
-                election: Election::ByCapacity(rule),
+                election: rule,
                 sampling: sampling(),
                 ..superpeer::Params::new(own, 1_000, rng("superpeer"))
             }),
@@ -338,7 +338,7 @@ fn items_are_published_again_after_a_restart_and_old_records_of_tables_leave_the
     let now = network.0.net().now();
     for peer in [PeerId(0), PeerId(1)] {
         network.0.net_mut().crash(peer, UnsyncedWrites::Kept);
-        network.0.net_mut().put(peer, old_key, Record::Chord(chord::Record(vec![])));
+        network.0.net_mut().put(peer, old_key, Record::Chord(vec![]));
         network.0.net_mut().start(now, peer);
     }
     network.run(20 * SECOND);

@@ -90,8 +90,6 @@ pub fn chord() -> Vec<chord::Message> {
         Message::Owner { number, node, more: vec![node] },
         Message::Ping { number },
         Message::Pong { number, predecessor: Some(node) },
-        Message::Route { token, origin: node, key, count: 2, hops: 4 },
-        Message::Routed { token, hops: 4, node, more: vec![node] },
         Message::Same { number },
         Message::Stable {
             number,
@@ -222,10 +220,8 @@ pub fn contents() -> Vec<content::Record> {
 /// Returns a sample of each record of content routing.
 pub fn records() -> Vec<content_routing::Record> {
     use content_routing::Record;
-    let published =
-        kademlia::Record { version: 300, replicas: 3, at: Time(1_000_000_000), value: vec![5; 20] };
     let mut all: Vec<Record> = contents().into_iter().map(Record::Content).collect();
-    all.push(Record::Chord(chord::Record(vec![entry()])));
-    all.push(Record::Kademlia(published));
+    all.push(Record::Chord(vec![entry()]));
+    all.push(Record::Kademlia(300, 3, Time(1_000_000_000), vec![5; 20]));
     all
 }

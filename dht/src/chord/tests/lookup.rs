@@ -1,4 +1,4 @@
-//! Tests of iterative and recursive lookups.
+//! Tests of lookups.
 
 use super::*;
 
@@ -54,10 +54,7 @@ fn without_the_shortcut_lookups_use_only_the_first_successor() {
 fn an_iterative_lookup_avoids_nodes_that_do_not_answer() {
     let mut host = TestHost::member();
     let first = host.last_number() + 1;
-    assert_eq!(
-        host.command(lookup(15, LookupStyle::Iterative)),
-        [sent(220, &step(first, 15, &[]))]
-    );
+    assert_eq!(host.command(lookup(15)), [sent(220, &step(first, 15, &[]))]);
     let next = Message::Next { number: first, node: node(240) };
     assert_eq!(host.receive(220, next), [sent(240, &step(first + 1, 15, &[]))]);
     // 240 does not answer. 220 is asked for another next hop.
@@ -74,7 +71,7 @@ fn an_iterative_lookup_avoids_nodes_that_do_not_answer() {
 /// number of the ping to the owner.
 fn lookup_that_finds(owner: u8) -> (TestHost, u32) {
     let mut host = TestHost::member();
-    host.command(lookup(15, LookupStyle::Iterative));
+    host.command(lookup(15));
     let number = host.last_number();
     let answer = Message::Owner { number, node: node(owner), more: vec![] };
     assert_eq!(host.receive(220, answer), [sent(owner, &ping(number + 1))]);
@@ -96,7 +93,7 @@ fn a_lookup_ends_when_the_owner_has_answered_a_ping() {
     // An owner in this node's own tables is pinged as well.
     let mut host = TestHost::member();
     let number = host.last_number() + 1;
-    assert_eq!(host.command(lookup(110, LookupStyle::Iterative)), [sent(120, &ping(number))]);
+    assert_eq!(host.command(lookup(110)), [sent(120, &ping(number))]);
     assert_eq!(host.receive(120, pong(number, 100)), [found(Ok(node(120)), 0, 1, 1, 0)]);
 }
 
@@ -139,7 +136,7 @@ fn a_supposed_owner_that_names_this_node_as_its_predecessor_is_not_the_owner() {
     let (mut host, _) = lookup_that_finds(20);
     host.step(Input::PeerDown(PeerId(20)));
     assert_eq!(host.chord().predecessor(), None);
-    host.command(lookup(90, LookupStyle::Iterative));
+    host.command(lookup(90));
     let number = host.last_number();
     let owner = Message::Owner { number, node: node(110), more: vec![] };
     assert_eq!(host.receive(220, owner), [sent(110, &ping(number + 1))]);
@@ -161,7 +158,7 @@ fn an_owner_with_an_inconsistent_predecessor_is_rejected_and_avoided() {
 fn a_request_to_an_unreachable_peer_fails_at_once() {
     let mut host = TestHost::member();
     let first = host.last_number() + 1;
-    host.command(lookup(15, LookupStyle::Iterative));
+    host.command(lookup(15));
     // 220 was also a successor, but not the first one. This node stores nothing, so that no repair
     // is due.
     assert_eq!(host.step(Input::PeerDown(PeerId(220))), [sent(160, &step(first + 1, 15, &[220]))]);
@@ -180,75 +177,11 @@ fn a_request_to_an_unreachable_peer_fails_at_once() {
 }
 
 #[test]
-fn a_recursive_lookup_is_forwarded_and_the_last_node_answers_the_origin() {
-    let mut host = TestHost::member();
-    let route =
-        |token, hops| Message::Route { token, origin: node(9), key: id(15), count: 1, hops };
-    assert_eq!(host.receive(9, route(5, 0)), [sent(220, &route(5, 1))]);
-    let route = Message::Route { token: 5, origin: node(9), key: id(121), count: 2, hops: 63 };
-    let routed = Message::Routed { token: 5, hops: 64, node: node(160), more: nodes(&[220]) };
-    assert_eq!(host.receive(70, route), [sent(9, &routed)]);
-}
-
-#[test]
-fn a_recursive_lookup_accepts_only_answers_with_its_token_and_fails_after_three_attempts() {
-    let sent_token = |host: &TestHost| {
-        let request = host.chord().requests.all().last().expect("the lookup was just sent");
-        let RequestKind::Route(_, token) = request.kind else {
-            panic!("not a recursive lookup: {request:?}")
-        };
-        token
-    };
-    let mut host = TestHost::member();
-    host.command(lookup(15, LookupStyle::Recursive));
-    let routed = |token, hops| Message::Routed { token, hops, node: node(20), more: vec![] };
-    let token = sent_token(&host);
-    assert_eq!(host.receive(240, routed(token ^ 1, 2)), rejected(240, Reject::Unsolicited));
-    let ping = Message::Ping { number: host.last_number() + 1 };
-    assert_eq!(host.receive(240, routed(token, 2)), [sent(20, &ping)]);
-    let pong = Message::Pong { number: host.last_number(), predecessor: Some(node(240)) };
-    assert_eq!(host.receive(20, pong), [found(Ok(node(20)), 2, 3, 3, 0)]);
-    host.command(lookup(15, LookupStyle::Recursive));
-    let sends: Vec<String> =
-        host.advance(SECOND * 10).into_iter().filter(|text| text.contains("Route")).collect();
-    assert_eq!(sends.len(), 2, "the lookup must be sent twice more: {sends:?}");
-    host.command(lookup(15, LookupStyle::Recursive));
-    let effects = host.advance(SECOND * 10);
-    assert_eq!(effects.last(), Some(&found(Err(Failure::Silence), 0, 3, 3, 3)), "{effects:?}");
-}
-
-#[test]
-fn a_recursive_lookup_continues_iteratively_if_the_owner_has_failed() {
-    let mut host = TestHost::member();
-    host.command(lookup(15, LookupStyle::Recursive));
-    let request = host.chord().requests.all().last().expect("the lookup was just sent");
-    let RequestKind::Route(_, token) = request.kind else {
-        panic!("not a recursive lookup: {request:?}")
-    };
-    let number = host.last_number();
-    let routed = Message::Routed { token, hops: 2, node: node(18), more: vec![] };
-    assert_eq!(host.receive(240, routed), [sent(18, &Message::Ping { number: number + 1 })]);
-    let effects = host.advance(SECOND);
-    assert!(
-        effects.contains(&sent(18, &Message::Ping { number: number + 2 })),
-        "the owner must be pinged twice: {effects:?}"
-    );
-    assert!(
-        effects.contains(&sent(220, &step(number + 3, 15, &[18]))),
-        "220 must be asked for an owner: {effects:?}"
-    );
-    let owner = Message::Owner { number: number + 3, node: node(20), more: vec![] };
-    assert_eq!(host.receive(220, owner), [sent(20, &Message::Ping { number: number + 4 })]);
-    let pong = Message::Pong { number: number + 4, predecessor: Some(node(18)) };
-    assert_eq!(host.receive(20, pong), [found(Ok(node(20)), 1, 6, 5, 2)]);
-}
-
-#[test]
 fn a_node_that_names_an_impossible_next_hop_or_owner_is_rejected_and_avoided() {
     let inconsistent = Node { id: id(100), peer: PeerId(9) };
     let owner = |number, node, more: Vec<Node>| Message::Owner { number, node, more };
     let start = |host: &mut TestHost| {
-        host.command(lookup(15, LookupStyle::Iterative));
+        host.command(lookup(15));
         host.last_number()
     };
     // The next hop must lie between the node that names it (220) and the key (15).
@@ -289,7 +222,7 @@ fn a_path_of_dishonest_nodes_ends() {
     let mut host = TestHost::member();
     let mut bytes = [0; 32];
     bytes[0] = 230;
-    let mut effects = host.command(lookup(15, LookupStyle::Iterative));
+    let mut effects = host.command(lookup(15));
     let mut from = 220;
     let mut count = 0;
     while effects[0].starts_with("send") {
@@ -313,12 +246,9 @@ fn a_path_of_dishonest_nodes_ends() {
 fn open_requests_of_the_host_are_bounded() {
     let mut host = TestHost::member();
     for _ in 0..HOST_REQUESTS_MAX {
-        assert!(host.command(lookup(15, LookupStyle::Iterative))[0].starts_with("send"));
+        assert!(host.command(lookup(15))[0].starts_with("send"));
     }
-    assert_eq!(
-        host.command(lookup(15, LookupStyle::Iterative)),
-        [found(Err(Failure::Busy), 0, 0, 0, 0)]
-    );
+    assert_eq!(host.command(lookup(15)), [found(Err(Failure::Busy), 0, 0, 0, 0)]);
     let ended = host.advance(SECOND * 10).iter().filter(|text| text.contains("LookedUp")).count();
     assert_eq!(ended, HOST_REQUESTS_MAX, "every request must end");
 }

@@ -5,15 +5,10 @@ use super::*;
 #[test]
 fn a_node_without_contacts_starts_a_ring_and_owns_every_key() {
     let mut host = TestHost::outside(params(100));
-    assert_eq!(
-        host.command(lookup(7, LookupStyle::Iterative)),
-        [found(Err(Failure::Apart), 0, 0, 0, 0)]
-    );
+    assert_eq!(host.command(lookup(7)), [found(Err(Failure::Apart), 0, 0, 0, 0)]);
     let joined = Event::Joined { result: Ok(()), cost: Cost::default() };
     assert_eq!(host.command(Command::Join { via: vec![] }), [emitted(&joined)]);
-    for style in [LookupStyle::Iterative, LookupStyle::Recursive] {
-        assert_eq!(host.command(lookup(7, style)), [found(Ok(node(100)), 0, 0, 0, 0)]);
-    }
+    assert_eq!(host.command(lookup(7)), [found(Ok(node(100)), 0, 0, 0, 0)]);
     assert!(host.chord().successors().is_empty() && host.chord().is_member());
 }
 
@@ -235,7 +230,7 @@ fn a_successor_that_leaves_two_requests_unanswered_is_replaced_by_the_next() {
 #[test]
 fn a_leaving_node_tells_its_neighbours_and_fails_its_lookups() {
     let mut host = TestHost::member();
-    host.command(lookup(15, LookupStyle::Iterative));
+    host.command(lookup(15));
     assert_eq!(
         host.command(Command::Leave),
         [
@@ -268,7 +263,6 @@ fn invalid_and_unsolicited_messages_are_rejected() {
         count,
         avoid: vec![id(1); avoid_len],
     };
-    let route = |origin, count, hops| Message::Route { token: 1, origin, key: id(1), count, hops };
     let table = [
         (Message::Between { node: inconsistent }, Reject::NodeForeign),
         (Message::Between { node: node(99) }, Reject::Unsolicited),
@@ -281,13 +275,6 @@ fn invalid_and_unsolicited_messages_are_rejected() {
         (Message::Offer { number: 1, keys: vec![(id(1), 0), (id(1), 0)] }, Reject::QueryList),
         (Message::Owner { number: 1, node: node(1), more: vec![] }, Reject::Unsolicited),
         (Message::Pong { number: 1, predecessor: None }, Reject::Unsolicited),
-        (route(node(9), 1, HOPS_MAX), Reject::QueryHops),
-        (route(node(9), 1, 255), Reject::QueryHops),
-        (route(node(8), 1, 0), Reject::NodeForeign),
-        (route(inconsistent, 1, 3), Reject::NodeForeign),
-        (route(node(9), 0, 0), Reject::QueryList),
-        (route(node(9), Quorum::REPLICAS_MAX + 1, 0), Reject::QueryList),
-        (Message::Routed { token: 1, hops: 1, node: node(1), more: vec![] }, Reject::Unsolicited),
         (Message::Same { number: 1 }, Reject::Unsolicited),
         (Message::Stabilise { number: 1, node: node(8), seen: 0 }, Reject::NodeForeign),
         (Message::Stabilise { number: 1, node: inconsistent, seen: 0 }, Reject::NodeForeign),
@@ -304,14 +291,6 @@ fn invalid_and_unsolicited_messages_are_rejected() {
     // The greatest allowed values are accepted.
     assert_eq!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX)).len(), 1);
     assert!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX))[0].starts_with("send"));
-    assert!(
-        host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 2))[0].starts_with("send")
-    );
-    // The next node would blame this one for forwarding a lookup that has used up its hops.
-    assert_eq!(
-        host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 1)),
-        Vec::<String>::new()
-    );
 }
 
 #[test]

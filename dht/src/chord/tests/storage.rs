@@ -1,4 +1,4 @@
-//! Tests of stored entries: quorums, read repair, handover, and restart.
+//! Tests of stored entries: quorums, read repair, and handover.
 
 use super::*;
 use crate::chord::handover::digest;
@@ -7,10 +7,6 @@ use crate::testing::quorum;
 
 fn entry(publisher: u8, version: u64) -> Entry {
     Entry { publisher: id(publisher), version, value: vec![7] }
-}
-
-fn persisted(key: u8, entries: Vec<Entry>) -> String {
-    alloc::format!("persist {:?}: {:?}", record_key(id(key)), Record(entries))
 }
 
 fn put(key: u8, entry: Entry, quorum: Quorum) -> Command {
@@ -51,11 +47,10 @@ fn member_with_keys(keys: &[u8]) -> TestHost {
 fn a_write_goes_to_the_owner_and_its_successors_and_succeeds_when_a_quorum_has_stored_it() {
     let mut host = TestHost::member();
     let first = host.last_number() + 1;
-    // This node is the owner. It writes the entry to disk before it sends it to the others.
+    // This node is the owner. It stores the entry, and sends it to the others.
     assert_eq!(
         host.command(put(60, entry(9, 1), quorum(2, 3))),
         [
-            persisted(60, vec![entry(9, 1)]),
             sent(120, &store(first, 60, vec![entry(9, 1)])),
             sent(160, &store(first + 1, 60, vec![entry(9, 1)])),
         ]
@@ -69,7 +64,7 @@ fn a_write_goes_to_the_owner_and_its_successors_and_succeeds_when_a_quorum_has_s
 
 #[test]
 fn an_idle_node_is_small_and_frees_the_memory_of_ended_lookups() {
-    let lookup = Command::Lookup { query: QueryId(1), key: id(15), style: LookupStyle::Iterative };
+    let lookup = Command::Lookup { query: QueryId(1), key: id(15) };
     for command in [lookup, get(15, quorum(1, 1)), put(15, entry(1, 1), quorum(1, 1))] {
         let mut host = TestHost::member();
         host.command(command);
@@ -128,7 +123,8 @@ fn a_read_returns_the_latest_entries_and_repairs_replicas_that_lack_them() {
     // The last replica has no entries, and is sent the latest ones. This node stores them, too.
     let fetched = Message::Fetched { number: first + 1, entries: vec![] };
     let repair = store(first + 2, 60, latest.clone());
-    assert_eq!(host.receive(160, fetched), [persisted(60, latest), sent(160, &repair)]);
+    assert_eq!(host.receive(160, fetched), [sent(160, &repair)]);
+    assert_eq!(host.chord().entries(id(60)), latest);
     assert_eq!(
         host.receive(160, Message::Stored { number: first + 2, kept: true }),
         Vec::<String>::new()
@@ -171,13 +167,10 @@ fn invalid_entries_are_rejected() {
     }
     let mut host = TestHost::member();
     let stored = |kept| sent(9, &Message::Stored { number: 1, kept });
-    assert_eq!(
-        host.receive(9, store(1, 60, vec![longest.clone()])),
-        [persisted(60, vec![longest]), stored(true)]
-    );
+    assert_eq!(host.receive(9, store(1, 60, vec![longest])), [stored(true)]);
     let full = too_many[..ENTRIES_MAX].to_vec();
-    assert_eq!(host.receive(9, store(1, 61, full.clone())), [persisted(61, full), stored(true)]);
-    // A version that is not newer is confirmed, but not written to disk.
+    assert_eq!(host.receive(9, store(1, 61, full)), [stored(true)]);
+    // A version that is not newer is confirmed.
     assert_eq!(host.receive(9, store(1, 61, vec![entry(0, 1)])), [stored(true)]);
 }
 
@@ -254,7 +247,7 @@ fn an_owner_regularly_offers_its_keys_to_their_replicas() {
 
 /// The replicas of key 110 are 120, 160 and 220, and not this node.
 #[test]
-fn misplaced_entries_are_sent_to_their_owner_and_deleted_if_this_node_is_not_a_replica() {
+fn misplaced_entries_are_sent_to_their_owner_and_kept_until_they_expire() {
     let mut host = member_with_keys(&[110]);
     let digest = digest(&[entry(9, 1)]);
     let mut effects = vec![];
@@ -266,9 +259,8 @@ fn misplaced_entries_are_sent_to_their_owner_and_deleted_if_this_node_is_not_a_r
     assert_eq!(effects, [sent(120, &Message::Offer { number, keys: vec![(id(110), digest)] })]);
     let answer = host.receive(120, Message::Wanted { number, keys: 1 });
     assert_eq!(answer, [sent(120, &store(number + 1, 110, vec![entry(9, 1)]))]);
-    let deleted = alloc::format!("forget {:?}", record_key(id(110)));
-    assert_eq!(host.receive(120, Message::Stored { number: number + 1, kept: true }), [deleted]);
-    assert_eq!(host.chord().keys().count(), 0);
+    assert!(host.receive(120, Message::Stored { number: number + 1, kept: true }).is_empty());
+    assert_eq!(host.chord().keys().count(), 1);
 }
 
 #[test]
@@ -288,13 +280,4 @@ fn a_leaving_node_first_hands_its_keys_to_its_successor() {
         stored,
         [sent(20, &Message::Leave), sent(120, &Message::Leave), emitted(&Event::Left)]
     );
-}
-
-#[test]
-fn stored_entries_survive_a_restart() {
-    let disk = [(record_key(id(60)), Record(vec![entry(9, 3)]))];
-    let chord = Chord::restore(params(100), disk.into_iter());
-    assert_eq!(chord.entries(id(60)), [entry(9, 3)]);
-    assert_eq!(chord.keys().collect::<Vec<Id>>(), [id(60)]);
-    assert!(!chord.is_member());
 }

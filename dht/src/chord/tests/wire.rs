@@ -3,7 +3,7 @@
 use synod_machine::{Wire, wire};
 
 use super::*;
-use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX, PUBLISHERS_MAX};
+use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX};
 use crate::testing::assert_encodings;
 
 /// Returns an encoded identifier: its length, followed by its bytes.
@@ -62,17 +62,7 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
             "chord_pong",
             join(&[&[10, 1, 1], &n]),
         ),
-        (
-            Message::Route { token: long, origin: node(7), key: id(3), count: 2, hops: 4 },
-            "chord_route",
-            join(&[&[11], &long_bytes, &n, &k, &[2, 4]]),
-        ),
-        (
-            Message::Routed { token: long, hops: 4, node: node(7), more: vec![] },
-            "chord_routed",
-            join(&[&[12], &long_bytes, &[4], &n, &[0]]),
-        ),
-        (Message::Same { number: 1 }, "chord_same", vec![13, 1]),
+        (Message::Same { number: 1 }, "chord_same", vec![11, 1]),
         (
             Message::Stable {
                 number: 1,
@@ -81,35 +71,35 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
                 successors: nodes(&[7, 7]),
             },
             "chord_stable",
-            join(&[&[14, 1, 251, 44, 1, 0, 2], &n, &n]),
+            join(&[&[12, 1, 251, 44, 1, 0, 2], &n, &n]),
         ),
         (
             Message::Stabilise { number: 1, node: node(7), seen: 2 },
             "chord_stabilise",
-            join(&[&[15, 1], &n, &[2]]),
+            join(&[&[13, 1], &n, &[2]]),
         ),
         (
             Message::Step { number: 1, key: id(3), count: 2, avoid: vec![id(3)] },
             "chord_step",
-            join(&[&[16, 1], &k, &[2, 1], &k]),
+            join(&[&[14, 1], &k, &[2, 1], &k]),
         ),
         (
             Message::Store { number: 1, key: id(3), entries: vec![entry()] },
             "chord_store",
-            join(&[&[17, 1], &k, &[1], &entry_bytes]),
+            join(&[&[15, 1], &k, &[1], &entry_bytes]),
         ),
-        (Message::Stored { number: 1, kept: true }, "chord_stored", vec![18, 1, 1]),
-        (Message::Table { number: 1 }, "chord_table", vec![19, 1]),
+        (Message::Stored { number: 1, kept: true }, "chord_stored", vec![16, 1, 1]),
+        (Message::Table { number: 1 }, "chord_table", vec![17, 1]),
         (
             Message::Tabled { number: 1, fingers: nodes(&[7]) },
             "chord_tabled",
-            join(&[&[20, 1, 1], &n]),
+            join(&[&[18, 1, 1], &n]),
         ),
-        (Message::Wanted { number: 1, keys: 5 }, "chord_wanted", vec![21, 1, 5]),
+        (Message::Wanted { number: 1, keys: 5 }, "chord_wanted", vec![19, 1, 5]),
         (
             Message::FetchAfter { number: 1, key: id(3), after: id(3) },
             "chord_fetch",
-            join(&[&[22, 1], &k, &k]),
+            join(&[&[20, 1], &k, &k]),
         ),
     ]
 }
@@ -156,7 +146,7 @@ fn no_message_is_longer_than_the_bound_and_the_longest_reaches_it() {
     let number = u32::MAX;
     let store: Message = Message::Store { number, key: Id::MAX, entries: vec![entry; ENTRIES_MAX] };
     assert_eq!(wire::encode(&store).len(), <Message as Wire>::BYTES_MAX);
-    let others: [Message; 5] = [
+    let others: [Message; 4] = [
         Message::Tabled { number, fingers: vec![far; FINGERS_SENT_MAX] },
         Message::Stable {
             number,
@@ -166,26 +156,9 @@ fn no_message_is_longer_than_the_bound_and_the_longest_reaches_it() {
         },
         Message::Offer { number, keys: vec![(Id::MAX, u64::MAX); OFFERED_MAX] },
         Message::Step { number, key: Id::MAX, count: u8::MAX, avoid: vec![Id::MAX; AVOIDED_MAX] },
-        Message::Routed {
-            token: u64::MAX,
-            hops: u8::MAX,
-            node: far,
-            more: vec![far; Quorum::REPLICAS_MAX.into()],
-        },
     ];
     for message in others {
         assert!(wire::encode(&message).len() <= <Message as Wire>::BYTES_MAX, "{}", message.kind());
         assert_eq!(wire::decode(&wire::encode(&message)), Ok(message));
     }
-}
-
-#[test]
-fn a_record_is_encoded_as_a_list_of_entries() {
-    assert_encodings([(
-        Record(vec![entry()]),
-        "chord_entries",
-        [vec![1], id_bytes(9), vec![2, 2, 5, 6]].concat(),
-    )]);
-    let entry = Entry { publisher: Id::MAX, version: u64::MAX, value: vec![7; ENTRY_BYTES_MAX] };
-    assert_eq!(wire::encode(&Record(vec![entry; PUBLISHERS_MAX])).len(), Record::BYTES_MAX);
 }

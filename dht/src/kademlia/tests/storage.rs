@@ -38,21 +38,16 @@ fn invalid_entries_are_rejected() {
 }
 
 #[test]
-fn a_write_goes_to_disk_first_and_succeeds_when_enough_replicas_confirm() {
+fn a_write_succeeds_when_enough_replicas_confirm() {
     let mut kademlia = member(&[1, 2, 8, 11]);
     let effects = command(&mut kademlia, 2, put(b"x", 2, 2));
-    assert_eq!(
-        format!("{:?}", effects[0]),
-        "persist 00/09090909…: Record { version: 1, replicas: 2, at: Time(2000000000), value: \
-         [120] }"
-    );
     assert_eq!(receivers(&effects), [8, 11, 1]);
     receive(&mut kademlia, 2, 8, answer(1, &[]));
     receive(&mut kademlia, 2, 11, answer(2, &[]));
     receive(&mut kademlia, 2, 1, answer(3, &[]));
     let effects = receive(&mut kademlia, 2, 2, answer(4, &[]));
     // The two closest nodes to 9 are 8 and 11.
-    let held = StoredEntry { entry: entry(0, 1, b"x"), replicas: 2, secs: 86_400 };
+    let held = StoredEntry { entry: entry(0, 1, b"x"), replicas: 2, secs: 0 };
     let store = |request, to| {
         let message: Message =
             Message::Store { request, node: node(0), key: id(9), held: held.clone().into() };
@@ -69,8 +64,6 @@ fn a_write_goes_to_disk_first_and_succeeds_when_enough_replicas_confirm() {
         panic!("the write must end when both replicas have confirmed")
     };
     assert_eq!(*cost, Cost { hops: 1, messages: 6, asked: 4, timeouts: 0 });
-    let effects = command(&mut kademlia, 3, put(b"y", 1, 2));
-    assert!(format!("{:?}", effects[0]).contains("version: 2"), "{effects:?}");
 }
 
 #[test]
@@ -112,21 +105,7 @@ fn a_write_that_is_ignored_for_a_later_version_is_not_acknowledged() {
 }
 
 #[test]
-fn a_value_that_is_too_long_is_refused() {
-    let mut kademlia = member(&[]);
-    let too_long = vec![1; ENTRY_BYTES_MAX + 1];
-    let effects = command(&mut kademlia, 2, put(&too_long, 1, 1));
-    assert!(matches!(events(effects)[..], [Event::Stored { result: Err(Failure::TooLong), .. }]));
-    assert!(kademlia.publications.is_empty(), "a refused value must not be published later");
-    let stored = events(command(&mut kademlia, 2, put(&too_long[1..], 1, 1)));
-    assert!(
-        matches!(stored[..], [Event::Stored { result: Ok(1), .. }]),
-        "a value of maximum length must be stored"
-    );
-}
-
-#[test]
-fn a_node_without_contacts_stores_its_own_values_until_they_are_withdrawn() {
+fn a_node_without_contacts_stores_its_own_values() {
     let mut kademlia = member(&[]);
     let stored = events(command(&mut kademlia, 2, put(b"x", 1, 3)));
     assert!(matches!(stored[..], [Event::Stored { result: Ok(1), .. }]), "{stored:?}");
@@ -141,20 +120,6 @@ fn a_node_without_contacts_stores_its_own_values_until_they_are_withdrawn() {
         failed[..],
         [Event::Stored { result: Err(Failure::TooFew { got: 1, expected: 2 }), .. }]
     ));
-    command(&mut kademlia, 3, put(b"", 1, 3));
-    let [Event::Got { result, .. }] = &events(command(&mut kademlia, 3, get(1, 3)))[..] else {
-        panic!("the read must end")
-    };
-    assert_eq!(*result, Err(Failure::NotFound));
-    // A withdrawal is published again until all older replicas have expired. Then it is deleted.
-    let interval = params().publish.as_secs();
-    let effects = fire(&mut kademlia, 3 + interval, Timer::Keep);
-    assert!(!effects.iter().any(|effect| matches!(effect, Effect::Forget(_))), "{effects:?}");
-    let effects = fire(&mut kademlia, 3 + 2 * interval, Timer::Keep);
-    assert!(
-        effects.iter().any(|effect| format!("{effect:?}") == "forget 00/09090909…"),
-        "{effects:?}"
-    );
 }
 
 #[test]
@@ -222,17 +187,13 @@ fn a_read_fails_if_there_is_no_entry_or_too_few_replicas_answer() {
 
 #[test]
 fn a_stored_entry_expires_sooner_if_many_nodes_are_closer_to_its_key() {
-    let store = |secs| Message::Store {
-        request: 1,
-        node: node(3),
-        key: id(255),
-        held: StoredEntry { secs, ..stored(5, 1, b"x") }.into(),
-    };
+    let store =
+        Message::Store { request: 1, node: node(3), key: id(255), held: stored(5, 1, b"x").into() };
     // The key is in the range of the first bucket, so that all contacts there are closer to it than
     // this node.
     let mut kademlia = member_with_full_bucket();
     assert_eq!(
-        sent(receive(&mut kademlia, 2, 3, store(1_000))),
+        sent(receive(&mut kademlia, 2, 3, store)),
         ["send to p3: Stored { request: 1, is_kept: true }"]
     );
     let secs_left = |kademlia: &mut Kademlia, now| {
@@ -244,13 +205,14 @@ fn a_stored_entry_expires_sooner_if_many_nodes_are_closer_to_its_key() {
         };
         values.iter().map(|held| held.secs).collect::<Vec<u32>>()
     };
-    assert_eq!(secs_left(&mut kademlia, 2), [1_000]);
-    assert_eq!(secs_left(&mut kademlia, 1_002), []);
+    // The entry was published at 0 s, for 30 minutes.
+    assert_eq!(secs_left(&mut kademlia, 2), [1_798]);
+    assert_eq!(secs_left(&mut kademlia, 1_801), []);
     // With k = 8, 12 of the 20 closer contacts are not among the k closest. Each of the 12 halves
     // the lifetime of a day: 86,400 s / 2^12 = 21 s.
     let mut kademlia = member_with_full_bucket();
     kademlia.bucket_params.k = 8;
-    let held = StoredEntry { secs: 86_400, ..stored(5, 1, b"x") };
+    let held = stored(5, 1, b"x");
     assert!(kademlia.store_entry(at(2), PeerId(1), id(255), &held, &mut Out::new()));
     assert_eq!(
         kademlia.stored_entries(at(2), id(255), None).map(|held| held.secs).collect::<Vec<_>>(),
@@ -264,61 +226,31 @@ fn a_stored_entry_expires_sooner_if_many_nodes_are_closer_to_its_key() {
 #[test]
 fn entries_are_republished_unless_another_node_has_done_so() {
     let mut kademlia = member(&[8, 11]);
+    kademlia.config.republish = Duration::from_secs(360);
     let store = || Message::Store {
         request: 1,
         node: node(8),
         key: id(9),
-        held: StoredEntry { secs: 20_000, ..stored(5, 1, b"x") }.into(),
+        held: stored(5, 1, b"x").into(),
     };
     receive(&mut kademlia, 2, 8, store());
-    receive(&mut kademlia, 3_000, 8, store());
-    fire(&mut kademlia, 4_502, Timer::Keep);
+    receive(&mut kademlia, 300, 8, store());
+    fire(&mut kademlia, 453, Timer::Keep);
     assert!(
         kademlia.operations.is_empty(),
-        "an entry that was stored again within the hour must not be republished"
+        "an entry that was stored again within the interval must not be republished"
     );
     assert_eq!(
-        receivers(&fire(&mut kademlia, 7_501, Timer::Keep)),
+        receivers(&fire(&mut kademlia, 751, Timer::Keep)),
         [8, 11],
         "a lookup must find the closest nodes"
     );
-    receive(&mut kademlia, 7_501, 8, answer(1, &[]));
-    let effects = receive(&mut kademlia, 7_501, 11, answer(2, &[]));
+    receive(&mut kademlia, 751, 8, answer(1, &[]));
+    let effects = receive(&mut kademlia, 751, 11, answer(2, &[]));
     let stores = sent(effects);
     assert_eq!(stores.len(), 2, "{stores:?}");
-    // The entry expires 20,000 s after it was stored at 3,000 s.
-    assert!(stores[0].contains("Store") && stores[0].contains("secs: 15499"), "{stores:?}");
-}
-
-#[test]
-fn published_values_are_published_again_after_a_restart() {
-    let record = Record { version: 4, replicas: 1, at: at(1), value: b"x".to_vec() };
-    let disk = [(Key::new(0, id(9).into()), record)];
-    let mut kademlia = Kademlia::restore(params(), disk.into_iter());
-    command(&mut kademlia, 5, Command::Join { via: nodes(&[8]) });
-    let effects = receive(&mut kademlia, 5, 8, answer(1, &[]));
-    // One request refreshes a bucket, and the other looks up the key.
-    assert_eq!(receivers(&effects), [8, 8]);
-    let stores = sent(receive(&mut kademlia, 5, 8, answer(3, &[])));
-    assert_eq!(stores.len(), 1, "{stores:?}");
-    assert!(stores[0].contains("Store") && stores[0].contains("version 4"), "{stores:?}");
-    let effects = command(&mut kademlia, 6, put(b"y", 1, 1));
-    assert!(format!("{:?}", effects[0]).contains("version: 5"), "{effects:?}");
-}
-
-#[test]
-fn a_node_without_contacts_publishes_ten_thousand_values_at_once() {
-    let record =
-        |value: &[u8]| Record { version: 1, replicas: 1, at: at(1), value: value.to_vec() };
-    let disk = (0..10_000_u32).map(|number| {
-        let mut name = [0; 32];
-        name[..4].copy_from_slice(&number.to_be_bytes());
-        (Key::new(0, Bytes(name)), record(b"x"))
-    });
-    let mut kademlia = Kademlia::restore(params(), disk);
-    command(&mut kademlia, 5, Command::Join { via: vec![] });
-    assert_eq!(kademlia.keys().count(), 10_000, "the node must store every value itself");
-    assert!(kademlia.is_idle());
+    // The entry expires 1,800 s after it was published.
+    assert!(stores[0].contains("Store") && stores[0].contains("secs: 1049"), "{stores:?}");
 }
 
 #[test]

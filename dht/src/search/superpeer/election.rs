@@ -18,19 +18,8 @@ use core::time::Duration;
 use synod_machine::{Out, Time};
 
 use super::superpeer_role::SuperpeerState;
-use super::{KNOWN_SUPERPEERS_MAX, Message, NODES_MAX, Role, Superpeer, Timer};
+use super::{Message, NODES_MAX, Role, Superpeer, Timer};
 use crate::overlay::Node;
-
-/// How superpeers are chosen.
-#[derive(Clone, Debug)]
-#[expect(missing_docs, reason = "each variant describes its fields")]
-pub enum Election {
-    /// Each peer decides by itself.
-    ByCapacity(ElectionRule),
-    /// The roles are fixed, and so are the superpeers that each peer connects to. For measurements
-    /// of a given topology. There are at most [`KNOWN_SUPERPEERS_MAX`].
-    Fixed { is_superpeer: bool, superpeers: Vec<Node> },
-}
 
 /// When a peer is promoted to superpeer or demoted to leaf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,44 +60,11 @@ const YOUNG_EXTRA_WAITS: u32 = 3;
 /// A leaf with a low capacity waits longer for its promotion, by this many times `claim_wait`.
 const WEAK_EXTRA_WAITS: u32 = 12;
 
-impl Election {
-    pub(super) const fn is_fixed(&self) -> bool {
-        matches!(self, Self::Fixed { .. })
-    }
-
-    /// The initial role, and the initially known superpeers.
-    pub(super) fn initial_role(&self) -> (Role, Vec<Node>) {
-        match self {
-            Self::ByCapacity(_) => (Role::Leaf(Vec::new()), Vec::new()),
-            Self::Fixed { is_superpeer, superpeers } => {
-                assert!(
-                    superpeers.len() <= KNOWN_SUPERPEERS_MAX,
-                    "at most {KNOWN_SUPERPEERS_MAX} superpeers can be fixed"
-                );
-                let role = if *is_superpeer {
-                    Role::Superpeer(Box::default())
-                } else {
-                    Role::Leaf(Vec::new())
-                };
-                (role, superpeers.clone())
-            }
-        }
-    }
-}
-
 impl Superpeer {
-    /// Starts the initial role.
-    pub(super) fn start_role(&mut self, now: Time, out: &mut Out<Self>) {
-        match &self.role {
-            Role::Leaf(_) => self.maintain_attachments(now, out),
-            Role::Superpeer(_) => self.start_superpeer(now, out),
-        }
-    }
-
     /// Whether this leaf becomes a superpeer now. The delay is drawn when the leaf first finds
     /// itself without a superpeer, but not in the first `claim_wait` of its role.
     pub(super) fn should_promote(&mut self, now: Time) -> bool {
-        let Election::ByCapacity(rule) = self.params.election else { return false };
+        let rule = self.params.election;
         let Role::Leaf(attachments) = &self.role else { return false };
         let accepted = attachments.iter().filter(|attachment| attachment.is_accepted).count();
         let lacks_room = accepted < self.params.redundancy
@@ -133,7 +89,7 @@ impl Superpeer {
 
     /// Whether this superpeer becomes a leaf now.
     pub(super) fn should_demote(&self, now: Time) -> bool {
-        let Election::ByCapacity(rule) = self.params.election else { return false };
+        let rule = self.params.election;
         let Role::Superpeer(superpeer) = &self.role else { return false };
         let leaves = superpeer.leaves(self.params.own.peer).count();
         let is_weak = self.params.capacity < rule.capacity_min;

@@ -50,7 +50,7 @@ impl Superpeer {
             self.retry_searches(now, peer, out);
         }
         unregistered.into_iter().for_each(|peer| self.register_items(peer, out));
-        if !self.params.election.is_fixed() && self.params.rng.below(SEEK_ONE_IN) == 0 {
+        if self.params.rng.below(SEEK_ONE_IN) == 0 {
             self.seek(out);
         }
         self.maintain_attachments(now, out);

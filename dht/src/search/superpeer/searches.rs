@@ -106,8 +106,7 @@ impl Superpeer {
     pub(super) fn on_search_timer(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
         let Some(search) = self.searches.get(query) else { return };
         if search.state.is_acknowledged {
-            let is_forming = !self.params.election.is_fixed()
-                && now.since(self.started_at) < FORMING_HEARTBEATS * self.params.beat;
+            let is_forming = now.since(self.started_at) < FORMING_HEARTBEATS * self.params.beat;
             if !is_forming || search.has_hits() || search.state.query_ids.len() >= ATTEMPTS_MAX {
                 return self.searches.end(query, Failure::NotFound, out);
             }

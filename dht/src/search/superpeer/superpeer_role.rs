@@ -307,24 +307,21 @@ impl Superpeer {
         let silent = superpeer.neighbours.iter().filter(|neighbour| is_expired(neighbour));
         let silent: Vec<PeerId> = silent.map(|neighbour| neighbour.node.peer).collect();
         superpeer.neighbours.retain(|neighbour| !is_expired(neighbour));
-        let is_fixed = self.params.election.is_fixed();
-        while superpeer.neighbours.len() > degree && !is_fixed {
+        while superpeer.neighbours.len() > degree {
             let index = self.params.rng.below(superpeer.neighbours.len() as u64) as usize;
             let dropped = superpeer.neighbours.swap_remove(index);
             out.send(dropped.node.peer, Message::Leave);
         }
         let to = superpeer.accepted_neighbours().map(|node| node.peer).collect();
         out.broadcast(to, Message::Link { node: own, capacity, free });
-        superpeer.may_explore = !is_fixed && self.params.rng.below(EXPLORE_ONE_IN) == 0;
+        superpeer.may_explore = self.params.rng.below(EXPLORE_ONE_IN) == 0;
         silent.into_iter().for_each(|peer| self.forget_superpeer(peer));
         if self.should_demote(now) {
             return self.demote(now, out);
         }
         self.link_missing(now, out);
-        if !is_fixed {
-            self.seek(out);
-            self.invite_leaves(out);
-        }
+        self.seek(out);
+        self.invite_leaves(out);
         out.set(Timer::Beat, self.heartbeats.next_tick(now));
     }
 

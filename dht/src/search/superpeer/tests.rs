@@ -12,9 +12,9 @@ use crate::testing::{
 
 const NOW: Time = Time::from_secs(1_000);
 
-fn params(own: u32, election: Election) -> Params {
+fn params(own: u32) -> Params {
     let params = Params::new(node(own), 100, Rng::new(1, u64::from(own), "super"));
-    Params { election, degree: 2, leaves_max: 3, ..params }
+    Params { degree: 2, leaves_max: 3, ..params }
 }
 
 fn started(params: Params) -> Superpeer {
@@ -24,20 +24,27 @@ fn started(params: Params) -> Superpeer {
     peer
 }
 
+/// Peer 0 as a leaf that has heard of these superpeers, and has asked them to accept it.
+fn attaching(superpeers: &[u32]) -> Superpeer {
+    let mut peer = Superpeer::restore(params(0), core::iter::empty());
+    peer.known_superpeers = superpeers.iter().copied().map(node).collect();
+    peer.start(NOW, &mut Out::new());
+    peer
+}
+
 /// Peer 0 as a leaf that these superpeers have accepted.
 fn leaf(superpeers: &[u32]) -> Superpeer {
-    let superpeers = superpeers.iter().map(|&number| node(number)).collect::<Vec<_>>();
-    let mut peer =
-        started(params(0, Election::Fixed { is_superpeer: false, superpeers: superpeers.clone() }));
-    for superpeer in superpeers {
-        step(&mut peer, NOW, message_from(superpeer.peer.0, Message::Attached { digest: 0 }));
+    let mut peer = attaching(superpeers);
+    for &superpeer in superpeers {
+        step(&mut peer, NOW, message_from(superpeer, Message::Attached { digest: 0 }));
     }
     peer
 }
 
 /// Peer 0 as a superpeer with these leaves and neighbours.
 fn superpeer(leaves: &[u32], neighbours: &[u32]) -> Superpeer {
-    let mut peer = started(params(0, Election::Fixed { is_superpeer: true, superpeers: vec![] }));
+    let mut peer = started(params(0));
+    peer.promote(NOW, &mut Out::new());
     connect(&mut peer, leaves, neighbours);
     peer
 }
@@ -84,8 +91,7 @@ type Sent = Vec<(Vec<u32>, Message)>;
 
 #[test]
 fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
-    let superpeers = vec![node(1), node(2), node(3)];
-    let mut peer = started(params(0, Election::Fixed { is_superpeer: false, superpeers }));
+    let mut peer = attaching(&[1, 2, 3]);
     let out = sent(&mut peer, NOW, Input::Command(Command::Share(item(7, "fox"))));
     let [(to, message)] = &out[..] else { panic!("{out:?}") };
     assert_eq!((to.len(), message), (2, &attach(0, false, vec![item(7, "fox")])));
@@ -113,8 +119,7 @@ fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
 
 #[test]
 fn a_refused_leaf_attaches_to_a_suggested_superpeer() {
-    let mut peer =
-        started(params(0, Election::Fixed { is_superpeer: false, superpeers: vec![node(1)] }));
+    let mut peer = attaching(&[1]);
     let out = sent(&mut peer, NOW, message_from(1, Message::Refused(vec![node(1), node(2)])));
     assert_eq!(out, [(vec![2], attach(0, true, vec![]))]);
 }
@@ -263,13 +268,10 @@ fn unknown_peers_and_leaves_beyond_the_limit_are_refused_with_suggestions() {
 
 #[test]
 fn a_superpeer_asks_for_as_many_neighbours_as_its_degree_and_accepts_twice_as_many() {
-    let superpeers = [1, 2, 3].map(node).to_vec();
-    let mut peer = Superpeer::restore(
-        params(0, Election::Fixed { is_superpeer: true, superpeers }),
-        core::iter::empty(),
-    );
+    let mut peer = started(params(0));
+    peer.known_superpeers = [1, 2, 3].map(node).to_vec();
     let mut out = Out::new();
-    peer.start(NOW, &mut out);
+    peer.promote(NOW, &mut out);
     let requests = out
         .drain()
         .filter(|effect| matches!(effect, Effect::Send { message: Message::Link { .. }, .. }));
@@ -311,7 +313,7 @@ fn silent_leaves_and_neighbours_are_dropped() {
 
 /// A leaf that can be promoted.
 fn electable_leaf(own: u32, capacity: u32) -> Superpeer {
-    let params = Params { capacity, ..params(own, Election::ByCapacity(ElectionRule::DEFAULT)) };
+    let params = Params { capacity, ..params(own) };
     started(params)
 }
 

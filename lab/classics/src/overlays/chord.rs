@@ -13,7 +13,7 @@
 use std::ops::Range;
 
 use synod_collections::Collect;
-use synod_dht::chord::{self, Chord, Command, Event, LookupStyle, Message, Params};
+use synod_dht::chord::{self, Chord, Command, Event, Message, Params};
 use synod_dht::overlay::{self, QueryId};
 use synod_machine::{Bytes, Effect, Input, Out, PeerId, Protocol, Rng};
 
@@ -180,11 +180,8 @@ impl Process for Node {
                 let key = self.keys[&number];
                 cx.report(Fact::Asked(number));
                 cx.say(format!("looks up key {key}"));
-                let lookup = Command::Lookup {
-                    query: QueryId(number as u64),
-                    key: self.ring.widened(key),
-                    style: LookupStyle::Iterative,
-                };
+                let lookup =
+                    Command::Lookup { query: QueryId(number as u64), key: self.ring.widened(key) };
                 self.tell(Input::Command(lookup), cx);
             }
             Timer::Show => {
