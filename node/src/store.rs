@@ -17,6 +17,7 @@ mod hot;
 mod identity;
 mod layer;
 mod log;
+mod migrate;
 mod pages;
 mod payment_log;
 mod preview;
@@ -161,7 +162,7 @@ impl Store {
     ) -> Result<Self, StoreError> {
         identity::check_identity(&database, identity)?;
         let tables = Arc::new(Tables::new(database, damage.clone())?);
-        tables.merge_coin_records()?;
+        migrate::migrate(&tables)?;
         let writer = Mutex::new(Writer::resume(Arc::clone(&tables), log)?);
         Ok(Self { tables, writer, path, commits: 0.into(), committed_bytes: 0.into() })
     }

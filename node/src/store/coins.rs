@@ -5,16 +5,15 @@ use std::hash::BuildHasher as _;
 
 use foldhash::fast::RandomState;
 use foldhash::quality::FixedState;
-use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
+use redb::ReadableDatabase as _;
 use synod_consensus::{Chain, Record as ReplicaRecord, StoredCoin};
 use synod_ledger::{Address, Coin, OutPoint, Snapshot, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_peer::Record;
 
-use super::identity;
 use super::layer::Layer;
 use super::runs::{self, Label, Labels, MergeTree};
-use super::tables::{RECORDS, Tables, schema};
+use super::tables::RECORDS;
 use super::{Store, StoreError, Write, decode, storage};
 
 /// The UTXOs, each under the name of its [`Key`]. Only a merge of all runs drops spent outputs, so
@@ -61,10 +60,6 @@ impl LoggedCoins {
         coins.extend(self.by_owner.get(owner).into_iter().flatten());
     }
 }
-
-/// The version that had a record for each UTXO, and this copy of all UTXOs.
-const SCHEMA_WITH_COIN_RECORDS: u32 = 3;
-const COINS_BY_OWNER: TableDefinition<&[u8; 53], &[u8]> = TableDefinition::new("coins_by_owner");
 
 impl Store {
     /// Moves the UTXOs of a full node to disk, if they are not there yet. The replica then connects
@@ -130,40 +125,12 @@ impl Store {
     }
 }
 
-impl Tables {
-    /// Migrates a store that has a record for each UTXO.
-    pub(super) fn merge_coin_records(&self) -> Result<(), StoreError> {
-        if schema(&self.database)? != SCHEMA_WITH_COIN_RECORDS {
-            return Ok(());
-        }
-        let transaction = self.begin()?;
-        {
-            let mut records = transaction.open_table(RECORDS).map_err(storage)?;
-            let first = coin_key([0; 32]).to_bytes();
-            let last = coin_key([u8::MAX; 32]).to_bytes();
-            let coins = records.range::<&[u8; 33]>(&first..=&last).map_err(storage)?;
-            let blocks = coins.map(|entry| {
-                let (key, record) = entry.map_err(storage)?;
-                let mut block = Vec::new();
-                let (_, name) = key.value().split_first().expect("a keyspace and a name");
-                runs::push_entry(&mut block, name, record.value());
-                Ok(block)
-            });
-            self.coins.write_blocks(&transaction, 1, blocks)?;
-            records.retain_in::<&[u8; 33], _>(&first..=&last, |_, _| false).map_err(storage)?;
-        }
-        transaction.delete_table(COINS_BY_OWNER).map_err(storage)?;
-        identity::write_schema(&transaction)?;
-        transaction.commit().map_err(storage)
-    }
-}
-
 fn label(owner: &Address) -> Label {
     FixedState::default().hash_one(owner.0.0) as Label
 }
 
 /// The key of the UTXO with this name.
-fn coin_key(name: [u8; 32]) -> Key {
+pub(super) fn coin_key(name: [u8; 32]) -> Key {
     let any_coin = OutPoint { tx: TxId(Bytes::ZERO), index: 0 };
     Key::new(ReplicaRecord::coin_key(&any_coin).shelf, Bytes(name))
 }
@@ -180,6 +147,8 @@ mod tests {
 
     use super::*;
     use crate::store::identity::{META, META_SCHEMA};
+    use crate::store::migrate::{COINS_BY_OWNER, SCHEMA_WITH_COIN_RECORDS};
+    use crate::store::tables::schema;
     use crate::store::{SCHEMA, StoreIdentity};
     use crate::testing::{ALICE, BOB, address, chain};
 

@@ -5,10 +5,10 @@ use synod_ledger::VersionedGenesis;
 use synod_machine::Bytes;
 
 use super::tables::{RECORDS, Tables};
-use super::{StoreError, storage, tx_index};
+use super::{StoreError, storage};
 
 /// The version of the layout. Increment it when older programs cannot read the new layout.
-pub const SCHEMA: u32 = 8;
+pub const SCHEMA: u32 = 9;
 /// The oldest version that opens.
 pub(super) const SCHEMA_MIN: u32 = 2;
 
@@ -49,9 +49,8 @@ pub(super) fn initialise(tables: &Tables, identity: &StoreIdentity) -> Result<()
         meta.insert(META_PEER, identity.peer.as_slice()).map_err(storage)?;
         meta.insert(META_SCHEMA, SCHEMA.to_le_bytes().as_slice()).map_err(storage)?;
     }
-    // Readers expect all tables to exist.
+    // Readers expect this table to exist.
     transaction.open_table(RECORDS).map_err(storage)?;
-    transaction.open_table(tx_index::OLD_ENTRIES).map_err(storage)?;
     transaction.commit().map_err(storage)
 }
 

@@ -5,9 +5,6 @@
 //! are appended as *segments*, and a deletion rewrites or removes a segment. So a commit writes few
 //! pages, however many transactions it has. An entry is a name, the length of its record in four
 //! bytes, and the record.
-//!
-//! Stores up to schema 5 have their transactions among the other records, where they stay until
-//! they are deleted.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -5,13 +5,12 @@
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::{
-    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable as _,
-    ReadableTableMetadata as _, TableDefinition, WriteTransaction,
+    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTableMetadata as _,
+    TableDefinition, WriteTransaction,
 };
 use synod_collections::Collect as _;
 use synod_consensus::Record as ReplicaRecord;
-use synod_ledger::TxId;
-use synod_machine::{Bytes, Key};
+use synod_machine::Key;
 
 use super::damage::FirstDamage;
 use super::identity::{self, META};
@@ -36,7 +35,7 @@ pub(super) struct Tables {
     pub(super) coins: MergeTree<32>,
     /// The index of `coins` by owner.
     pub(super) owners: Labels<32>,
-    payments: PaymentLog,
+    pub(super) payments: PaymentLog,
     layers: RwLock<Layers>,
 }
 
@@ -85,10 +84,6 @@ impl Tables {
                 None => drop(meta.remove(META_LOG).map_err(storage)?),
             }
             drop(meta);
-            // Older programs would overlook the log, so they must refuse the store.
-            if log.is_some() {
-                identity::write_schema(&transaction)?;
-            }
             transaction.commit().map_err(storage)
         })
     }
@@ -99,11 +94,6 @@ impl Tables {
         changes: &[(Key, Option<&[u8]>)],
     ) -> Result<(), StoreError> {
         let mut records = transaction.open_table(RECORDS).map_err(storage)?;
-        // An older program may have written transactions among the other records.
-        let [first, last] =
-            [0, u8::MAX].map(|byte| ReplicaRecord::payment_key(TxId(Bytes([byte; 32]))).to_bytes());
-        let has_old_payments =
-            records.range::<&[u8; 33]>(&first..=&last).map_err(storage)?.next().is_some();
         let mut coins = Vec::new();
         let mut payments = Vec::new();
         for &(key, bytes) in changes {
@@ -111,9 +101,6 @@ impl Tables {
                 coins.push((key.name.0, bytes.unwrap_or_default()));
             } else if ReplicaRecord::is_payment_key(&key) {
                 payments.push((key.name.0, bytes));
-                if has_old_payments {
-                    records.remove(&key.to_bytes()).map_err(storage)?;
-                }
             } else if let Some(bytes) = bytes {
                 records.insert(&key.to_bytes(), bytes).map_err(storage)?;
             } else {
@@ -142,10 +129,9 @@ impl Tables {
             if let Some(coins) = coins.as_ref().filter(|_| ReplicaRecord::is_coin_key(key)) {
                 return coins.get(&key.name.0)?.map(|bytes| convert(key, &bytes)).transpose();
             }
-            if ReplicaRecord::is_payment_key(key)
-                && let Some(bytes) = self.payments.get(&transaction, &key.name.0)?
-            {
-                return convert(key, &bytes).map(Some);
+            if ReplicaRecord::is_payment_key(key) {
+                let bytes = self.payments.get(&transaction, &key.name.0)?;
+                return bytes.map(|bytes| convert(key, &bytes)).transpose();
             }
             let bytes = records.get(&key.to_bytes()).map_err(storage)?;
             bytes.map(|bytes| convert(key, bytes.value())).transpose()
@@ -167,9 +153,11 @@ impl Tables {
         drop(layers);
         let mut count = records.len().map_err(storage)? + self.payments.len() as u64;
         for (key, exists) in &changes.collect_map() {
-            let is_stored = ReplicaRecord::is_payment_key(key)
-                && self.payments.contains(&key.name.0)
-                || records.get(&key.to_bytes()).map_err(storage)?.is_some();
+            let is_stored = if ReplicaRecord::is_payment_key(key) {
+                self.payments.contains(&key.name.0)
+            } else {
+                records.get(&key.to_bytes()).map_err(storage)?.is_some()
+            };
             count = (count + u64::from(*exists)).saturating_sub(u64::from(is_stored));
         }
         Ok(count)

@@ -1,14 +1,10 @@
 //! The index from transactions to the blocks that contain them.
 //!
-//! New entries go to [sorted runs](super::runs). Stores up to schema 4 have theirs in a B-tree,
-//! where they stay.
+//! The entries are in [sorted runs](super::runs).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use redb::{
-    ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition,
-    WriteTransaction,
-};
+use redb::{ReadTransaction, ReadableDatabase as _, WriteTransaction};
 use synod_machine::Bytes;
 
 use super::layer::{IndexEntry, Layer};
@@ -24,8 +20,6 @@ type Position = [u8; 4];
 /// that a lookup reads two more pages for each such run.
 static RUNS: MergeTree<64> =
     MergeTree { table: "txs", meta: "tx_runs", full_run_blocks: 4_096, summaries: None };
-/// The entries from before schema 5.
-pub(super) const OLD_ENTRIES: TableDefinition<&Name, u32> = TableDefinition::new("tx_index");
 
 impl Store {
     /// The blocks that contain the transaction `tx`, with its position in each, sorted by block id.
@@ -79,13 +73,6 @@ impl Store {
                 }
             }
             drop(layers);
-            let old_entries = transaction.open_table(OLD_ENTRIES).map_err(storage)?;
-            for entry in old_entries.range::<&Name>(&first..).map_err(storage)? {
-                let (name, position) = entry.map_err(storage)?;
-                if !visit(name.value(), position.value()) {
-                    break;
-                }
-            }
             RUNS.open(&transaction)?.scan(&first, |name, record| {
                 let damage = |_| StoreError::Corrupt("an index entry has a wrong length".into());
                 Ok(visit(name, u32::from_le_bytes(record.try_into().map_err(damage)?)))
@@ -109,8 +96,7 @@ pub(super) fn write(
 
 /// The number of entries. Those of a block that was stored twice may count twice.
 pub(super) fn entry_count(transaction: &ReadTransaction) -> Result<u64, StoreError> {
-    let old_count = transaction.open_table(OLD_ENTRIES).map_err(storage)?.len().map_err(storage)?;
-    Ok(old_count + RUNS.open(transaction)?.entry_count(size_of::<Position>())?)
+    RUNS.open(transaction)?.entry_count(size_of::<Position>())
 }
 
 fn name(tx: &Bytes<32>, block: &Bytes<32>) -> Name {
@@ -127,7 +113,7 @@ mod tests {
     use crate::store::tests::{fill, new_store, rng};
 
     #[test]
-    fn old_and_new_entries_are_one_ordered_map() {
+    fn the_log_and_the_runs_are_one_ordered_map() {
         let store = new_store();
         let mut rng = rng(1);
         let mut model: BTreeMap<Bytes<32>, Vec<(Bytes<32>, u32)>> = BTreeMap::new();
@@ -140,18 +126,11 @@ mod tests {
             let entries = || txs.iter().copied().zip(0_u32..);
             entries()
                 .for_each(|(tx, position)| model.entry(tx).or_default().push((block, position)));
-            if number < 10 {
-                let transaction = store.tables.begin().expect("a transaction");
-                let mut table = transaction.open_table(OLD_ENTRIES).expect("the table exists");
-                entries().for_each(|(tx, position)| {
-                    drop(table.insert(&name(&tx, &block), position).expect("written"))
-                });
-                drop(table);
-                transaction.commit().expect("committed");
-            } else {
-                let writes: Vec<Write> =
-                    entries().map(|(tx, position)| Write::Index { tx, block, position }).collect();
-                store.commit(&writes).expect("committed");
+            let writes: Vec<Write> =
+                entries().map(|(tx, position)| Write::Index { tx, block, position }).collect();
+            store.commit(&writes).expect("committed");
+            if number == 10 {
+                store.writer().write_through(&[]).expect("written");
             }
         }
         for (tx, blocks) in &model {

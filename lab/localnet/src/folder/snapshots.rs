@@ -4,6 +4,7 @@ mod check;
 mod era;
 mod fit;
 mod install;
+mod migrate;
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -7,7 +7,7 @@ use std::{fs, io};
 use synod_node::api::HISTORY_FILE;
 use synod_node::fault_files::RESTORED_FILE;
 
-use super::{FOLDER, check, faults_name, store_name};
+use super::{faults_name, store_name};
 use crate::description::Node;
 use crate::error::LocalnetError;
 use crate::folder::files::{self, remove, sync};
@@ -17,23 +17,11 @@ use crate::folder::{Folder, stores};
 
 /// The folder in a network's directory that holds the snapshot's copy during a revert.
 pub(crate) const REVERTING: &str = ".reverting";
-/// The file in the snapshots' folder in which earlier releases named the target of a revert.
-const RETURNING: &str = ".returning";
 
 /// Completes a revert, if one has begun. No node runs during a revert.
 pub(crate) fn complete_revert(folder: &Folder) -> Result<(), LocalnetError> {
     let dir = folder.dir().join(REVERTING);
-    let marker = folder.dir().join(FOLDER).join(RETURNING);
-    if marker.exists() {
-        let draft = super::draft(folder)?;
-        let snapshot = marker.with_file_name(files::read(&marker)?);
-        // If the snapshot is not intact, the nodes keep their current stores.
-        if check::copy_checked(folder, &snapshot, draft.path()).is_ok() {
-            remove(&dir)?;
-            draft.rename(&dir)?;
-        }
-        remove(&marker)?;
-    }
+    super::migrate::begin_marked_revert(folder, &dir)?;
     if !dir.exists() {
         return Ok(());
     }
