@@ -3,15 +3,15 @@
 
 mod eras;
 
-use alloc::format;
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, GenesisError, Payload, PublicKey,
-    Rules, SharedHeader, State, U256, VersionedGenesis,
+    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, Genesis, GenesisError, Payload,
+    PublicKey, Rules, SharedHeader, State, U256,
 };
 use synod_machine::Time;
 
@@ -25,7 +25,7 @@ use crate::{PbftRule, PosRule, PowRule, Rule};
 /// its validators are those of the last one.
 #[derive(Clone, Debug)]
 pub struct Chain {
-    genesis: VersionedGenesis,
+    genesis: Genesis,
     rules: Rules,
     block: Block,
     era_id: ChainId,
@@ -90,7 +90,6 @@ impl PaymentRoute {
 /// Transactions cannot go to the leader, because the engine has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{engine} has no leader that transactions could be sent to; use `gossip`")]
-#[non_exhaustive]
 pub struct NoLeader {
     /// The engine's name.
     pub engine: &'static str,
@@ -136,13 +135,19 @@ pub enum ChainError {
     /// The program lacks the engine, or the engine refuses its parameters.
     #[error(transparent)]
     Engine(#[from] EngineError),
+    /// A parameter cannot work in an era with blocks on demand.
+    #[error("the engine {engine}: `{param}` has no effect with blocks on demand; leave it out")]
+    OnDemand {
+        /// The engine's name.
+        engine: &'static str,
+        /// The parameter's name.
+        param: String,
+    },
 }
 
 impl Chain {
-    /// Checks a genesis for a real network, and derives the chain's rules and initial state. A
-    /// plain [`Genesis`](synod_ledger::Genesis) stands for the first version of the rules.
-    pub fn real(genesis: impl Into<VersionedGenesis>) -> Result<Arc<Self>, ChainError> {
-        let genesis = genesis.into();
+    /// Checks a genesis for a real network, and derives the chain's rules and initial state.
+    pub fn real(genesis: Genesis) -> Result<Arc<Self>, ChainError> {
         if genesis.engine.pow().is_some_and(|params| params.declared) {
             return Err(ChainError::Declared);
         }
@@ -151,38 +156,28 @@ impl Chain {
 
     /// Checks a genesis for a simulation, and derives the chain's rules and initial state. In a
     /// simulation, blocks may declare their proof of work instead of containing it.
-    pub fn simulated(genesis: impl Into<VersionedGenesis>) -> Result<Arc<Self>, ChainError> {
-        Self::simulated_with_relay(genesis.into(), BlockRelay::default())
+    pub fn simulated(genesis: Genesis) -> Result<Arc<Self>, ChainError> {
+        Self::simulated_with_relay(genesis, BlockRelay::default())
     }
 
     /// Like [`Chain::simulated`], for a network that passes blocks on in this way.
     pub fn simulated_with_relay(
-        genesis: VersionedGenesis,
+        genesis: Genesis,
         relay: BlockRelay,
     ) -> Result<Arc<Self>, ChainError> {
         Self::new(genesis, relay).map(Arc::new)
     }
 
-    fn new(genesis: VersionedGenesis, relay: BlockRelay) -> Result<Self, ChainError> {
+    fn new(genesis: Genesis, relay: BlockRelay) -> Result<Self, ChainError> {
         genesis.check()?;
-        let rule = Rule::checked(
-            &genesis.engine,
-            genesis.version(),
-            genesis.lottery(),
-            genesis.further_params(),
-        )?;
-        let rule = match (rule, genesis.era()) {
-            (Rule::Pos(pos), Some(era)) => Rule::Pos(pos.beginning_at(era.block().shared_header())),
-            (rule, _) => rule,
-        };
+        let rule = Rule::new(&genesis)?;
         if let Rule::Other(rule) = &rule {
             rule.check_room(genesis.ledger.block_bytes_max)?;
-            if genesis.is_play()
+            if genesis.is_on_demand()
                 && let Some(name) = rule.empty_blocks_param()
             {
                 let engine = rule.engine().about().name;
-                let reason = format!("`{name}` has no effect with blocks on demand; leave it out");
-                return Err(EngineError::Params { engine, reason }.into());
+                return Err(ChainError::OnDemand { engine, param: name.into() });
             }
         }
         let block = genesis.block();
@@ -230,7 +225,6 @@ impl Chain {
     }
 
     /// The same chain for a network that passes blocks on in this way.
-    #[doc(hidden)]
     pub fn with_relay(self: Arc<Self>, relay: BlockRelay) -> Arc<Self> {
         Arc::new(Self { relay, ..Arc::unwrap_or_clone(self) })
     }
@@ -247,13 +241,11 @@ impl Chain {
     }
 
     /// The same chain for a simulation in which validators tell these lies.
-    #[doc(hidden)]
     pub fn with_lies(self: Arc<Self>, lies: Vec<Lie>) -> Arc<Self> {
         Arc::new(Self { lies, ..Arc::unwrap_or_clone(self) })
     }
 
     /// See [`Self::with_lies`].
-    #[doc(hidden)]
     pub fn lies(&self) -> &[Lie] {
         &self.lies
     }
@@ -284,9 +276,8 @@ impl Chain {
 
     /// Whether a transaction stays in the mempool until a block's maker chooses it. An engine that
     /// spreads transactions itself takes them at once, unless they wait for a block on demand.
-    #[doc(hidden)]
     pub fn can_replace(&self) -> bool {
-        !self.spreads_payments() || self.genesis.is_play()
+        !self.spreads_payments() || self.genesis.is_on_demand()
     }
 
     pub(crate) fn spreads_payments(&self) -> bool {
@@ -310,7 +301,6 @@ impl Chain {
     }
 
     /// What the engine's seals in a value add to its payload.
-    #[doc(hidden)]
     pub fn payload_in_seals(&self, value: &impl Serialize) -> Payload {
         let seals = self.other().and_then(|rule| rule.engine().seal_reader);
         self.bundling.payload_in_seals(value, seals)
@@ -382,7 +372,7 @@ impl Chain {
     }
 
     /// The genesis.
-    pub const fn genesis(&self) -> &VersionedGenesis {
+    pub const fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 
@@ -414,7 +404,7 @@ impl Chain {
     /// The clock with which the times of blocks are compared. Blocks on demand are never
     /// from the future, because the chain's time moves by them.
     pub(crate) const fn block_clock(&self, now: Time) -> Time {
-        if self.genesis.is_play() { Time::MAX } else { now }
+        if self.genesis.is_on_demand() { Time::MAX } else { now }
     }
 
     /// The description of the chain's engine.
@@ -428,7 +418,6 @@ impl Chain {
     }
 
     /// The name of a parameter that is set and makes blocks without transactions.
-    #[doc(hidden)]
     pub fn empty_blocks_param(&self) -> Option<&'static str> {
         self.other()?.empty_blocks_param()
     }
@@ -444,13 +433,16 @@ impl Chain {
     }
 
     /// What the signatures of validators are checked against, if the chain has validators.
-    #[doc(hidden)]
     pub fn voting_rules(&self) -> Option<pbft::VotingRules> {
         let validators = Validators::new(self.pbft()?.validators());
         let validators = validators.expect("a valid genesis has a valid set of validators");
         let first = self.era_block();
-        let validators = validators.beginning_at(first.height());
-        Some(pbft::VotingRules { chain: self.era_id, genesis: first.id(), validators })
+        Some(pbft::VotingRules {
+            chain: self.era_id,
+            genesis: first.id(),
+            first_height: first.height(),
+            validators,
+        })
     }
 
     /// The proof-of-stake rule, if the chain uses it.
@@ -484,7 +476,6 @@ impl Chain {
     }
 
     /// See [`Engine::has_enough_leaders`](crate::engine::Engine::has_enough_leaders).
-    #[doc(hidden)]
     pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
         self.other().is_none_or(|rule| rule.has_enough_leaders(is_live))
     }
@@ -506,13 +497,11 @@ impl Chain {
     }
 
     /// See [`Engine::partition_time_max`](crate::engine::Engine::partition_time_max).
-    #[doc(hidden)]
     pub fn partition_time_max(&self) -> Option<Duration> {
         self.other()?.partition_time_max()
     }
 
     /// See [`Adversary::honest_stale_rate`](crate::engine::Adversary::honest_stale_rate).
-    #[doc(hidden)]
     pub fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64> {
         self.other()?.honest_stale_rate(adversary, faulty)
     }

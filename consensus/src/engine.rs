@@ -35,7 +35,6 @@ pub use synod_ledger::{
     Height, IdMap, IdSet, PublicKey, SharedHeader, Signature, Tx, TxId, U256, commit_digest,
     digest, faulty_max, quorum,
 };
-#[doc(hidden)]
 pub use synod_ledger::{Payload, SealReader};
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
@@ -50,14 +49,12 @@ pub use self::profile::{BlockRoute, Family, Profile};
 pub use self::quorum::PlannedQuorum;
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
-#[doc(hidden)]
 pub use crate::committee::set::ValidatorSet;
 pub use crate::other::{
     Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
     OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SharedParams, SignatureList,
     Stakes, Stamp, SwarmSetting, Verified, added, register, seal_of,
 };
-#[doc(hidden)]
 pub use crate::other::{Lie, LieSubject, Variant, register_fallback, register_variant};
 pub use crate::pbft::ValidatorId;
 pub use crate::rule::era_ancestry;

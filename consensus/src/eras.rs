@@ -45,7 +45,6 @@ const KEPT_KEY: Key = Key::new(KEYSPACE_ERA, Bytes([1; 32]));
 /// it must not go back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the store belongs to an era that the genesis does not have")]
-#[non_exhaustive]
 pub struct UnknownEra;
 
 /// The first records of a new disk that replaces a lost one, to be written at once. Without the

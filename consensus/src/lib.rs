@@ -24,7 +24,6 @@ mod chain;
 mod committee;
 mod costs;
 pub mod engine;
-#[doc(hidden)]
 pub mod eras;
 mod headers;
 pub mod light;

@@ -42,7 +42,6 @@ pub struct ChainTip {
 
 /// Transactions that a peer passes on together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Batch {
     /// The transactions, each after its parents.
     pub payments: Vec<Tx>,
@@ -108,7 +107,6 @@ impl Message {
     }
 
     /// The transactions of a proposal, or of another message of the engine.
-    #[doc(hidden)]
     pub fn proposed_payments(&self) -> &[Tx] {
         match self {
             Self::Agreement(pbft::Message::PrePrepare { proposal, .. }) => proposal.payments(),
@@ -118,7 +116,6 @@ impl Message {
     }
 
     /// All transactions and ids of transactions in the message, also those in blocks and proposals.
-    #[doc(hidden)]
     pub fn payload(&self) -> Payload {
         if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }
     }

@@ -28,7 +28,6 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Debug;
-use core::panic::{RefUnwindSafe, UnwindSafe};
 use core::time::Duration;
 
 use serde::Serialize;
@@ -114,10 +113,6 @@ pub struct OtherRule {
     pub(crate) erased: Arc<dyn ErasedRule>,
 }
 
-// A rule never changes.
-impl UnwindSafe for OtherRule {}
-impl RefUnwindSafe for OtherRule {}
-
 impl OtherRule {
     pub(crate) fn new(params: &OtherParams) -> Result<Self, EngineError> {
         let engine = EngineType::named(&params.name)?;
@@ -160,7 +155,6 @@ impl OtherRule {
     }
 
     /// See [`Engine::empty_blocks_param`].
-    #[doc(hidden)]
     pub fn empty_blocks_param(&self) -> Option<&'static str> {
         self.erased.empty_blocks_param()
     }

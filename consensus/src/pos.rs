@@ -78,13 +78,8 @@ struct EraStart {
 }
 
 impl PosRule {
-    /// The first version of the rule, for a valid genesis.
-    pub const fn new(params: PosParams) -> Self {
-        Self::with_version(params, RulesVersion::FIRST)
-    }
-
     /// The rule for a valid genesis.
-    pub const fn with_version(params: PosParams, version: RulesVersion) -> Self {
+    pub const fn new(params: PosParams, version: RulesVersion) -> Self {
         Self { params, version, lottery: version.lottery(), era: None }
     }
 

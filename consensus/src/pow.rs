@@ -34,13 +34,8 @@ pub struct PowRule {
 }
 
 impl PowRule {
-    /// The first version of the rule, for a valid genesis.
-    pub const fn new(params: PowParams) -> Self {
-        Self::with_version(params, RulesVersion::FIRST)
-    }
-
     /// The rule for a valid genesis.
-    pub const fn with_version(params: PowParams, version: RulesVersion) -> Self {
+    pub const fn new(params: PowParams, version: RulesVersion) -> Self {
         Self { params, version }
     }
 

@@ -104,7 +104,6 @@ pub enum Record {
 impl Record {
     /// From this number on, a plugin engine saves what is mostly the same at all validators.
     /// Simulated disks share such records.
-    #[doc(hidden)]
     pub const COMMON_NUMBER_MIN: u64 = 1 << 63;
 
     /// The records with which a replica keeps its UTXOs on disk. A host writes them, all at once,
@@ -171,7 +170,6 @@ impl Record {
     }
 
     /// Whether this is the key of a [common](Self::COMMON_NUMBER_MIN) record of a plugin engine.
-    #[doc(hidden)]
     #[inline]
     pub fn is_common_key(key: &Key) -> bool {
         let is_common = |number: &[u8; 8]| u64::from_be_bytes(*number) >= Self::COMMON_NUMBER_MIN;

@@ -6,14 +6,14 @@
 use core::time::Duration;
 
 use synod_ledger::{
-    BlockId, BlockNode, BlockTree, Engine as EngineParams, EngineFields, Header, Height, Lottery,
-    RulesVersion, SharedHeader, U256,
+    BlockId, BlockNode, BlockTree, Engine as EngineParams, Genesis, Header, Height, SharedHeader,
+    U256,
 };
 use synod_machine::{Bytes, Reject, Time};
 
-use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule, built_in};
+use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule};
 use crate::pbft::PbftEngine;
-use crate::pos::{PosEngine, PosParameters};
+use crate::pos::PosEngine;
 use crate::pow::PowEngine;
 use crate::{PbftRule, PosRule, PowRule};
 
@@ -132,52 +132,21 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// The first version of the rule for the engine of a valid genesis.
-    pub fn new(engine: &EngineParams) -> Self {
-        Self::with_version(engine, RulesVersion::FIRST, Lottery::Parent)
-    }
-
-    /// The rule for the engine of a valid genesis.
-    ///
-    /// # Panics
-    ///
-    /// If the program lacks the engine, or the engine refuses its parameters.
-    /// [`Chain`](crate::Chain) returns an error.
-    pub fn with_version(engine: &EngineParams, version: RulesVersion, lottery: Lottery) -> Self {
-        let rule = Self::checked(engine, version, lottery, &EngineFields::new());
-        rule.unwrap_or_else(|error| panic!("{error}"))
-    }
-
-    pub(crate) fn checked(
-        engine: &EngineParams,
-        version: RulesVersion,
-        lottery: Lottery,
-        further: &EngineFields,
-    ) -> Result<Self, EngineError> {
-        let wrong = |about: &About, reason| EngineError::Params { engine: about.name, reason };
-        Ok(match engine {
-            EngineParams::Other(params) => {
-                let rule = OtherRule::new(params)?;
-                if !further.is_empty() {
-                    let reason = "its parameters belong in the section `engine.params`".into();
-                    return Err(wrong(rule.engine().about(), reason));
-                }
-                Self::Other(rule)
-            }
-            EngineParams::Pbft(params) => {
-                let rule = PbftRule::with_further_params(params.clone(), further);
-                Self::Pbft(rule.map_err(|reason| wrong(&PbftEngine::ABOUT, reason))?)
-            }
+    /// The rule for the current era of a valid genesis. Fails if the program lacks the engine, or
+    /// the engine refuses its parameters.
+    pub(crate) fn new(genesis: &Genesis) -> Result<Self, EngineError> {
+        Ok(match &genesis.engine {
+            EngineParams::Other(params) => Self::Other(OtherRule::new(params)?),
+            EngineParams::Pbft(params) => Self::Pbft(PbftRule::new(params.clone())),
             EngineParams::Pos(params) => {
-                built_in::read::<PosParameters>(params, further)
-                    .map_err(|reason| wrong(&PosEngine::ABOUT, reason))?;
-                Self::Pos(PosRule::with_version(params.clone(), version).with_lottery(lottery))
+                let rule = PosRule::new(params.clone(), genesis.version());
+                let rule = rule.with_lottery(genesis.lottery());
+                Self::Pos(match genesis.era() {
+                    Some(era) => rule.beginning_at(era.block().shared_header()),
+                    None => rule,
+                })
             }
-            EngineParams::Pow(params) => {
-                built_in::read::<()>(params, further)
-                    .map_err(|reason| wrong(&PowEngine::ABOUT, reason))?;
-                Self::Pow(PowRule::with_version(params.clone(), version))
-            }
+            EngineParams::Pow(params) => Self::Pow(PowRule::new(params.clone(), genesis.version())),
         })
     }
 
@@ -322,7 +291,6 @@ impl Rule {
     }
 
     /// See [`Engine::failover_time`].
-    #[doc(hidden)]
     pub fn failover_time(&self, faulty: u32, disturbed: Duration) -> Option<Duration> {
         match self {
             Self::Other(rule) => rule.erased.failover_time(faulty, disturbed),

@@ -12,7 +12,7 @@ use core::time::Duration;
 use synod_ledger::{
     Address, Amount, Balance, Block, Certificate, Coin, Coinbase, CompactTarget, Engine, EraEntry,
     EraStake, Genesis, Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget,
-    Seal, SecretKey, Signatures, State, Tx, U256,
+    RulesVersion, Seal, SecretKey, Signatures, State, Tx, U256,
 };
 use synod_machine::{Bytes, Time};
 
@@ -40,24 +40,28 @@ pub(crate) fn genesis() -> Genesis {
         coins: 40,
         stake: Amount::ZERO,
     };
-    Genesis {
-        name: "test".to_string(),
-        time_unix_ms: 1_700_000_000_000,
-        engine: Engine::Pow(PowParams {
-            target: CompactTarget::MAX,
-            block_time_ms: 1_000,
-            retarget: Retarget::Off,
-            declared: true,
-        }),
-        ledger: LedgerParams {
-            subsidy: Amount(50),
-            halving_interval: 1_000,
-            maturity: 3,
-            block_bytes_max: 20_000,
-            fee_min: Amount(1),
-        },
-        balances: (1..=USERS).map(balance).collect(),
-    }
+    let engine = Engine::Pow(PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: 1_000,
+        retarget: Retarget::Off,
+        declared: true,
+    });
+    let ledger = LedgerParams {
+        subsidy: Amount(50),
+        halving_interval: 1_000,
+        maturity: 3,
+        block_bytes_max: 20_000,
+        fee_min: Amount(1),
+    };
+    let balances = (1..=USERS).map(balance).collect();
+    Genesis::new(
+        RulesVersion::FIRST,
+        "test".to_string(),
+        1_700_000_000_000,
+        engine,
+        ledger,
+        balances,
+    )
 }
 
 pub(crate) fn chain() -> Arc<Chain> {
@@ -187,7 +191,7 @@ impl Branch {
             entry.stakes = (1..=3).map(stake).collect();
         }
         let genesis = self.chain.genesis().clone().with_era(entry).expect("the era is valid");
-        self.chain = Chain::simulated(&genesis).expect("the genesis is valid");
+        self.chain = Chain::simulated(genesis.clone()).expect("the genesis is valid");
         let block = self.chain.era_block().clone();
         let rules = self.chain.rules();
         let connected =

@@ -29,7 +29,6 @@ use crate::{Chord, ContentRouting, Kademlia};
 
 /// The parameters of a broadcast.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Params {
     /// The DHT. The peer must take part in it.
     pub table: Dht,
@@ -49,7 +48,6 @@ impl Params {
 
 /// The identifiers for which the receiver of an item is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Span {
     /// Those after the receiver on Chord's ring, and before this one: the paper's *limit*.
     Before(Id),
@@ -59,7 +57,6 @@ pub enum Span {
 
 /// An item that this node must pass on.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Duty<T> {
     /// The item.
     pub item: T,

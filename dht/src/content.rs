@@ -23,7 +23,6 @@ use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Time};
 
 use self::fetch::Request;
 pub use self::message::{Message, Record};
-#[doc(hidden)]
 pub use self::serve::KEYSPACE_ITEM;
 use self::serve::Load;
 use crate::overlay::{Cost, Failure, Node, QueryId};

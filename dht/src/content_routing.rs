@@ -19,7 +19,6 @@
 
 mod added;
 mod api;
-#[doc(hidden)]
 pub mod attribution;
 mod find;
 mod join;

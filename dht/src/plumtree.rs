@@ -20,7 +20,6 @@ use crate::gossip::{
 
 /// The parameters of Plumtree.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Params {
     /// How long ids are collected before they are announced on the lazy links.
     pub announce_delay: Duration,

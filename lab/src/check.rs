@@ -4,6 +4,6 @@
 mod conformance;
 mod network;
 
-pub use synod_scenario::check::*;
+pub use synod_scenario::check::{measured, overlay_swarm, run, swarm, twins, twins_with_stakes};
 
 pub use self::conformance::{Conformance, Feature, conformance};

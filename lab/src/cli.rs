@@ -319,7 +319,7 @@ pub(crate) const COMMIT: &str = match option_env!("SYNOD_COMMIT") {
 
 /// Runs the command line `arguments`, which start with the program's name, and returns the exit
 /// code.
-pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
+pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let loaded = protocols::load(&arguments);
     let parsed = parse(&arguments);

@@ -5,18 +5,16 @@ use std::path::{Path, PathBuf};
 
 use synod_experiment::{ExperimentError, presets};
 use synod_localnet::LocalnetError;
-use synod_node::config::ConfigError;
 use synod_node_startup::StartError;
 use synod_scenario::ScenarioError;
-use synod_sim::model::ModelError;
 use synod_view::ViewError;
 
 use crate::exit::Exit;
-use crate::{hints, pasted};
+use crate::hints;
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
-pub enum CommandError {
+pub(crate) enum CommandError {
     /// An experiment cannot be run or read.
     #[error("{}: {source}", file.display())]
     Experiment {
@@ -84,17 +82,17 @@ impl From<ViewError> for CommandError {
 
 impl CommandError {
     /// An I/O error for `path`.
-    pub fn io(path: &Path, source: io::Error) -> Self {
+    pub(crate) fn io(path: &Path, source: io::Error) -> Self {
         LocalnetError::io(path, source).into()
     }
 
     /// An error for invalid options or a combination of options that is not allowed.
-    pub fn usage(message: impl ToString) -> Self {
+    pub(crate) fn usage(message: impl ToString) -> Self {
         Self::Usage { message: message.to_string() }
     }
 
     /// The error's stable `code` in JSON.
-    pub fn code(&self) -> &str {
+    pub(crate) fn code(&self) -> &str {
         match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => "cluster_failed",
             Self::Experiment { .. } => "experiment_invalid",
@@ -109,7 +107,7 @@ impl CommandError {
     }
 
     /// The exit code.
-    pub fn exit(&self) -> Exit {
+    pub(crate) fn exit(&self) -> Exit {
         match self {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => Exit::Setup,
             Self::Experiment { .. } | Self::Scenario { .. } => Exit::Config,
@@ -123,18 +121,7 @@ impl CommandError {
     }
 
     /// What the user can do about the error, if known.
-    pub fn hint(&self) -> Option<String> {
-        if let Some(hint) = self.refused_toml().and_then(|path| pasted::hint(&path)) {
-            return Some(hint);
-        }
-        // Files name their engine to serde, which leaves only the text of the error.
-        if self.to_string().contains("unknown engine `") {
-            return Some(hints::unknown_engine());
-        }
-        // The reason for which an engine's parameters are refused is only text, too.
-        if self.to_string().contains("has no effect with blocks on demand") {
-            return Some(hints::ON_DEMAND.to_owned());
-        }
+    pub(crate) fn hint(&self) -> Option<String> {
         if let Self::Scenario { path, .. } = self
             && path.extension().is_some_and(|extension| extension == "py")
         {
@@ -196,26 +183,5 @@ impl CommandError {
             Self::Usage { .. } | Self::View { .. } => return None,
         };
         Some(hint.to_owned())
-    }
-
-    /// The TOML file whose text is the cause of the error, if there is one.
-    fn refused_toml(&self) -> Option<PathBuf> {
-        // Some errors are about files of other formats, too.
-        let is_toml =
-            |path: &PathBuf| path.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml"));
-        match self {
-            Self::Scenario { path, source: ScenarioError::Network(error) } => {
-                let ModelError::File { path: name, .. } = error else { return None };
-                Some(path.with_file_name("").join(name)).filter(is_toml)
-            }
-            Self::Localnet(LocalnetError::Toml { path, .. }) => Some(path.clone()).filter(is_toml),
-            Self::Experiment { file: path, source: ExperimentError::Syntax { .. } }
-            | Self::Localnet(LocalnetError::Config(ConfigError::Invalid { path, .. }))
-            | Self::Scenario { path, source: ScenarioError::Syntax { .. } }
-            | Self::Start(StartError::Config(ConfigError::Invalid { path, .. })) => {
-                Some(path.clone())
-            }
-            _ => None,
-        }
     }
 }

@@ -8,7 +8,7 @@ use synod_node_startup::StartError;
 /// The exit codes of `synod`. Scripts rely on them, so the meaning of a number never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Exit {
+pub(crate) enum Exit {
     /// 0: success.
     Ok = 0,
     /// 1: a failure without a more specific code, such as a transaction that a node refused.
@@ -52,6 +52,7 @@ impl From<&LocalnetError> for Exit {
             | E::Config(_)
             | E::Contradiction { .. }
             | E::ForeignDirectory { .. }
+            | E::Chain(_)
             | E::Genesis { .. }
             | E::NetworkExists { .. }
             | E::NoStakes { .. }

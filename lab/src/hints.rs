@@ -1,5 +1,6 @@
 //! Hints for errors of a local network, which name the commands that help.
 
+use synod_consensus::ChainError;
 use synod_experiment::protocols::ProtocolError;
 use synod_ledger::PaymentError;
 use synod_localnet::LocalnetError;
@@ -15,7 +16,7 @@ pub(crate) const PYTHON_FILE: &str =
     "`--protocol FILE` loads a protocol in Python, and `--consensus` takes the `name` of its class";
 
 /// The hint for a setting that blocks on demand rule out.
-pub(crate) const ON_DEMAND: &str =
+const ON_DEMAND: &str =
     "`--mine`, `--seed`, `--api-port` and `[play]` give a new network blocks on demand";
 
 /// What becomes of a validator whose store is wiped or moved away.
@@ -61,6 +62,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Api { source: ClientError::Unreachable { .. }, .. } => {
             "`synod status` shows which nodes are running"
         }
+        E::Chain(ChainError::OnDemand { .. }) => ON_DEMAND,
         E::CoinsInUse { .. } => "the recipient is not paid; try again after the next block",
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
@@ -124,6 +126,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         E::Adversary { .. }
         | E::Check { .. }
         | E::PeerList(_)
+        | E::Chain(_)
         | E::Genesis { .. }
         | E::Interrupted
         | E::Io { .. }

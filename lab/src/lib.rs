@@ -1,18 +1,20 @@
-//! The command line of `synod`: parses arguments, calls [`synod_localnet`] and the simulator, and
-//! prints results as text or JSON.
+//! The program `synod`, and the interface for programs of your own.
 //!
-//! A program of your own is this one with more engines, overlays or classics: see [`Program`], and
-//! `synod new`.
+//! Such a program is this one with more protocols: see [`Program`], and `synod new`. The modules
+//! [`engine`], [`ordering`], [`overlay`] and [`classic`] have what each kind of protocol needs, and
+//! [`check`] tests it. They list their items one by one. The crates behind them change freely.
 
 // The test of the manual compiles `main.rs`, which uses this crate by its name.
 #[cfg(test)]
 extern crate self as synod_lab;
 
 pub mod check;
-pub mod cli;
+pub mod classic;
+mod cli;
 // A part of `build.rs`, whose tests cargo would not run.
 #[cfg(test)]
 mod commit;
+pub mod engine;
 mod error;
 mod exit;
 // Another part of `build.rs`.
@@ -20,19 +22,13 @@ mod exit;
 mod fetch_head;
 mod hints;
 mod numbered_file;
+pub mod ordering;
+pub mod overlay;
 mod passphrase;
-mod pasted;
 mod program;
 mod quote;
 mod shell;
 mod suggestions;
 mod units;
 
-pub use cli::run;
-pub use error::CommandError;
-pub use exit::Exit;
 pub use program::Program;
-pub use synod_classics::own as classic;
-pub use synod_consensus::engine;
-pub use synod_dht::added as overlay;
-pub use synod_ordering as ordering;

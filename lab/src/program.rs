@@ -62,6 +62,6 @@ impl Program {
         // They come last, so that the program's own engines have the first choice of names.
         #[cfg(feature = "engines")]
         synod_engines::register_all();
-        crate::run(std::env::args_os()).into()
+        crate::cli::run(std::env::args_os()).into()
     }
 }

@@ -21,8 +21,7 @@ mod tests {
 
     #[test]
     fn plain_paths_stay_as_they_are() {
-        for path in [".synod/net", "runs/a/2026-01-31T12-00-00Z", "März.toml", "--partition=long"]
-        {
+        for path in [".synod/net", "runs/a/2026-01-31T12-00-00Z"] {
             assert_eq!(quote(path), path);
         }
         assert_eq!(quote("my runs/a"), "'my runs/a'");

@@ -94,14 +94,19 @@ const OF_NEW_NETWORKS: [&str; 9] = [
     "--validators",
 ];
 
-/// The position of the first of `ends` that is outside single quotes.
+/// The position of the first of `ends` that is outside quotes.
 fn find_unquoted(text: &str, ends: &[&str]) -> Option<usize> {
-    let mut is_quoted = false;
-    for (position, letter) in text.char_indices() {
-        if letter == '\'' && (is_quoted || !text[..position].ends_with('\\')) {
-            is_quoted = !is_quoted;
-        } else if !is_quoted && ends.iter().any(|end| text[position..].starts_with(end)) {
-            return Some(position);
+    let mut open_quote = None;
+    let mut letters = text.char_indices();
+    while let Some((position, letter)) = letters.next() {
+        match (open_quote, letter) {
+            (None | Some('"'), '\\') => _ = letters.next(),
+            (None, '\'' | '"') => open_quote = Some(letter),
+            (Some(quote), _) if letter == quote => open_quote = None,
+            (None, _) if ends.iter().any(|end| text[position..].starts_with(end)) => {
+                return Some(position);
+            }
+            (None | Some(_), _) => {}
         }
     }
     None

@@ -12,9 +12,9 @@ use synod_machine::{Bytes, Wire, wire};
 
 use crate::connect_cache::ConnectCache;
 use crate::{
-    BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Header, Height,
-    OTHER_VALIDATORS_MAX, Payload, Rules, Seal, SharedHeader, Signatures, State, Tx, Undo,
-    VersionedGenesis, digest, merkle,
+    BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Genesis, Header, Height,
+    OTHER_VALIDATORS_MAX, Payload, Rules, Seal, SharedHeader, Signatures, State, Tx, Undo, digest,
+    merkle,
 };
 
 /// The longest encoding of a block, in bytes. The genesis of a chain can set a lower limit.
@@ -210,7 +210,7 @@ impl Block {
     /// any era of `genesis` ([`State::connect_in`]).
     pub fn connect_in(
         &self,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         parent: &State,
         rules: &Rules,
         signatures: Signatures,

@@ -4,7 +4,6 @@
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
-use core::fmt::Write;
 
 use synod_machine::{Bytes, Time, Wire, WireError, wire};
 
@@ -15,13 +14,6 @@ use crate::{
 };
 
 const CHAIN: ChainId = ChainId(Bytes(*b"goldenid"));
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("writing to a string never fails");
-        text
-    })
-}
 
 fn output(amount: u64) -> Output {
     Output::plain(Amount(amount), SecretKey::from_bytes([2; 32]).address())
@@ -85,7 +77,7 @@ fn the_encoding_and_ids_of_a_payment_do_not_change() {
     let tx = payment();
     round_trip(&tx);
     assert_eq!(tx.kind(), "tx");
-    assert_eq!(hex(&wire::encode(&tx)), GOLDEN_PAYMENT);
+    assert_eq!(const_hex::encode(wire::encode(&tx)), GOLDEN_PAYMENT);
     assert_eq!(tx.id().to_string(), GOLDEN_PAYMENT_ID);
     assert_eq!(tx.leaf().to_string(), GOLDEN_PAYMENT_LEAF);
 }
@@ -93,7 +85,7 @@ fn the_encoding_and_ids_of_a_payment_do_not_change() {
 #[test]
 fn the_encoding_and_ids_of_a_coinbase_do_not_change() {
     let coinbase = coinbase();
-    assert_eq!(hex(&wire::encode(&coinbase)), GOLDEN_COINBASE);
+    assert_eq!(const_hex::encode(wire::encode(&coinbase)), GOLDEN_COINBASE);
     assert_eq!(coinbase.id().to_string(), GOLDEN_COINBASE_ID);
     assert_eq!(coinbase.leaf().to_string(), GOLDEN_COINBASE_LEAF);
 }
@@ -101,8 +93,8 @@ fn the_encoding_and_ids_of_a_coinbase_do_not_change() {
 #[test]
 fn the_encoding_preimage_and_id_of_a_header_do_not_change() {
     let header = block().header().clone();
-    assert_eq!(hex(&wire::encode(&header)), GOLDEN_HEADER);
-    assert_eq!(hex(&header.preimage()), GOLDEN_PREIMAGE);
+    assert_eq!(const_hex::encode(wire::encode(&header)), GOLDEN_HEADER);
+    assert_eq!(const_hex::encode(header.preimage()), GOLDEN_PREIMAGE);
     assert_eq!(header.id().to_string(), GOLDEN_BLOCK_ID);
 }
 
@@ -119,7 +111,8 @@ fn the_encodings_of_seals_do_not_change_and_each_seal_gives_a_different_block_id
         Seal::Stake { key, difficulty: 9, signature },
         Seal::Agreed { certificate },
     ];
-    let encodings: Vec<String> = seals.iter().map(|seal| hex(&wire::encode(seal))).collect();
+    let encodings: Vec<String> =
+        seals.iter().map(|seal| const_hex::encode(wire::encode(seal))).collect();
     let fives = "05".repeat(32);
     let sixes = "06".repeat(64);
     // Keys and signatures are preceded by their lengths: 32 (0x20) and 64 (0x40).
@@ -165,7 +158,7 @@ fn the_encodings_of_stakes_and_evidence_do_not_change() {
         Output::stake(Amount(5), to),
         Output::unbonding(Amount(5), to),
     ];
-    let bytes = outputs.map(|output| hex(&wire::encode(&output)));
+    let bytes = outputs.map(|output| const_hex::encode(wire::encode(&output)));
     let body = "051467a96b9b81529d8a2b7640b0d5c24b5aba666796";
     assert_eq!(bytes, ["00", "01", "02"].map(|kind| [body, kind].concat()));
     let secret = SecretKey::from_bytes([1; 32]);
@@ -181,7 +174,10 @@ fn the_encodings_of_stakes_and_evidence_do_not_change() {
     let undo = Undo { spent: vec![], losses: vec![loss], forgotten: vec![(to, Amount(7))] };
     round_trip(&undo);
     let address = "1467a96b9b81529d8a2b7640b0d5c24b5aba666796";
-    assert_eq!(hex(&wire::encode(&undo)), alloc::format!("0001{address}fb2c010201{address}07"));
+    assert_eq!(
+        const_hex::encode(wire::encode(&undo)),
+        alloc::format!("0001{address}fb2c010201{address}07")
+    );
     let digest = testing::stake_genesis().digest();
     assert_eq!(digest.to_string(), GOLDEN_STAKE_GENESIS);
 }
@@ -250,7 +246,7 @@ fn the_encoding_of_a_block_does_not_change() {
     round_trip(&block);
     assert_eq!(block.kind(), "block");
     let expected = [GOLDEN_HEADER, GOLDEN_COINBASE, "01", GOLDEN_PAYMENT, "00"].concat();
-    assert_eq!(hex(&wire::encode(&block)), expected);
+    assert_eq!(const_hex::encode(wire::encode(&block)), expected);
     assert_eq!(block.id().to_string(), GOLDEN_BLOCK_ID);
     assert_eq!(block.merkle_root().to_string(), GOLDEN_ROOT);
 }
@@ -259,7 +255,7 @@ fn the_encoding_of_a_block_does_not_change() {
 fn the_encoding_of_undo_data_does_not_change() {
     round_trip(&undo());
     assert_eq!(undo().kind(), "undo");
-    assert_eq!(hex(&wire::encode(&undo())), GOLDEN_UNDO);
+    assert_eq!(const_hex::encode(wire::encode(&undo())), GOLDEN_UNDO);
 }
 
 #[test]

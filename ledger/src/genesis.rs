@@ -1,36 +1,44 @@
 //! The genesis: the parameters and initial balances of a chain, and its first block.
 
+mod check;
 mod engine;
 mod era;
+mod eras;
+mod file;
 mod other;
 mod version;
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Time};
 
+pub use self::check::GenesisError;
+use self::check::check_name;
 pub use self::engine::{
     Engine, PbftParams, PosParams, PowParams, RETARGET_WINDOW_MAX, Retarget,
     STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX, VALIDATORS_MAX, VALIDATORS_MIN, Validator,
     faulty_max, quorum,
 };
 pub use self::era::{ERAS_MAX, Era, EraEntry, EraError, EraStake};
+use self::file::GenesisFile;
 pub use self::other::{EngineFields, FieldValue, OTHER_VALIDATORS_MAX, OtherParams};
-pub use self::version::{Lottery, RulesVersion, UnknownRules, VersionedGenesis};
-use crate::certificate::CERTIFICATE_BYTES_MAX;
-use crate::rules::BLOCK_OVERHEAD;
+pub use self::version::{Lottery, RulesVersion, UnknownRules};
 use crate::{
-    Address, Amount, BLOCK_BYTES_MAX, Block, BlockId, ChainId, Coinbase, CompactTarget, Header,
-    Height, LedgerParams, Output, Rules, Seal, digest,
+    Address, Amount, Block, BlockId, ChainId, Coinbase, Header, Height, LedgerParams, Output,
+    Rules, Seal, digest,
 };
 
-/// The definition of a chain, without the version of its rules ([`VersionedGenesis`]). All nodes of
-/// a chain use the same genesis, because the chain's id depends on all fields.
+/// The definition of a chain, with the version of its rules and its [eras](Era). All nodes of a
+/// chain use the same genesis, because the chain's id depends on it.
+///
+/// The engine, the lottery and the pace are those of the current era. The digest, the chain's id
+/// and the genesis block stay those of the first. So nothing may change once there is a second era,
+/// and the methods that would change the digest panic then.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+#[serde(try_from = "GenesisFile", into = "GenesisFile")]
 pub struct Genesis {
     /// The name of the chain.
     pub name: String,
@@ -42,6 +50,15 @@ pub struct Genesis {
     pub ledger: LedgerParams,
     /// The initial balances.
     pub balances: Vec<Balance>,
+    version: RulesVersion,
+    lottery: Lottery,
+    is_always_private: bool,
+    is_on_demand: bool,
+    instance: Option<Bytes<8>>,
+    /// The eras after the first.
+    eras: Vec<Era>,
+    /// The genesis as it was in the first era, if there are later ones.
+    first: Option<Arc<Self>>,
 }
 
 /// The initial balance of an address.
@@ -64,217 +81,137 @@ pub struct Balance {
     pub stake: Amount,
 }
 
-/// Why a genesis is not valid.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum GenesisError {
-    /// `batch_max` is zero.
-    #[error("`batch_max` is 0; a batch needs at least one transaction")]
-    BatchMax,
-    /// `block_bytes_max` is too small for a transaction, or larger than nodes accept.
-    #[error("`block_bytes_max` is {got}, but must be {least} to {most}")]
-    BlockBytes {
-        /// The lowest valid value.
-        least: usize,
-        /// The highest valid value.
-        most: usize,
-        /// The value in the genesis.
-        got: usize,
-    },
-    /// `block_time_ms` is zero.
-    #[error("`block_time_ms` is 0")]
-    BlockTime,
-    /// `block_time_ms` is too short for proof of stake, where each stake gets one chance per
-    /// second.
-    #[error("`block_time_ms` is {got}, but proof of stake needs at least {expected}")]
-    BlockTimeShort {
-        /// The lowest valid value.
-        expected: u64,
-        /// The value in the genesis.
-        got: u64,
-    },
-    /// The balances have too many UTXOs.
-    #[error("the balances have {got} UTXOs in total, but at most {expected} are allowed")]
-    CoinCount {
-        /// The maximum number of UTXOs allowed.
-        expected: u64,
-        /// The number of UTXOs in the genesis.
-        got: u64,
-    },
-    /// The spendable part of a balance cannot be split into `got` UTXOs, because `got` is zero or
-    /// larger than the number of units.
-    #[error("the balance of \"{name}\" cannot be split into {got} UTXOs")]
-    CoinSplit {
-        /// The name of the balance.
-        name: String,
-        /// The number of UTXOs.
-        got: u32,
-    },
-    /// The longest block with the votes of all validators would be longer than nodes accept.
-    #[error(
-        "`block_bytes_max` and the validators' votes take {got} bytes, but at most {expected} are \
-         allowed"
-    )]
-    CertificateBytes {
-        /// The maximum number of bytes that nodes accept.
-        expected: usize,
-        /// `block_bytes_max` plus the length of the longest certificate.
-        got: usize,
-    },
-    /// `difficulty` is zero.
-    #[error("`difficulty` is 0")]
-    Difficulty,
-    /// `halving_interval` is zero.
-    #[error(
-        "`halving_interval` is 0; for a chain that issues no coins, set `subsidy` to 0 instead"
-    )]
-    HalvingInterval,
-    /// The initial balances and all future subsidies exceed the maximum supply.
-    #[error(
-        "balances of {balances} and future subsidies of {subsidies} exceed the maximum supply of \
-         {expected}"
-    )]
-    Money {
-        /// The maximum supply.
-        expected: Amount,
-        /// The sum of the balances, saturated at `u64::MAX`.
-        balances: Amount,
-        /// The sum of all future subsidies, saturated at `u64::MAX`.
-        subsidies: Amount,
-    },
-    /// A name is empty or too long.
-    #[error("the name \"{got}\" must be 1 to {expected} bytes long")]
-    Name {
-        /// The maximum number of bytes allowed.
-        expected: usize,
-        /// The name.
-        got: String,
-    },
-    /// Two balances have the same name.
-    #[error("two balances are named \"{got}\"")]
-    NameTwice {
-        /// The name.
-        got: String,
-    },
-    /// A stake is larger than its balance, or the chain does not use proof of stake.
-    #[error("the balance of \"{name}\" has a stake of {got}, but at most {expected} is allowed")]
-    Stake {
-        /// The name of the balance.
-        name: String,
-        /// The largest valid stake; zero unless the chain uses proof of stake.
-        expected: Amount,
-        /// The stake in the genesis.
-        got: Amount,
-    },
-    /// `stake_depth` is zero or too large.
-    #[error("`stake_depth` is {got}, but must be 1 to {expected}")]
-    StakeDepth {
-        /// The highest valid value.
-        expected: u32,
-        /// The value in the genesis.
-        got: u32,
-    },
-    /// The proof-of-work target is not in canonical compact form.
-    #[error("the target {got} is not in canonical compact form, as Bitcoin's `nBits`")]
-    Target {
-        /// The target in the genesis.
-        got: CompactTarget,
-    },
-    /// The chain uses proof of stake, but no balance has a stake.
-    #[error("no balance has a stake, so nobody could produce the first block")]
-    StakeNone,
-    /// Stake could be spent while it may still win blocks.
-    #[error("`unbonding` is {got}, but must be more than the `stake_depth` of {expected}")]
-    Unbonding {
-        /// The value of `stake_depth`.
-        expected: u64,
-        /// The value of `unbonding`.
-        got: u64,
-    },
-    /// There are too few validators to tolerate a faulty one, or too many.
-    #[error("{got} validators, but {least} to {most} are required")]
-    ValidatorCount {
-        /// The fewest validators allowed.
-        least: usize,
-        /// The maximum number of validators allowed.
-        most: usize,
-        /// The number of validators in the genesis.
-        got: usize,
-    },
-    /// Two validators have the same name or the same key.
-    #[error("validator \"{got}\" has the same name or key as another validator")]
-    ValidatorTwice {
-        /// The name of the second validator.
-        got: String,
-    },
-    /// `view_timeout_ms` is zero.
-    #[error("`view_timeout_ms` is 0")]
-    ViewTimeout,
-    /// `checkpoint_interval` is zero or larger than `watermark_window`.
-    #[error(
-        "`checkpoint_interval` must be at least 1, and `watermark_window` at least {expected}, \
-         but got {got}"
-    )]
-    Watermarks {
-        /// The value of `checkpoint_interval`, but at least 1.
-        expected: u64,
-        /// The lower of `checkpoint_interval` and `watermark_window`.
-        got: u64,
-    },
-    /// The window of the retarget rule is zero or too large.
-    #[error("the retarget `window` is {got}, but must be 1 to {expected} blocks")]
-    Window {
-        /// The highest valid value.
-        expected: u32,
-        /// The value in the genesis.
-        got: u32,
-    },
-}
-
 impl Genesis {
-    /// Checks that the genesis is valid.
-    pub fn check(&self) -> Result<(), GenesisError> {
-        check_name(&self.name)?;
-        self.engine.check()?;
-        self.check_ledger(&self.engine)?;
-        self.check_balances()?;
-        self.check_supply(Amount::ZERO)
-    }
-
-    /// Checks that the balances, the stakes of later eras and all subsidies fit into the supply.
-    fn check_supply(&self, stake_from_eras: Amount) -> Result<(), GenesisError> {
-        let amounts = self.balances.iter().map(|balance| balance.amount.0);
-        let balances = amounts.fold(stake_from_eras.0, u64::saturating_add);
-        let subsidies = self.rules_of(ChainId::default()).issued(Height(u64::MAX));
-        if Amount(balances).checked_add(subsidies).is_none() {
-            return Err(GenesisError::Money {
-                expected: Amount::MAX,
-                balances: Amount(balances),
-                subsidies,
-            });
+    /// Returns the genesis of a chain with this version of the rules, and its default lottery.
+    pub const fn new(
+        version: RulesVersion,
+        name: String,
+        time_unix_ms: u64,
+        engine: Engine,
+        ledger: LedgerParams,
+        balances: Vec<Balance>,
+    ) -> Self {
+        Self {
+            name,
+            time_unix_ms,
+            engine,
+            ledger,
+            balances,
+            version,
+            lottery: version.lottery(),
+            is_always_private: false,
+            is_on_demand: false,
+            instance: None,
+            eras: Vec::new(),
+            first: None,
         }
-        Ok(())
     }
 
-    /// Returns the digest of all fields. It does not depend on the file format or the order of the
-    /// fields in the file.
+    /// Returns the same genesis with another engine.
+    pub fn with_engine(self, engine: Engine) -> Self {
+        self.assert_first_era();
+        Self { engine, ..self }
+    }
+
+    /// Returns the same genesis with another lottery. The first version of the rules has
+    /// [`Lottery::Parent`] only.
+    pub const fn with_lottery(mut self, lottery: Lottery) -> Self {
+        self.assert_first_era();
+        if !self.version.is_first() {
+            self.lottery = lottery;
+        }
+        self
+    }
+
+    /// Returns the same genesis for a [private](Self::is_private) chain that begins with blocks on
+    /// demand.
+    pub const fn on_demand(self) -> Self {
+        let mut genesis = self.private();
+        genesis.is_on_demand = true;
+        genesis
+    }
+
+    /// Returns the same genesis for a chain that is [private](Self::is_private) in all its eras.
+    pub const fn private(mut self) -> Self {
+        self.assert_first_era();
+        self.is_always_private = true;
+        self
+    }
+
+    /// Returns the same chain with another [instance](Self::instance). No id changes.
+    pub const fn with_instance(mut self, instance: Option<Bytes<8>>) -> Self {
+        self.instance = instance;
+        self
+    }
+
+    const fn assert_first_era(&self) {
+        assert!(self.first.is_none(), "a genesis must not change once an era depends on its id");
+    }
+
+    /// Returns whether the current era makes its blocks on demand, as for tests and
+    /// demonstrations. Its time then moves by its blocks instead of by a clock.
+    pub const fn is_on_demand(&self) -> bool {
+        self.is_on_demand
+    }
+
+    /// Returns whether the chain's nodes must stay on one machine, because anybody may know its
+    /// keys or make its blocks.
+    pub const fn is_private(&self) -> bool {
+        self.is_always_private || self.is_on_demand
+    }
+
+    /// Returns the random word that tells apart the copies of a chain, and the chain before and
+    /// after a revert to a snapshot. Only nodes with the same word connect.
+    pub const fn instance(&self) -> Option<Bytes<8>> {
+        self.instance
+    }
+
+    /// Returns the version of the rules.
+    pub const fn version(&self) -> RulesVersion {
+        self.version
+    }
+
+    /// Returns the seed from which stakes draw, if the chain uses proof of stake.
+    pub const fn lottery(&self) -> Lottery {
+        self.lottery
+    }
+
+    /// Returns the digest of the first era: its public fields, the version, the lottery, and
+    /// whether the chain begins private and on demand. It does not depend on the file's format or
+    /// on the order of its fields.
     pub fn digest(&self) -> Bytes<32> {
-        let engine = self.engine.canonical();
-        let balances = &self.balances;
-        digest(
-            "genesis",
-            &Canonical {
-                name: &self.name,
-                time_unix_ms: self.time_unix_ms,
-                engine,
-                ledger: &self.ledger,
-                balances,
-            },
-        )
+        let first = self.first_era();
+        let rules = first.rules_digest();
+        if first.is_on_demand {
+            digest("play genesis", &rules)
+        } else if first.is_always_private {
+            digest("private genesis", &rules)
+        } else {
+            rules
+        }
+    }
+
+    fn rules_digest(&self) -> Bytes<32> {
+        let canonical = Canonical {
+            name: &self.name,
+            time_unix_ms: self.time_unix_ms,
+            engine: self.engine.canonical(),
+            ledger: &self.ledger,
+            balances: &self.balances,
+        };
+        let fields = digest("genesis", &canonical);
+        if self.version.is_first() {
+            fields
+        } else if self.lottery == self.version.lottery() {
+            digest("versioned genesis", &(self.version, fields))
+        } else {
+            digest("versioned genesis", &(self.version, fields, self.lottery))
+        }
     }
 
     /// Returns the chain's id: the first eight bytes of the digest.
     pub fn chain_id(&self) -> ChainId {
-        chain_id_of(&self.digest())
+        self.era().map_or_else(|| chain_id_of(&self.digest()), Era::chain_id)
     }
 
     /// Returns the rules for connecting blocks of this chain.
@@ -283,15 +220,12 @@ impl Genesis {
     }
 
     fn rules_of(&self, chain: ChainId) -> Rules {
-        Rules { chain, params: self.ledger, stake: self.engine.stake_rules() }
+        Rules { chain, params: self.ledger, stake: self.stake_rules() }
     }
 
     /// Returns the genesis block. Its coinbase creates the balances, in order.
     pub fn block(&self) -> Block {
-        self.block_of(self.chain_id())
-    }
-
-    fn block_of(&self, chain: ChainId) -> Block {
+        let chain = self.chain_id();
         let outputs = self.balances.iter().flat_map(Balance::outputs).collect();
         let coinbase = Coinbase { chain, height: Height::GENESIS, extra: 0, outputs };
         let root = Block::root_of(&coinbase, &[]);
@@ -303,65 +237,6 @@ impl Genesis {
             coinbase,
             Vec::new(),
         )
-    }
-
-    fn check_ledger(&self, engine: &Engine) -> Result<(), GenesisError> {
-        if self.ledger.halving_interval == 0 {
-            return Err(GenesisError::HalvingInterval);
-        }
-        let got = self.ledger.block_bytes_max as usize;
-        if !(BLOCK_BYTES_MIN..=BLOCK_BYTES_MAX).contains(&got) {
-            return Err(GenesisError::BlockBytes {
-                least: BLOCK_BYTES_MIN,
-                most: BLOCK_BYTES_MAX,
-                got,
-            });
-        }
-        let certificate_bytes =
-            if engine.validators().is_empty() { 0 } else { CERTIFICATE_BYTES_MAX };
-        if got + certificate_bytes > BLOCK_BYTES_MAX {
-            return Err(GenesisError::CertificateBytes {
-                expected: BLOCK_BYTES_MAX,
-                got: got + certificate_bytes,
-            });
-        }
-        Ok(())
-    }
-
-    fn check_balances(&self) -> Result<(), GenesisError> {
-        let is_proof_of_stake = self.engine.stake_rules().is_some();
-        if is_proof_of_stake && self.balances.iter().all(|balance| balance.stake == Amount::ZERO) {
-            return Err(GenesisError::StakeNone);
-        }
-        let mut names = BTreeSet::new();
-        for balance in &self.balances {
-            let expected = if is_proof_of_stake { balance.amount } else { Amount::ZERO };
-            if balance.stake > expected {
-                return Err(GenesisError::Stake {
-                    name: balance.name.clone(),
-                    expected,
-                    got: balance.stake,
-                });
-            }
-            check_name(&balance.name)?;
-            if !names.insert(&balance.name) {
-                return Err(GenesisError::NameTwice { got: balance.name.clone() });
-            }
-            let is_all_staked = balance.stake == balance.amount && balance.stake > Amount::ZERO;
-            if balance.coins == 0
-                || (!is_all_staked && balance.unstaked().0 < u64::from(balance.coins))
-            {
-                return Err(GenesisError::CoinSplit {
-                    name: balance.name.clone(),
-                    got: balance.coins,
-                });
-            }
-        }
-        let got = self.balances.iter().map(|balance| u64::from(balance.coins)).sum();
-        if got > GENESIS_COINS_MAX {
-            return Err(GenesisError::CoinCount { expected: GENESIS_COINS_MAX, got });
-        }
-        Ok(())
     }
 }
 
@@ -403,26 +278,9 @@ fn chain_id_of(digest: &Bytes<32>) -> ChainId {
     ChainId(short)
 }
 
-fn check_name(name: &str) -> Result<(), GenesisError> {
-    if name.is_empty() || name.len() > NAME_BYTES_MAX {
-        return Err(GenesisError::Name { expected: NAME_BYTES_MAX, got: String::from(name) });
-    }
-    Ok(())
-}
-
 const fn default_coins() -> u32 {
     1
 }
-
-/// The longest name of a chain, balance or validator, in bytes. A name of this length fits into a
-/// table column.
-const NAME_BYTES_MAX: usize = 64;
-
-/// The maximum number of UTXOs in a genesis. This many UTXOs need about a gigabyte of memory.
-const GENESIS_COINS_MAX: u64 = 1 << 22;
-
-/// The smallest valid block size, in bytes. It leaves room for a transaction.
-const BLOCK_BYTES_MIN: usize = 2 * BLOCK_OVERHEAD;
 
 #[cfg(test)]
 mod tests;

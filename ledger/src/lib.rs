@@ -51,7 +51,6 @@ pub use address::{Address, ParseAddressError};
 pub use amount::{Amount, ParseAmountError};
 pub use block::{BLOCK_BYTES_MAX, Block};
 pub use bundling::Bundling;
-#[doc(hidden)]
 pub use bundling::{Payload, SealReader};
 pub use certificate::{Certificate, VOTES_MAX, commit_digest};
 pub use check::{
@@ -65,12 +64,10 @@ pub use genesis::{
     Balance, ERAS_MAX, Engine, EngineFields, Era, EraEntry, EraError, EraStake, FieldValue,
     Genesis, GenesisError, Lottery, OTHER_VALIDATORS_MAX, OtherParams, PbftParams, PosParams,
     PowParams, RETARGET_WINDOW_MAX, Retarget, RulesVersion, STAKE_BLOCK_TIME_MIN_MS,
-    STAKE_DEPTH_MAX, UnknownRules, VALIDATORS_MAX, VALIDATORS_MIN, Validator, VersionedGenesis,
-    faulty_max, quorum,
+    STAKE_DEPTH_MAX, UnknownRules, VALIDATORS_MAX, VALIDATORS_MIN, Validator, faulty_max, quorum,
 };
 pub use hash::digest;
 pub use header::{Header, NextBlockLimits, Seal, SharedHeader};
-#[doc(hidden)]
 pub use id_map::{IdHasher, IdMap, IdSet};
 pub use ids::{BlockId, ChainId, Height, TxId};
 pub use keyed_hash::{accept_keyed_hashes, verify_every_signature};

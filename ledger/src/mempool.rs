@@ -158,7 +158,6 @@ impl Mempool {
     /// Returns those of `payments` whose signatures [are worth
     /// verifying](Self::check_signatures_ahead). It adds the ids to `seen`, where it finds copies
     /// and the parents that are on their way.
-    #[doc(hidden)]
     pub fn unverified(
         &self,
         state: &State,

@@ -7,7 +7,6 @@ use core::fmt;
 use core::hash::{Hash, Hasher};
 use core::num::NonZeroUsize;
 use core::ops::Deref;
-use core::panic::RefUnwindSafe;
 use core::sync::atomic::{AtomicBool, Ordering};
 
 use once_cell::race::OnceNonZeroUsize;
@@ -150,9 +149,6 @@ struct Shared {
     len: OnceNonZeroUsize,
     signatures_verified: AtomicBool,
 }
-
-// Its caches are filled once, from a transaction that never changes.
-impl RefUnwindSafe for Shared {}
 
 impl Tx {
     /// Verifies signatures in batches, on any thread, and marks the valid transactions. The others

@@ -21,8 +21,8 @@ use crate::check::{check_coins, check_form, check_signatures_batched, has_zero_a
 use crate::coins::{Coins, CoinsEdit};
 use crate::stake::Stakes;
 use crate::{
-    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Era, Height,
-    OUTPUTS_MAX, OutPoint, Output, OutputKind, Rules, SlashedStake, VersionedGenesis,
+    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Era, Genesis, Height,
+    OUTPUTS_MAX, OutPoint, Output, OutputKind, Rules, SlashedStake,
 };
 
 /// An unspent transaction output (UTXO).
@@ -99,14 +99,13 @@ pub struct State {
 impl State {
     /// Returns the state after the genesis block, with the initial balances. The genesis must be
     /// valid.
-    pub fn genesis(genesis: impl Into<VersionedGenesis>) -> Self {
-        let genesis = genesis.into();
-        Self::after_genesis_block(&genesis, &genesis.block())
+    pub fn genesis(genesis: &Genesis) -> Self {
+        Self::after_genesis_block(genesis, &genesis.block())
     }
 
     /// The same as [`genesis`](Self::genesis), for a caller that has built the genesis's block
     /// already.
-    pub fn after_genesis_block(genesis: &VersionedGenesis, block: &Block) -> Self {
+    pub fn after_genesis_block(genesis: &Genesis, block: &Block) -> Self {
         let mut coins = Coins::new().edit(block.coinbase().outputs.len());
         for (outpoint, output) in block.coinbase().created_outputs() {
             coins.insert(outpoint, Coin { output, height: Height::GENESIS, coinbase: false });

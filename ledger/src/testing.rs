@@ -9,7 +9,7 @@ use synod_machine::{Bytes, Time};
 use crate::{
     Address, Amount, Balance, Block, Coin, Coinbase, CompactTarget, Engine, Evidence, Genesis,
     Header, Height, LedgerParams, OutPoint, Output, Payment, PaymentBuilder, PosParams, PowParams,
-    Retarget, Rules, Seal, SecretKey, Signature, Signatures, State, Tx, TxInput,
+    Retarget, Rules, RulesVersion, Seal, SecretKey, Signature, Signatures, State, Tx, TxInput,
 };
 
 /// The key of a test user, identified by a number.
@@ -30,24 +30,34 @@ pub(crate) fn genesis() -> Genesis {
         let address = address(user);
         Balance { name, address, amount: Amount(1_000), coins: 10, stake: Amount::ZERO }
     };
-    Genesis {
-        name: "test".to_string(),
-        time_unix_ms: 1_700_000_000_000,
-        engine: Engine::Pow(PowParams {
-            target: CompactTarget::MAX,
-            block_time_ms: 1_000,
-            retarget: Retarget::Off,
-            declared: true,
-        }),
-        ledger: LedgerParams {
-            subsidy: Amount(50),
-            halving_interval: 10,
-            maturity: 3,
-            block_bytes_max: 200_000,
-            fee_min: Amount(1),
-        },
-        balances: (1..=4).map(balance).collect(),
-    }
+    let engine = Engine::Pow(PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: 1_000,
+        retarget: Retarget::Off,
+        declared: true,
+    });
+    let ledger = LedgerParams {
+        subsidy: Amount(50),
+        halving_interval: 10,
+        maturity: 3,
+        block_bytes_max: 200_000,
+        fee_min: Amount(1),
+    };
+    let balances = (1..=4).map(balance).collect();
+    Genesis::new(
+        RulesVersion::FIRST,
+        "test".to_string(),
+        1_700_000_000_000,
+        engine,
+        ledger,
+        balances,
+    )
+}
+
+/// The same genesis with the newest version of the rules.
+pub(crate) fn newest(genesis: Genesis) -> Genesis {
+    let Genesis { name, time_unix_ms, engine, ledger, balances, .. } = genesis;
+    Genesis::new(RulesVersion::NEWEST, name, time_unix_ms, engine, ledger, balances)
 }
 
 /// A proof-of-stake chain on which four users own 1,000 units each. The first three have staked 400

@@ -66,9 +66,7 @@ impl<const N: usize> From<[u8; N]> for Bytes<N> {
 
 impl<const N: usize> fmt::Display for Bytes<N> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
-        let pairs = self.0.map(|byte| [digit(byte >> 4), digit(byte & 15)]);
-        f.write_str(str::from_utf8(pairs.as_flattened()).map_err(|_| fmt::Error)?)
+        f.write_str(const_hex::Buffer::<N>::new().format(&self.0))
     }
 }
 
@@ -97,18 +95,8 @@ impl<const N: usize> FromStr for Bytes<N> {
         if text.len() != 2 * N {
             return Err(error);
         }
-        let mut bytes = [0; N];
-        for (byte, pair) in bytes.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-            let high = hex_digit(pair[0]).ok_or(error)?;
-            let low = hex_digit(pair[1]).ok_or(error)?;
-            *byte = high << 4 | low;
-        }
-        Ok(Self(bytes))
+        const_hex::decode_to_array(text).map(Self).map_err(|_| error)
     }
-}
-
-fn hex_digit(character: u8) -> Option<u8> {
-    char::from(character).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
 }
 
 impl<const N: usize> Serialize for Bytes<N> {
@@ -178,7 +166,7 @@ mod tests {
 
     #[test]
     fn parsing_rejects_wrong_lengths_and_characters() {
-        for text in ["", "00ab7", "00ab7f0", "00ab7g", "+0ab7f", "äab7f"] {
+        for text in ["", "00ab7", "00ab7f0", "00ab7g", "+0ab7f", "0xab7f", "0x00ab7f", "äab7f"] {
             assert_eq!(text.parse::<Bytes<3>>(), Err(ParseBytesError { expected: 6 }), "{text:?}");
         }
     }

@@ -148,7 +148,7 @@ impl<'a> View<'a> {
     /// The view of a full node.
     pub fn full(replica: &'a Replica, counters: &'a Counters, node: &'a NodeInfo) -> Self {
         let state = replica.state();
-        let play_time = replica.chain().genesis().is_play().then(|| replica.play_time());
+        let play_time = replica.chain().genesis().is_on_demand().then(|| replica.play_time());
         let full = FullChainView {
             mempool: replica.mempool(),
             recent: replica,

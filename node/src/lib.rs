@@ -39,7 +39,6 @@ pub mod play;
 pub mod reload;
 pub mod stop_report;
 pub mod store;
-#[doc(hidden)]
 pub mod testing;
 
 pub use emulation::Emulation;

@@ -41,5 +41,5 @@ pub struct DriverUpdate {
 /// The address for which the node searches proofs of work, if it does.
 pub fn mining_address(config: &Config, chain: &Chain) -> Option<Address> {
     let mining = config.mining.as_ref()?;
-    (mining.hash_rate > 0 && !chain.genesis().is_play()).then_some(mining.address)
+    (mining.hash_rate > 0 && !chain.genesis().is_on_demand()).then_some(mining.address)
 }

@@ -6,27 +6,31 @@ use std::time::{Duration, Instant};
 use synod_consensus::Chain;
 use synod_ledger::{
     Address, Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PowParams, Retarget,
-    SecretKey,
+    RulesVersion, SecretKey,
 };
 
 use crate::handle::{NodeInfo, PeerInfo};
 use crate::net::Faults;
 
-/// Alice and Bob each own 1,000 units in ten UTXOs; blocks pay 50 to the miner.
+/// The first user.
 pub const ALICE: u8 = 1;
+/// The second user.
 pub const BOB: u8 = 2;
 
 /// A valid peer ID, which the node and its only neighbour share.
 pub const NEIGHBOUR: &str = "12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN";
 
+/// A user's key.
 pub fn key(user: u8) -> SecretKey {
     SecretKey::from_bytes([user; 32])
 }
 
+/// A user's address.
 pub fn address(user: u8) -> Address {
     key(user).address()
 }
 
+/// Alice and Bob each own 1,000 units in ten UTXOs; blocks pay 50 to the miner.
 pub fn chain() -> Arc<Chain> {
     let balance = |user: u8| Balance {
         name: user.to_string(),
@@ -48,16 +52,20 @@ pub fn chain() -> Arc<Chain> {
         block_bytes_max: 100_000,
         fee_min: Amount(2),
     };
-    Chain::simulated(Genesis {
-        name: "test".to_owned(),
-        time_unix_ms: 1_700_000_000_000,
-        engine: Engine::Pow(pow),
+    let engine = Engine::Pow(pow);
+    let balances = vec![balance(ALICE), balance(BOB)];
+    Chain::simulated(Genesis::new(
+        RulesVersion::FIRST,
+        "test".to_owned(),
+        1_700_000_000_000,
+        engine,
         ledger,
-        balances: vec![balance(ALICE), balance(BOB)],
-    })
+        balances,
+    ))
     .expect("a valid genesis")
 }
 
+/// The description of an honest node.
 pub fn node_info() -> NodeInfo {
     NodeInfo {
         name: "peer1".to_owned(),

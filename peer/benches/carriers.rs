@@ -15,6 +15,7 @@ use synod_consensus::{Chain, Command as ReplicaCommand, Limits, Solution};
 use synod_dht::{Identity, flood, mesh, neighbours};
 use synod_ledger::{
     Address, Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PowParams, Retarget,
+    RulesVersion,
 };
 use synod_machine::{Bytes, Counters, Effect, Host, Input, Out, PeerId, Protocol, Rng, Time};
 use synod_peer::{ChainNodeParams, Command, GossipParams, Message, Params, Peer};
@@ -212,13 +213,9 @@ fn chain() -> Arc<Chain> {
         stake: Amount::ZERO,
     };
     let engine = Engine::Pow(pow);
-    let genesis = Genesis {
-        name: "bench".to_string(),
-        time_unix_ms: 0,
-        engine,
-        ledger,
-        balances: vec![owner],
-    };
+    let balances = vec![owner];
+    let genesis =
+        Genesis::new(RulesVersion::FIRST, "bench".to_string(), 0, engine, ledger, balances);
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 

@@ -3,9 +3,14 @@
 //! The peer itself works honestly, so that it can return to honest behaviour at any time. Only its
 //! messages are changed, dropped or repeated. These are Byzantine faults (Lamport, Shostak and
 //! Pease 1982) of peers that cannot forge signatures.
+//!
+//! [`synod_consensus::adversary`] has the strategies of miners and minters. Which blocks a selfish
+//! miner withholds is not stored, so after a restart it publishes all that it has.
 
 use alloc::vec::Vec;
 
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use synod_consensus::Message as ReplicaMessage;
 use synod_dht::content_routing::Message as OverlayMessage;
 use synod_dht::gossip::Message as GossipMessage;
@@ -16,43 +21,39 @@ use synod_machine::{Bytes, Effect, Out};
 
 use crate::{Item, Message, Peer, relay};
 
-/// Whether a node is honest, or else how it misbehaves.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+/// The behaviour of a node.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
+#[serde(rename_all = "kebab-case")]
 pub enum Behaviour {
-    /// Once a second, sends its neighbours false evidence of offences
-    /// ([`forge_evidence`](synod_consensus::adversary::forge_evidence)).
+    /// Sends false evidence of double signing to its neighbours, once a second.
     Accuse,
-    /// Corrupts the blocks and transactions that it forwards: blocks get a wrong Merkle root, and
-    /// transactions lose their signatures.
+    /// Corrupts what it forwards: blocks get a wrong Merkle root, transactions lose their
+    /// signatures.
     Corrupt,
-    /// Answers no requests for headers, blocks or transactions.
+    /// Ignores requests for headers, blocks and transactions.
     Deny,
-    /// Announces a tip that does not exist, with the maximum possible work.
+    /// Claims to have a chain with the maximum possible work.
     Exaggerate,
-    /// Tries many variants of each block that it mints, and publishes the one after which it wins
-    /// again first ([`GrindingMinter`](synod_consensus::adversary::GrindingMinter)).
+    /// Tries a thousand variants of each block that it mints, and publishes the one after which it
+    /// wins again first.
     Grind,
-    /// Forwards neither blocks nor transactions: a free rider.
+    /// Does not forward gossip: a free rider.
     Hoard,
     /// Follows the protocol.
     #[default]
     Honest,
-    /// Mints on all branches with its stake, and withholds evidence of offences
-    /// ([`NothingAtStakeMinter`](synod_consensus::adversary::NothingAtStakeMinter)).
+    /// Mints on every branch and withholds evidence: nothing at stake.
     MultiMint,
-    /// Sends no messages, but receives them.
+    /// Receives messages but sends none.
     Mute,
     /// Sends every message three times.
     Repeat,
-    /// Selfish mining: withholds the blocks that it finds, and publishes them when that costs
-    /// others the most ([`SelfishMining`](synod_consensus::adversary::SelfishMining)). Honest on
-    /// chains without proof of work.
-    ///
-    /// Which blocks are secret is not stored on disk. After a restart the node publishes all blocks
-    /// that it has, and withholds only new ones.
+    /// Withholds its blocks and publishes them when that costs others the most: selfish mining.
+    /// Honest on chains without proof of work.
     Selfish,
-    /// Keeps its place in the overlays' routing tables, but answers searches with nothing, forwards
-    /// no queries, and forges the provider records that it passes on.
+    /// Stays in the overlays, but answers no searches and forges the records that it passes on.
     Sabotage,
 }
 

@@ -30,7 +30,6 @@ pub fn decode_payment(bytes: &[u8]) -> Result<Tx, WireError> {
 }
 
 /// Encodes a block.
-#[doc(hidden)]
 #[inline(never)]
 pub fn encode_block(block: &Block) -> Vec<u8> {
     wire::encode(block)

@@ -12,7 +12,6 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Description;
 
-#[doc(hidden)]
 pub use self::search::{SEARCH_KIND, SearchFacts, SearchStep};
 use crate::observation::{MessageFacts, Observation, Observed, ShortId};
 use crate::{Message, Peer};
@@ -23,10 +22,8 @@ pub type Detailed<N> = Observed<N, Detail<N>>;
 /// An observation, or the state of an engine. `N` names a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Detail<N> {
     /// Something has happened.
-    #[non_exhaustive]
     Observation {
         /// What has happened.
         #[serde(flatten)]
@@ -35,7 +32,6 @@ pub enum Detail<N> {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         text: Option<String>,
         /// The values on a message that searches use. Only real nodes tell them.
-        #[doc(hidden)]
         #[serde(default, skip_serializing_if = "Option::is_none")]
         search: Option<Box<SearchFacts>>,
     },
@@ -46,7 +42,6 @@ pub enum Detail<N> {
 /// The state of a node's engine.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "event", rename = "engine")]
-#[non_exhaustive]
 pub struct EngineFacts {
     /// The node's [role](synod_consensus::engine::Role).
     pub role: Cow<'static, str>,
@@ -77,13 +72,11 @@ impl<N> Detail<N> {
     }
 
     /// Describes a message that is sent.
-    #[doc(hidden)]
     pub fn sent(to: Vec<N>, message: &Message) -> Self {
         Observation::Send { to, message: MessageFacts::of(message) }.into()
     }
 
     /// Adds what the observed message tells about a search.
-    #[doc(hidden)]
     pub fn with_search(mut self, message: &Message) -> Self {
         if let (Self::Observation { search, .. }, Message::Discovery(message)) =
             (&mut self, message)

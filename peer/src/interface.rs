@@ -100,7 +100,6 @@ impl<N> Message<N> {
 
 impl Message {
     /// All transactions, ids of transactions and certificates in the message.
-    #[doc(hidden)]
     pub fn payload(&self) -> Payload {
         match self {
             Self::Gossip(message) => Payload::of(message),

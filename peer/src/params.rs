@@ -9,7 +9,6 @@ use crate::{Behaviour, ChainNodeParams, GossipParams};
 
 /// The parts of a peer, for [`Peer::assemble`](crate::Peer::assemble).
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Parts {
     /// Whether the peer is honest, or else how it misbehaves.
     pub behaviour: Behaviour,
@@ -21,7 +20,6 @@ pub struct Parts {
 
 /// The parts of a peer with a chain.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ChainParts {
     /// How blocks and transactions spread.
     pub gossip: Gossip,
@@ -44,7 +42,6 @@ impl ChainParts {
 
 /// How blocks and transactions spread.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Gossip {
     /// Down the routing table of one of the peer's overlays.
     Broadcast(broadcast::Params),

@@ -9,7 +9,7 @@ use synod_consensus::{Chain, Limits};
 use synod_dht::{Contact, Identity, content_routing, neighbours};
 use synod_ledger::{
     Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PaymentBuilder, PowParams,
-    Retarget, SecretKey, Tx,
+    Retarget, RulesVersion, SecretKey, Tx,
 };
 use synod_machine::{Bytes, Effect, Host, PeerId, Reject, Rng, Wire, wire};
 
@@ -37,13 +37,9 @@ pub(crate) fn chain() -> Arc<Chain> {
         coins: 1,
         stake: Amount::ZERO,
     }];
-    let genesis = Genesis {
-        name: "test".to_string(),
-        time_unix_ms: 0,
-        engine: Engine::Pow(pow),
-        ledger,
-        balances,
-    };
+    let engine = Engine::Pow(pow);
+    let genesis =
+        Genesis::new(RulesVersion::FIRST, "test".to_string(), 0, engine, ledger, balances);
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 

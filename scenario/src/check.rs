@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use synod_consensus::engine::{self, EngineType, Faults, Stakes, ValidatorId};
+use synod_dht::OverlayKind;
 use synod_dht::added::OverlayType;
 use synod_machine::Time;
 
 use crate::config::STAKES;
 use crate::measure::{MeasureParams, measure};
 use crate::oracle::run_to_fork;
-use crate::overlay::Overlay;
 use crate::swarm::validators::with_twins;
 use crate::swarm::{Swarm, SwarmTest, plan_of};
 use crate::{Outcome, Scenario, ScenarioPlan, Watch};
@@ -75,7 +75,7 @@ pub fn twins_with_stakes(
 ///
 /// If a run fails, with the command that repeats it.
 pub fn overlay_swarm(overlay: &'static OverlayType, seeds: u64) {
-    assert_passes(SwarmTest::of_overlay(Overlay::Other(overlay.about().name)), seeds);
+    assert_passes(SwarmTest::of_overlay(OverlayKind::Other(overlay.about().name)), seeds);
 }
 
 /// Runs a scenario for 80 s: linked nodes, delays of 50 ms, and a transaction in each second of the

@@ -53,7 +53,6 @@ pub struct CheckedRun {
 impl CheckedRun {
     /// The conflicting commits for which the run has failed. The oracles report them later, and may
     /// name a lemma that they violate.
-    #[doc(hidden)]
     pub fn conflict(&self) -> Option<&Broken> {
         let trial = self.world.experiment();
         let conflict = trial.conflict()?;
@@ -87,7 +86,6 @@ pub fn examine_observed(
 
 /// Like [`examine`], and also returns the kind of the check that has failed. A panic,
 /// conflicting commits and tips that differ at the end have no kind.
-#[doc(hidden)]
 pub fn examine_with_kind(
     plan: ScenarioPlan,
     options: &RunOptions,
@@ -345,7 +343,6 @@ pub fn show(event: &TraceEvent) -> String {
 }
 
 /// The text of a message in traces, without the variants that only route it. It may be cut short.
-#[doc(hidden)]
 pub fn message_contents(mut text: &str) -> &str {
     for route in
         ["Discovery(", "Gossip(", "Relay(", "Replica(", "Agreement(", "Other(", "Protocol("]

@@ -45,18 +45,16 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Links, Processor, Regions, Span, Topology, Transport};
 
 use crate::overlay::OverlayPlan;
+use crate::plan::Roster;
 use crate::plan::twins;
-use crate::plan::{Roster, Workload};
 use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input};
 
 pub(crate) use actions::Impact;
-pub use actions::{Action, Direction, PeerBehaviour, Tail};
+pub use actions::{Action, Direction, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
 pub use certificates::Certificates;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
-#[doc(hidden)]
 pub use draft::PlanDraft;
-#[doc(hidden)]
 pub use eras::PlannedEra;
 pub(crate) use eras::{Boundary, EraPlan};
 pub use error::{ScenarioError, TextPosition};
@@ -81,10 +79,8 @@ pub use signatures::{SignatureCosts, SignatureScheme};
 pub(crate) use size::PEERS_MAX;
 pub(crate) use stakes::STAKES;
 pub use stakes::read_stakes;
-#[doc(hidden)]
 pub use stakes::{StakeTable, expand_stakes, read_stake_table, staked_coins, takes_stakes};
 pub use switch::Switch;
-#[doc(hidden)]
 pub use switch::{NextEra, SwitchContext};
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the
@@ -190,7 +186,6 @@ pub struct Scenario {
 
 impl Scenario {
     /// A scenario with the fields that a file must have, and the defaults of all others.
-    #[doc(hidden)]
     pub fn minimal(name: String, peers: u32, topology: Topology, links: Links, time: Span) -> Self {
         Self {
             name,
@@ -296,7 +291,6 @@ impl Scenario {
     }
 
     /// The first step of [`Scenario::draw`], after which the memory of the run can be estimated.
-    #[doc(hidden)]
     pub fn draft(
         &self,
         seed: u64,
@@ -342,12 +336,12 @@ impl Scenario {
         }
         warnings.extend(stake_warnings);
         warnings.extend(self.validators_warning());
-        let workload = match &self.load {
-            Some(load) => load.workload(&mut drawn.load, read, &mut warnings)?,
-            None => Workload::PLAIN,
-        };
-        let coins = self.coins_for(&drawn.load, &workload)?;
-        let chain = with_stakes.draw_chain(seed, self.chain.coins, workload.bundle)?;
+        if let Some(load) = &self.load {
+            load.complete(&mut drawn.load, read, &mut warnings)?;
+        }
+        let bundle = drawn.load.bundle;
+        let coins = self.coins_for(&drawn.load)?;
+        let chain = with_stakes.draw_chain(seed, self.chain.coins, bundle)?;
         warnings.extend(self.bundle_warning(&chain));
         if !drawn.replacing.is_empty() && !chain.can_replace() {
             let engine = chain.about().name;
@@ -385,8 +379,7 @@ impl Scenario {
                 replacing: drawn.replacing,
             },
             overlays: drawn.overlays,
-            eras: drawn.eras.with_bundling(self.bundling(workload.bundle)),
-            workload,
+            eras: drawn.eras.with_bundling(self.bundling(bundle)),
             signatures: self.chain.signatures,
             has_real_signatures: self.real_signatures,
             warnings,

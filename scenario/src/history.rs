@@ -1,5 +1,4 @@
-//! What has happened in a run with a schedule. It serves synod's search for attacks, and its names
-//! may change.
+//! What has happened in a run with a schedule. It serves synod's search for attacks.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,7 +12,6 @@ use crate::run::observe::FORK;
 /// The history of a run. Rounds are followed only if the run has a schedule or
 /// [keeps arrivals](crate::Trial::keep_arrivals).
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct History<'a> {
     /// The rounds so far, without those that all validators have skipped.
     pub rounds: &'a [RoundStart],
@@ -30,7 +28,6 @@ pub struct History<'a> {
 
 /// The beginning of a round of the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RoundStart {
     /// Its number, from 1.
     pub number: u64,
@@ -42,7 +39,6 @@ pub struct RoundStart {
 
 /// The beginning or the end of a move.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MoveChange {
     /// Its time.
     pub at: Time,
@@ -57,7 +53,6 @@ pub struct MoveChange {
 /// Two blocks of one height that are final at honest nodes. A validator of an ordering protocol
 /// answers its clients when it has decided a block, so the block need not have a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Fork {
     /// Their height.
     pub height: Height,
@@ -69,7 +64,6 @@ pub struct Fork {
 
 /// A block has become final at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Decision {
     /// The block.
     pub block: BlockId,
@@ -85,7 +79,6 @@ pub struct Decision {
 
 /// A time in which no block has become final at any honest node, although one was due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stall {
     /// The height of the last final block.
     pub height: Height,

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-#[doc(hidden)]
 pub use synod_tables::Choices;
 use toml::de::{DeTable, DeValue};
 
@@ -45,7 +44,6 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
 }
 
 /// Like [`Choices::split`], for a name from the command line.
-#[doc(hidden)]
 pub fn split_table_name(name: &Path) -> (&Path, Choices<'_>) {
     let split = name.to_str().map(Choices::split);
     split.map_or((name, Choices::NONE), |(path, choices)| (Path::new(path), choices))

@@ -12,7 +12,6 @@ pub mod checked_run;
 pub mod config;
 pub mod energy;
 pub mod forge;
-#[doc(hidden)]
 pub mod history;
 pub mod input;
 pub mod measure;
@@ -23,7 +22,6 @@ pub mod padding;
 pub mod payer;
 mod plan;
 pub mod private_mining;
-#[doc(hidden)]
 pub mod readings;
 pub mod real;
 mod run;

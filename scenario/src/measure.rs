@@ -31,7 +31,6 @@ use std::time::Duration;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
-#[doc(hidden)]
 pub use self::client::ClientTimes;
 pub use self::client::LatencyPhases;
 pub use self::eras::{EraSpan, LoggedEra};
@@ -45,7 +44,6 @@ pub use self::saturation::{Bottleneck, Bound, Busiest, CoreUse, Saturation};
 use self::simulated::SimulatedRun;
 pub use self::stall::Stall;
 pub(crate) use self::switches::SwitchLog;
-#[doc(hidden)]
 pub use self::switches::{EraMeter, MeteredEra};
 pub use self::throughput::{Throughput, carried_per_second};
 use self::totals::Totals;

@@ -37,7 +37,6 @@ pub use self::search::SearchMetric;
 
 /// An entry of the table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct MetricSpec {
     /// The name in files, in lower case with underscores.
     pub name: &'static str,
@@ -53,7 +52,6 @@ pub struct MetricSpec {
 
 /// The unit of a metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Unit {
     /// A number of blocks.
     Blocks,
@@ -93,7 +91,6 @@ impl Unit {
 /// Which values of a metric are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Better {
     /// Smaller values.
     Less,
@@ -125,7 +122,6 @@ impl Better {
 
 /// A metric of any workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum MetricId {
     /// A metric of attacks.
     Attack(AttackMetric),

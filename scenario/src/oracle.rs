@@ -35,7 +35,6 @@ use synod_sim::World;
 pub(crate) use self::eras::{check_disk_loss, check_mining_tip};
 use self::headers::Wide;
 use self::model::Model;
-#[doc(hidden)]
 pub use self::pause::{notable_pause, pause_max};
 pub(crate) use self::run::{CUT_SHORT, run_to_fork, run_with_budget, stretch_min};
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};

@@ -11,7 +11,6 @@ pub mod censorship;
 pub mod compare;
 pub(crate) mod content;
 mod host;
-mod kind;
 mod log;
 mod plan;
 mod results;
@@ -21,13 +20,11 @@ mod truth;
 
 pub(crate) use self::content::Catalogue;
 pub(crate) use self::host::{OverlayHost, routing};
-pub use self::kind::Overlay;
 pub(crate) use self::log::Search;
 pub use self::plan::OverlayPlan;
 pub(crate) use self::plan::{SearchPlan, node_of};
 pub use self::results::{SearchResults, Superpeers};
 pub use self::theory::SearchTheory;
-#[doc(hidden)]
 pub use self::{
     log::{DueSearch, SearchLog},
     results::OverlayCounts,

@@ -52,7 +52,6 @@ pub fn balances(coins: u32, amount: Amount) -> Vec<Balance> {
 
 /// A transaction and, for a double spend, the conflicting transaction.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct PaymentOrder {
     /// The transaction.
     pub tx: Tx,
@@ -95,7 +94,7 @@ impl Payer {
     pub(crate) fn new(plan: &crate::ScenarioPlan) -> Self {
         let keys = std::array::from_fn(|user| plan.simulated(key(user as u8)));
         Self::with_keys(keys, plan.seed, &plan.chain, &plan.load)
-            .with_replacements(plan.replacements())
+            .with_replacements(plan.load.replacements)
     }
 
     /// The users that have these keys, with their UTXOs in the genesis of `chain`.

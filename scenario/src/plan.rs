@@ -25,7 +25,6 @@ use crate::plan::validator_nodes::ValidatorNodes;
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ScenarioPlan {
     /// The scenario's name.
     pub name: String,
@@ -72,7 +71,6 @@ pub struct ScenarioPlan {
     pub(crate) roster: Roster,
     pub(crate) overlays: Option<OverlayPlan>,
     pub(crate) eras: EraPlan,
-    pub(crate) workload: Workload,
     pub(crate) signatures: crate::config::SignatureScheme,
     /// See [`Scenario::real_signatures`](crate::Scenario::real_signatures).
     pub(crate) has_real_signatures: bool,
@@ -86,20 +84,10 @@ impl ScenarioPlan {
         blocks_above(&self.chain, self.confirmations)
     }
 
-    /// The number of transactions that one simulated transaction stands for, at least 1.
-    pub const fn bundle(&self) -> u32 {
-        self.workload.bundle
-    }
-
     /// The expected number of simulated transactions of the open loop up to `end`, whether rates or
     /// a file give them. A bundle counts once.
     pub fn payments_until(&self, end: Time) -> f64 {
-        self.workload.pace.count(&self.load, end) / f64::from(self.bundle())
-    }
-
-    /// The size of a transaction, if the scenario chooses one.
-    pub const fn transaction_bytes(&self) -> Option<u32> {
-        self.workload.transaction_bytes
+        self.load.pace.count(&self.load, end) / f64::from(self.load.bundle)
     }
 
     /// The name of each node's region. It is empty if the links have no regions.
@@ -124,13 +112,7 @@ impl ScenarioPlan {
         self.roster.replacing.contains(&peer)
     }
 
-    /// The share of the transactions that a replacement follows.
-    pub const fn replacements(&self) -> f64 {
-        self.workload.replacements
-    }
-
     /// Which nodes are the chain's validators.
-    #[doc(hidden)]
     pub fn validators(&self) -> ValidatorNodes {
         match &self.eras.current {
             Some(era) => era.validators.clone(),
@@ -237,21 +219,13 @@ pub struct Load {
     pub from: Time,
     /// No transaction is made after this time.
     pub until: Time,
-}
-
-/// The settings of a load that [`Load`], which cannot grow, does not have.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Workload {
+    /// How many transactions each simulated one stands for.
+    pub bundle: u32,
+    /// The size that a transaction counts with, if not its own.
+    pub transaction_bytes: Option<u32>,
+    /// The share of transactions that are replaced with a higher fee.
+    pub replacements: f64,
     pub(crate) pace: Pace,
-    pub(crate) bundle: u32,
-    pub(crate) transaction_bytes: Option<u32>,
-    pub(crate) replacements: f64,
-}
-
-impl Workload {
-    /// Single transactions of their own size, at a steady rate.
-    pub(crate) const PLAIN: Self =
-        Self { pace: Pace::Steady, bundle: 1, transaction_bytes: None, replacements: 0.0 };
 }
 
 /// A closed loop of clients: each submits a transaction after its previous one is committed.
@@ -277,6 +251,10 @@ impl Load {
         conflicts: 0.0,
         from: Time::ZERO,
         until: Time::ZERO,
+        bundle: 1,
+        transaction_bytes: None,
+        replacements: 0.0,
+        pace: Pace::Steady,
     };
 
     /// Draws a client's think time, or else the time between two transactions at the mean rate. The

@@ -3,11 +3,12 @@
 
 use synod_consensus::engine::Makers;
 use synod_dht::content_routing::Wiring;
+use synod_peer::Behaviour;
 use synod_sim::model::Span;
 
 use crate::config::{
-    Action, Certificates, Check, GossipConfig, PeerBehaviour, PeerSelection, Relay, SCHEDULED,
-    SignatureScheme, Tail, ValidatorBehaviour,
+    Action, Certificates, Check, GossipConfig, PeerSelection, Relay, SCHEDULED, SignatureScheme,
+    Tail, ValidatorBehaviour,
 };
 pub use crate::plan::by_role::{Roles, Standing};
 use crate::plan::twins::TWINS;
@@ -61,7 +62,7 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
             "rumours need connections between all nodes",
         ),
         (
-            plan.bundle() > 1,
+            plan.load.bundle > 1,
             "load.bundle",
             "nodes take single transactions; remove the field, and set a rate that they can take",
         ),
@@ -104,7 +105,6 @@ pub fn refused_fields(scenario: &Scenario, plan: &ScenarioPlan) -> Vec<(String, 
 }
 
 /// Whether real nodes can maintain their overlays at this interval.
-#[doc(hidden)]
 pub fn is_real_round(round: Span) -> bool {
     (0.1..=60.0).contains(&round.secs())
 }
@@ -117,7 +117,7 @@ const BLOCK_TIMES: &str = "nodes take from 100 ms to 24 h";
 
 /// The bound that `load.transaction-bytes` violates, if transactions cannot be padded to it.
 fn refused_size(scenario: &Scenario, plan: &ScenarioPlan) -> Option<(String, &'static str)> {
-    let bytes = plan.transaction_bytes()?;
+    let bytes = plan.load.transaction_bytes?;
     let (min, max) = padding::sizes(plan.load.inputs, plan.load.outputs).into_inner();
     let coin = scenario.chain.balance.0.0 / u64::from(scenario.chain.coins.max(1));
     let (bound, reason) = if bytes < min {
@@ -170,10 +170,7 @@ pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
         ),
         (
             has(|it| {
-                matches!(
-                    it,
-                    Action::Turn { behaviour: PeerBehaviour::Accuse | PeerBehaviour::Corrupt, .. }
-                )
+                matches!(it, Action::Turn { behaviour: Behaviour::Accuse | Behaviour::Corrupt, .. })
             }),
             "turn: nodes disconnect from a peer after ten invalid messages, until it dials again",
         ),

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use synod_consensus::{Chain, Limits, pow};
 use synod_dht::mesh;
-use synod_ledger::{Amount, Engine, Genesis, LedgerParams, PowParams, Retarget};
+use synod_ledger::{Amount, Engine, Genesis, LedgerParams, PowParams, Retarget, RulesVersion};
 use synod_machine::{Rng, Time};
 use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
 use crate::config::Action;
 use crate::payer::balances;
-use crate::plan::{Roster, Workload};
+use crate::plan::Roster;
 use crate::{Load, ScenarioPlan, Stop};
 
 /// A simulated chain with a block time of ten seconds and a constant target.
@@ -28,13 +28,8 @@ pub(crate) fn chain() -> Arc<Chain> {
         fee_min: Amount(1),
     };
     let balances = balances(100, Amount(100 * Amount::COIN));
-    let genesis = Genesis {
-        name: "test".into(),
-        time_unix_ms: 0,
-        engine: Engine::Pow(pow),
-        ledger,
-        balances,
-    };
+    let engine = Engine::Pow(pow);
+    let genesis = Genesis::new(RulesVersion::FIRST, "test".into(), 0, engine, ledger, balances);
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 
@@ -78,7 +73,6 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         roster: Roster { has_chain: true, light: BTreeSet::new(), replacing: BTreeSet::new() },
         overlays: None,
         eras: Default::default(),
-        workload: Workload::PLAIN,
         signatures: crate::config::SignatureScheme::default(),
         has_real_signatures: false,
         warnings: Vec::new(),

@@ -1,7 +1,5 @@
 //! An observer sees everything that happens in a simulation, and changes nothing.
 
-use std::panic::UnwindSafe;
-
 use synod_machine::{Effect, Input, PeerId, Protocol, Time};
 
 use crate::{CutId, Net, Shapes};
@@ -57,6 +55,3 @@ impl<P: Protocol> Observer<P> {
         (self.0)(now, event);
     }
 }
-
-// A simulation does not depend on its observer's state, so a panic there cannot corrupt it.
-impl<P: Protocol> UnwindSafe for Observer<P> {}

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use prometheus_client::registry::Registry;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_machine::wire;
 use synod_node::config::GossipKind;
 use synod_node::net::{
@@ -23,7 +23,7 @@ pub(crate) struct Attacker {
 impl Attacker {
     /// Connects to the node at `address` as a peer of its chain. `number` determines the attacker's
     /// identity.
-    pub(crate) async fn connect(genesis: &VersionedGenesis, address: &str, number: u8) -> Self {
+    pub(crate) async fn connect(genesis: &Genesis, address: &str, number: u8) -> Self {
         let address: Multiaddr = address.parse().expect("a node's address");
         let config = NetConfig {
             keypair: Identity::from_secret([number; 32]).keypair(),

@@ -23,7 +23,7 @@ type HeaderEdit<'a> = &'a dyn Fn(&mut Header);
 /// A node that receives invalid input, and the network that it belongs to.
 pub(crate) struct Victim {
     pub(crate) net: Net,
-    pub(crate) genesis: synod_ledger::VersionedGenesis,
+    pub(crate) genesis: synod_ledger::Genesis,
     url: String,
 }
 
@@ -305,7 +305,7 @@ fn make_block(
     is_mined: bool,
 ) -> Block {
     let params = victim.genesis.engine.pow().expect("a proof-of-work chain");
-    let rule = PowRule::with_version(params.clone(), victim.genesis.version());
+    let rule = PowRule::new(params.clone(), victim.genesis.version());
     let chain = victim.genesis.chain_id();
     let parent = victim.genesis.block();
     let to = Address(Bytes([5; 20]));

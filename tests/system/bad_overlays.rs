@@ -1,13 +1,13 @@
 //! Invalid messages to the overlays: the node keeps running, refuses each with a specific reason
 //! and counts the refusals.
 
+use synod_dht::OverlayKind;
 use synod_dht::content::{self, hash_of};
 use synod_dht::content_routing::Message;
 use synod_dht::overlay::Entry;
 use synod_dht::search::{Hit, Item, Question, flood, index, superpeer};
 use synod_dht::{Contact, Id, Identity, chord, kademlia};
 use synod_machine::{Bytes, wire};
-use synod_node::config::{DhtKind, SearchKind};
 
 use crate::bad_input::Victim;
 use crate::support::Net;
@@ -175,8 +175,8 @@ fn invalid_messages_of_searches() -> Vec<Invalid> {
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_overlay_messages_are_refused_with_specific_reasons() {
     let net = Net::create(1, |settings| {
-        settings.dht = DhtKind::ALL.to_vec();
-        settings.search = SearchKind::ALL.to_vec();
+        settings.dht = OverlayKind::DHTS.to_vec();
+        settings.search = OverlayKind::SEARCHES.to_vec();
     });
     let victim = Victim::start(net, &[0]).await;
     let invalid = invalid_messages_of_tables().into_iter().chain(invalid_messages_of_searches());

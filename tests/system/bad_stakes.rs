@@ -41,8 +41,8 @@ impl Chain {
         let Engine::Pos(params) = victim.genesis.engine.clone() else {
             panic!("expected a proof-of-stake chain")
         };
-        let pos = PosRule::with_version(params, victim.genesis.version())
-            .with_lottery(victim.genesis.lottery());
+        let pos =
+            PosRule::new(params, victim.genesis.version()).with_lottery(victim.genesis.lottery());
         Self { victim, tree, pos, minter }
     }
 

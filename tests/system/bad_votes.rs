@@ -49,6 +49,7 @@ impl Chain {
         let rules = VotingRules {
             chain: victim.genesis.chain_id(),
             genesis: victim.genesis.block().id(),
+            first_height: Height::GENESIS,
             validators,
         };
         assert_eq!(faulty.id, ValidatorId(FAULTY));

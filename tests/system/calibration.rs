@@ -2,11 +2,11 @@
 //! in both.
 
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_localnet::measure::{self, MessageCosts, Options};
 use synod_machine::Rng;
-use synod_node::api::types::{FindMode, LookupRequest};
-use synod_node::config::DhtKind;
+use synod_node::api::types::LookupRequest;
 use synod_scenario::{Scenario, Watch};
 
 use crate::support::{Net, program, wait};
@@ -69,7 +69,7 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     const LOOKUPS: usize = 400;
     let net = Net::up(PEERS, |settings| {
         settings.hash_rate = 0;
-        settings.dht = DhtKind::ALL.to_vec();
+        settings.dht = OverlayKind::DHTS.to_vec();
     })
     .await;
     // A peer learns of distant ones by its lookups, which fail until it has joined.
@@ -77,7 +77,7 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     for index in 0..PEERS {
         wait("every peer to know all others", async || {
             let mut is_member = true;
-            for table in [FindMode::KademliaLab, FindMode::Kademlia] {
+            for table in [OverlayKind::KademliaLab, OverlayKind::KademliaLibp2p] {
                 let request = LookupRequest { table, key: Id::random(&mut join_rng).into() };
                 is_member &= net
                     .client(index)
@@ -99,21 +99,21 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     let mut rng = Rng::new(1, 0, "calibration");
     // The mean messages and hops per lookup in each table.
     let mut means = Vec::new();
-    for table in [FindMode::KademliaLab, FindMode::Kademlia, FindMode::Chord] {
+    for table in [OverlayKind::KademliaLab, OverlayKind::KademliaLibp2p, OverlayKind::Chord] {
         let mut messages = 0;
         let mut hops = 0;
         for number in 0..LOOKUPS {
             let request = LookupRequest { table, key: Id::random(&mut rng).into() };
             let answer =
                 net.client(number % PEERS).lookup(&request).await.expect("a finished lookup");
-            assert_eq!(answer.failure, None, "{}", table.name());
+            assert_eq!(answer.failure, None, "{}", table.node_name());
             messages += answer.cost.messages;
             hops += answer.cost.hops;
         }
         let mean = |sum: u32| f64::from(sum) / LOOKUPS as f64;
         eprintln!(
             "{}: {:.2} messages and {:.2} hops per lookup",
-            table.name(),
+            table.node_name(),
             mean(messages),
             mean(hops)
         );

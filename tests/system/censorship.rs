@@ -8,16 +8,17 @@ use std::process::{Command, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use synod_dht::OverlayKind;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Settings;
-use synod_node::config::{Config, Defence, DhtKind, SearchKind};
+use synod_node::config::{Config, Defence};
 
 use crate::support::{Net, Running, program, synod_in, wait};
 
 fn with_overlays(settings: &mut Settings) {
     settings.hash_rate = 0; // These tests need no blocks.
-    settings.dht = vec![DhtKind::Chord, DhtKind::KademliaLab];
-    settings.search = vec![SearchKind::Flood, SearchKind::Superpeer];
+    settings.dht = vec![OverlayKind::Chord, OverlayKind::KademliaLab];
+    settings.search = vec![OverlayKind::Flood, OverlayKind::Superpeer];
 }
 
 /// A figure of the first row of an overlay.
@@ -80,7 +81,7 @@ async fn regions_find_a_censored_item_among_twelve_nodes_and_detection_raises_al
 async fn sybils_keep_to_synods_own_dhts_and_leave_on_ctrl_c() {
     let net = Net::up(3, |settings| {
         settings.hash_rate = 0;
-        settings.dht = vec![DhtKind::Kademlia, DhtKind::KademliaLab];
+        settings.dht = vec![OverlayKind::KademliaLibp2p, OverlayKind::KademliaLab];
         settings.replicas = Some(2);
     })
     .await;
@@ -98,7 +99,7 @@ async fn sybils_keep_to_synods_own_dhts_and_leave_on_ctrl_c() {
     for folder in folders {
         let config = Config::load(&folder.join("node.toml")).expect("a configuration");
         assert!(!config.network.kad_public && !config.network.discover, "{config:?}");
-        assert_eq!(config.overlays.dht, [DhtKind::KademliaLab]);
+        assert_eq!(config.overlays.dht, [OverlayKind::KademliaLab]);
         let mut addresses = config.listen.iter().chain(&config.bootstrap);
         assert!(addresses.all(|it| it.to_string().starts_with("/ip4/127.0.0.1/")), "{config:?}");
     }
@@ -133,7 +134,7 @@ async fn only_synods_own_dhts_in_a_local_network_of_up_are_attacked() {
     let error = refusal(&net, "attack censor notes.txt");
     assert!(error.contains("attacks are limited to loopback"), "{error}");
 
-    let net = Net::up(2, |settings| settings.dht = vec![DhtKind::Kademlia]).await;
+    let net = Net::up(2, |settings| settings.dht = vec![OverlayKind::KademliaLibp2p]).await;
     let error = refusal(&net, "attack censor notes.txt");
     assert!(error.contains("this network has neither"), "{error}");
     assert!(guests(&net).is_empty());

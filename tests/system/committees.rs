@@ -233,7 +233,7 @@ fn the_swarm_passes_only_the_seeds_that_it_runs_whole() {
 #[test]
 fn the_longest_seeds_of_the_swarm_pass_when_they_run_whole() {
     synod_engines::register_all();
-    for engine in synod_lab::engine::all().map(|about| about.name) {
+    for engine in synod_consensus::engine::all().map(|about| about.name) {
         let args = ["swarm", "--consensus", engine, "--seeds", "60", "--json"];
         let output = Command::new(program()).args(args).output().expect("the program runs");
         assert_eq!(json(&args, &output)["verdicts"]["pass"], 60, "{engine}");
@@ -295,9 +295,9 @@ fn real_sized_committees_serve_a_late_node_more_headers_than_one_answer_holds() 
 #[test]
 fn real_sized_committees_pass_the_oracles_after_cuts_and_crashes() {
     synod_engines::register_all();
-    let all = synod_lab::engine::added().map(|engine| (engine, 129));
+    let all = synod_consensus::engine::added().map(|engine| (engine, 129));
     let is_cheap = |name| ["raft", "tendermint", "slots", "jolteon", "gasper"].contains(&name);
-    let cheap = synod_lab::engine::added().filter(|engine| is_cheap(engine.about().name));
+    let cheap = synod_consensus::engine::added().filter(|engine| is_cheap(engine.about().name));
     for (engine, validators) in all.chain(cheap.map(|engine| (engine, 255))) {
         let stakes = if engine.weighs_stakes() { "chain.params.stakes = 'zipf'" } else { "" };
         let [cut, crashed] = [validators - 2, validators - 1];

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::json;
+use synod_dht::OverlayKind;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::{PlaySettings, Settings};
 use synod_localnet::network::Network;
-use synod_node::config::SearchKind;
 use tempfile::TempDir;
 
 use crate::support::{Net, program};
@@ -277,7 +277,7 @@ async fn the_names_of_peers_items_wallets_and_snapshots_stay_text() {
     let settings = Settings {
         nodes: 2,
         play: Some(play),
-        search: SearchKind::ALL.to_vec(),
+        search: OverlayKind::SEARCHES.to_vec(),
         ..Settings::default()
     };
     let network = Network::create(dir.as_ref(), &settings, program());

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_ledger::{Amount, BlockId, Height, PaymentBuilder, State, Tx};
 use synod_localnet::control::reconfigure;
 use synod_localnet::description::NodeId;
@@ -10,10 +11,10 @@ use synod_localnet::description::settings::{Consensus, Settings};
 use synod_localnet::process::STOP_GRACE;
 use synod_node::api::client::Client;
 use synod_node::api::types::{
-    AddressQuery, BlockRef, FetchRequest, FindMode, FindQuestion, FindRequest, MempoolQuery,
-    PaymentInfo, TransactionStatus,
+    AddressQuery, BlockRef, FetchRequest, FindQuestion, FindRequest, MempoolQuery, PaymentInfo,
+    TransactionStatus,
 };
-use synod_node::config::{DhtKind, SearchKind, load_genesis};
+use synod_node::config::load_genesis;
 
 use crate::bad_input::alice;
 use crate::support::{Net, wait};
@@ -81,15 +82,15 @@ async fn check_refusals(client: &Client) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_overlay_finds_blocks_and_payments() {
     let configure = |settings: &mut Settings| {
-        settings.dht = DhtKind::ALL.to_vec();
-        settings.search = SearchKind::ALL.to_vec();
+        settings.dht = OverlayKind::DHTS.to_vec();
+        settings.search = OverlayKind::SEARCHES.to_vec();
     };
     let net = Net::up(5, configure).await;
     let id = pay(&net, "peer2");
     net.wait_confirmed(id, 1).await;
     let info = net.client(0).transaction(id).await.expect("a known payment");
     let block = info.block.expect("a confirmed payment");
-    for mode in FindMode::ALL {
+    for mode in OverlayKind::BUILT_IN {
         for (name, word) in [(block.0.to_string(), "block"), (id.0.to_string(), "payment")] {
             let request = FindRequest {
                 mode,
@@ -99,7 +100,7 @@ async fn every_overlay_finds_blocks_and_payments() {
                 replicas: None,
                 read: None,
             };
-            wait(&format!("{} to find the {word}", mode.name()), async || {
+            wait(&format!("{} to find the {word}", mode.node_name()), async || {
                 let answer = net.client(4).find(&request).await.expect("a search ends");
                 let Some(hit) = answer.hits.first() else { return false };
                 assert_eq!(
@@ -127,7 +128,7 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     const LIGHT: usize = 3;
     let configure = |settings: &mut Settings| {
         settings.light = 1;
-        settings.dht = DhtKind::ALL.to_vec();
+        settings.dht = OverlayKind::DHTS.to_vec();
     };
     let mut net = Net::up(LIGHT + 1, configure).await;
     let tip = net.wait_same_tip(3).await;
@@ -190,7 +191,7 @@ async fn a_light_peer_of_a_pbft_chain_knows_that_a_payment_is_final() {
     let configure = |settings: &mut Settings| {
         settings.consensus = Consensus::Pbft;
         settings.light = 1;
-        settings.dht = vec![DhtKind::Kademlia];
+        settings.dht = vec![OverlayKind::KademliaLibp2p];
     };
     let net = Net::up(LIGHT + 1, configure).await;
     let id = pay(&net, "peer1");

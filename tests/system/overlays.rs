@@ -3,23 +3,24 @@
 
 use std::collections::BTreeSet;
 
+use synod_dht::OverlayKind;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::settings::Settings;
 use synod_node::api::types::{
-    FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, LookupRequest,
-    NewItem, OverlaysInfo,
+    FetchRequest, FindAnswer, FindQuestion, FindRequest, ItemInfo, LookupRequest, NewItem,
+    OverlaysInfo,
 };
-use synod_node::config::{DhtKind, SearchKind};
 
 use crate::support::{Net, synod_in, wait};
 
 /// The DHTs. They store records on several peers, so that a record survives its publisher.
-const DHTS: [FindMode; 3] = [FindMode::Chord, FindMode::Kademlia, FindMode::KademliaLab];
+const DHTS: [OverlayKind; 3] =
+    [OverlayKind::Chord, OverlayKind::KademliaLibp2p, OverlayKind::KademliaLab];
 
 fn enable_all_overlays(settings: &mut Settings) {
     settings.hash_rate = 0; // These tests need no blocks.
-    settings.dht = DhtKind::ALL.to_vec();
-    settings.search = SearchKind::ALL.to_vec();
+    settings.dht = OverlayKind::DHTS.to_vec();
+    settings.search = OverlayKind::SEARCHES.to_vec();
 }
 
 async fn overlays(net: &Net, index: usize) -> OverlaysInfo {
@@ -55,7 +56,7 @@ async fn wait_settled(net: &Net, indices: &[usize]) {
     }
 }
 
-async fn find(net: &Net, index: usize, mode: FindMode, question: FindQuestion) -> FindAnswer {
+async fn find(net: &Net, index: usize, mode: OverlayKind, question: FindQuestion) -> FindAnswer {
     let request = FindRequest { mode, question, ttl: 0, wanted: None, replicas: None, read: None };
     net.client(index).find(&request).await.expect("an answer with hits or a reason")
 }
@@ -65,7 +66,7 @@ async fn find(net: &Net, index: usize, mode: FindMode, question: FindQuestion) -
 async fn find_at_three(
     net: &Net,
     number: usize,
-    mode: FindMode,
+    mode: OverlayKind,
     question: FindQuestion,
 ) -> Vec<(usize, FindAnswer)> {
     let mut found = Vec::new();
@@ -79,7 +80,7 @@ async fn find_at_three(
             None => found.push((searcher, answer)),
         }
     }
-    assert!(!found.is_empty(), "{} must find {question:?}: {failures:?}", mode.name());
+    assert!(!found.is_empty(), "{} must find {question:?}: {failures:?}", mode.node_name());
     found
 }
 
@@ -139,24 +140,24 @@ async fn check_items_are_found(peers: usize, item_count: usize, killed: &[usize]
         items.push(share(&net, number, &holders).await);
     }
     wait_settled(&net, &all_peers).await;
-    for mode in FindMode::ALL {
+    for mode in OverlayKind::BUILT_IN {
         for (number, item) in items.iter().enumerate() {
             let question = FindQuestion::Name(item.name.clone());
             let (searcher, answer) = find_at_three(&net, number, mode, question).await.remove(0);
             let fetched = fetch(&net, searcher, &answer, item).await;
-            assert_eq!(fetched, content(number), "{}", mode.name());
+            assert_eq!(fetched, content(number), "{}", mode.node_name());
         }
         let words = FindQuestion::Words("item kind1".into());
         for (_, answer) in find_at_three(&net, 1, mode, words).await {
             let names = BTreeSet::from_iter(answer.hits.iter().map(|hit| hit.item.name.as_str()));
             let matching = BTreeSet::from(["item 1", "item 4", "item 7"]);
-            assert!(names.is_subset(&matching), "{}: {names:?}", mode.name());
+            assert!(names.is_subset(&matching), "{}: {names:?}", mode.node_name());
         }
         for (_, answer) in find_at_three(&net, 2, mode, FindQuestion::Hash(items[2].hash)).await {
-            assert_eq!(answer.hits[0].item.hash, items[2].hash, "{}", mode.name());
+            assert_eq!(answer.hits[0].item.hash, items[2].hash, "{}", mode.node_name());
         }
         let answer = find(&net, 0, mode, FindQuestion::Words("nobody shares this".into())).await;
-        assert!(answer.failure.is_some_and(|failure| !failure.is_empty()), "{}", mode.name());
+        assert!(answer.failure.is_some_and(|failure| !failure.is_empty()), "{}", mode.node_name());
     }
 
     for &index in killed {
@@ -173,14 +174,14 @@ async fn check_items_are_found(peers: usize, item_count: usize, killed: &[usize]
                 answer.failure.is_none(),
                 !answer.hits.is_empty(),
                 "{}: {answer:?}",
-                mode.name()
+                mode.node_name()
             );
         }
     }
     for mode in DHTS {
         for (number, item) in items.iter().enumerate() {
             let searcher = alive[(number * 4 + 1) % alive.len()];
-            wait(&format!("{} to find {} again", mode.name(), item.name), async || {
+            wait(&format!("{} to find {} again", mode.node_name(), item.name), async || {
                 let answer =
                     find(&net, searcher, mode, FindQuestion::Name(item.name.clone())).await;
                 answer.failure.is_none()
@@ -201,17 +202,17 @@ async fn shared_items_survive_a_kill_and_removed_items_disappear() {
     net.network.kill(NodeId(3)).await.expect("a running peer");
     net.start(&[3]).await;
     assert_eq!(net.client(3).item(&item.hash).await.expect("the shared item"), content(0));
-    for mode in FindMode::ALL {
+    for mode in OverlayKind::BUILT_IN {
         let question = || FindQuestion::Hash(item.hash);
-        wait(&format!("{} to find the item after the restart", mode.name()), async || {
+        wait(&format!("{} to find the item after the restart", mode.node_name()), async || {
             let answer = find(&net, 1, mode, question()).await;
             answer.failure.is_none() && fetch(&net, 1, &answer, &item).await == content(0)
         })
         .await;
     }
     net.client(3).remove_item(&item.hash).await.expect("a shared item");
-    for mode in FindMode::ALL {
-        wait(&format!("{} to forget the removed item", mode.name()), async || {
+    for mode in OverlayKind::BUILT_IN {
+        wait(&format!("{} to forget the removed item", mode.node_name()), async || {
             find(&net, 1, mode, FindQuestion::Hash(item.hash)).await.failure.is_some()
         })
         .await;
@@ -234,7 +235,7 @@ async fn lookups_return_the_peers_that_are_responsible_for_a_key() {
     ring.sort();
     for (number, node) in ring.iter().enumerate() {
         let searcher = net.client(number);
-        let chord = LookupRequest { table: FindMode::Chord, key: node.id };
+        let chord = LookupRequest { table: OverlayKind::Chord, key: node.id };
         let answer = searcher.lookup(&chord).await.expect("a finished lookup");
         assert_eq!(
             answer.peers,
@@ -249,7 +250,7 @@ async fn lookups_return_the_peers_that_are_responsible_for_a_key() {
         let answer =
             searcher.lookup(&LookupRequest { key, ..chord }).await.expect("a finished lookup");
         assert_eq!(answer.peers, std::slice::from_ref(&owner.peer_id), "{answer:?}");
-        let kademlia = LookupRequest { table: FindMode::KademliaLab, key };
+        let kademlia = LookupRequest { table: OverlayKind::KademliaLab, key };
         let answer = searcher.lookup(&kademlia).await.expect("a finished lookup");
         assert_eq!(
             answer.peers.first(),

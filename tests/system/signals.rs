@@ -7,8 +7,8 @@ mod walk;
 use std::process::Command;
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_localnet::description::settings::Consensus;
-use synod_node::config::DhtKind;
 
 use self::walk::State::{Blocks, Busy, Computed, Exists, Listening, Nodes, Printed, Restarted};
 use self::walk::{Case, Partial, walk};
@@ -238,7 +238,7 @@ async fn a_signal_ends_attacks_on_real_peers_of_every_engine() {
 
 #[tokio::test]
 async fn a_signal_ends_a_censorship() {
-    let net = Net::up(2, |settings| settings.dht = vec![DhtKind::KademliaLab]).await;
+    let net = Net::up(2, |settings| settings.dht = vec![OverlayKind::KademliaLab]).await;
     walk(&ON_A_DHT, Some(&net)).await;
 }
 

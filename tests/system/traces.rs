@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_localnet::description::settings::PlaySettings;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
-use synod_node::config::{DhtKind, SearchKind};
 
 use crate::support::{Net, wait};
 
@@ -50,8 +50,8 @@ type Tables = BTreeMap<String, OverlaysInfo>;
 async fn network_with_a_song(nodes: usize) -> Net {
     let net = Net::up(nodes, |settings| {
         settings.play = Some(PlaySettings { seed: Some(7), ..PlaySettings::default() });
-        settings.dht = DhtKind::ALL.to_vec();
-        settings.search = SearchKind::ALL.to_vec();
+        settings.dht = OverlayKind::DHTS.to_vec();
+        settings.search = OverlayKind::SEARCHES.to_vec();
         settings.overlay =
             [("successors".into(), 2.into()), ("flood-degree".into(), 3.into())].into();
         settings.replicas = Some(2);

@@ -22,7 +22,6 @@ impl Chain {
     }
 
     /// The first blocks of all eras but the first.
-    #[doc(hidden)]
     pub fn era_blocks(&self) -> &[Block] {
         &self.era_blocks
     }
@@ -34,13 +33,11 @@ impl Chain {
     }
 
     /// The weight that a header of any era adds to its branch.
-    #[doc(hidden)]
     pub fn weight(&self, header: &SharedHeader) -> U256 {
         self.genesis.fixed_weight(header).unwrap_or_else(|| self.rule.weight(header))
     }
 
     /// The last block that a header of any era proves to be final. The header must be in the tree.
-    #[doc(hidden)]
     pub fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
         if self.is_inherited(header) {
             self.begins_era(header).then(|| header.id())

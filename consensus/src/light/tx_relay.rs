@@ -97,13 +97,11 @@ impl TxRelay {
 
 impl Light {
     /// Whether the transaction was submitted here, and is still being sent to full nodes.
-    #[doc(hidden)]
     pub fn is_relaying(&self, id: &TxId) -> bool {
         self.tx_relay.get(id).is_some()
     }
 
     /// The transactions that are still being sent to full nodes, by id.
-    #[doc(hidden)]
     pub fn relayed_transactions(&self) -> Vec<Tx> {
         self.tx_relay.txs.values().map(|relayed| relayed.tx.clone()).collect()
     }

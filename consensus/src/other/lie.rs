@@ -6,19 +6,21 @@ use alloc::vec::Vec;
 use crate::pbft::ValidatorId;
 
 /// Validators change one value of some messages.
-///
-/// This type is for synod's own crates, and may change.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Lie {
+    /// The validators that lie.
     pub liars: Vec<ValidatorId>,
     /// Empty for all but the liar.
     pub receivers: Vec<ValidatorId>,
     /// Empty for all kinds of messages.
     pub kinds: Vec<String>,
+    /// The first round with the lie.
     pub first_round: u64,
+    /// For how many rounds it lasts.
     pub rounds: u64,
+    /// After how many rounds it begins again, if it does.
     pub every: Option<u64>,
+    /// The type of the value that is changed.
     pub subject: LieSubject,
     /// Which of the message's values of that type is changed, from 0.
     pub index: usize,
@@ -27,11 +29,13 @@ pub struct Lie {
 }
 
 /// The type of the value that a [`Lie`] changes.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LieSubject {
+    /// A certificate of votes.
     Certificate,
+    /// A round, a height or another number.
     Number,
+    /// The id of a block or a vertex.
     Reference,
 }
 

@@ -11,7 +11,6 @@ use crate::pbft::ValidatorId;
 
 /// An event of an engine.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum EngineEvent {
     /// Something has happened that the engine [counts](crate::engine::Context::count).
     Count(&'static str),

@@ -6,7 +6,6 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::marker::PhantomData;
-use core::panic::{RefUnwindSafe, UnwindSafe};
 
 use synod_ledger::{EngineFields, OtherParams, Payload, Tx, Validator};
 use synod_machine::registry::{Registry, Tag, tag_of};
@@ -39,14 +38,12 @@ pub fn register<E: Addable>() -> &'static EngineType {
 
 /// Adds an engine that gives way to any other of its name or tag, even one that is added later. It
 /// does not count among the program's 32 engines.
-#[doc(hidden)]
 pub fn register_fallback<E: Addable>() {
     add::<E>(&FALLBACKS, &Only::<E>(PhantomData));
 }
 
 /// Adds a variant of an engine, whose name must be plain. `None` if an engine has that name or its
 /// tag, or if the program has 32 engines.
-#[doc(hidden)]
 pub fn register_variant<E: Addable>(
     variant: &'static dyn Variant<E::Params>,
 ) -> Option<&'static EngineType> {
@@ -88,7 +85,9 @@ pub enum EngineError {
         reason: String,
     },
     /// The program has no engine of this name.
-    #[error("unknown engine `{got}`; this program has {expected}")]
+    #[error(
+        "unknown engine `{got}`; this program has {expected}, and `--protocol FILE` loads one of your own"
+    )]
     Unknown {
         /// The names of the program's engines.
         expected: String,
@@ -306,7 +305,7 @@ impl PartialEq for EngineType {
 impl Eq for EngineType {}
 
 /// The functions of an engine that depend on its [`Variant`], without the type of its parameters.
-pub(super) trait Definition: Send + Sync + UnwindSafe + RefUnwindSafe {
+pub(super) trait Definition: Send + Sync {
     fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String>;
     fn complete(&self, given: &EngineFields) -> Result<EngineFields, String>;
     fn faulty_max(&self, validators: usize) -> usize;

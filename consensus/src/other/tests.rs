@@ -9,7 +9,7 @@ use alloc::string::ToString;
 use alloc::{format, vec};
 
 use serde::Deserialize;
-use synod_ledger::{EngineFields, Genesis};
+use synod_ledger::EngineFields;
 use synod_machine::PeerId;
 
 use super::*;
@@ -166,7 +166,7 @@ fn wrong_parameters_are_refused_by_name() {
         ),
     ] {
         let error =
-            Chain::simulated(Genesis { engine, ..genesis() }).expect_err(expected).to_string();
+            Chain::simulated(genesis().with_engine(engine)).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");
     }
 }

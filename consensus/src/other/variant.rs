@@ -3,7 +3,6 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::marker::PhantomData;
-use core::panic::RefUnwindSafe;
 
 use synod_ledger::EngineFields;
 use synod_machine::Rng;
@@ -15,10 +14,7 @@ use crate::engine::{About, Profile};
 /// One of several engines that share a type with the parameters `P`, and so its compiled code. It
 /// takes the place of that type's constants and of its functions without `self`. An engine learns
 /// from its parameters which variant it is.
-///
-/// This trait is for synod's own crates, and may change.
-#[doc(hidden)]
-pub trait Variant<P>: Sync + RefUnwindSafe {
+pub trait Variant<P>: Sync {
     /// Its description. The type's must have the same `proof` and `faults`.
     fn about(&self) -> About;
     /// See [`Engine::PROFILE`](crate::engine::Engine::PROFILE).

@@ -1,8 +1,10 @@
 //! The parameters of a chain with PBFT, which `synod up --param` and scenarios set by name.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_ledger::PbftParams;
 
 use super::Settings;
 use crate::engine::Parameters;
@@ -43,14 +45,27 @@ impl Default for PbftParameters {
 impl Parameters for PbftParameters {}
 
 impl PbftParameters {
-    /// The settings of a replica.
-    pub(super) const fn settings(&self) -> Settings {
-        Settings {
-            view_timeout: Duration::from_millis(self.view_timeout_ms),
-            batch_delay: Duration::from_millis(self.batch_delay_ms),
+    pub(super) const fn without_validators(&self) -> PbftParams {
+        PbftParams {
+            validators: Vec::new(),
+            view_timeout_ms: self.view_timeout_ms,
+            batch_delay_ms: self.batch_delay_ms,
             batch_max: self.batch_max,
             checkpoint_interval: self.checkpoint_interval,
-            window: self.watermark_window,
+            watermark_window: self.watermark_window,
+        }
+    }
+}
+
+impl Settings {
+    /// The settings of a replica of this chain.
+    pub(super) const fn of(params: &PbftParams) -> Self {
+        Self {
+            view_timeout: Duration::from_millis(params.view_timeout_ms),
+            batch_delay: Duration::from_millis(params.batch_delay_ms),
+            batch_max: params.batch_max,
+            checkpoint_interval: params.checkpoint_interval,
+            window: params.watermark_window,
             // A height takes three message delays. With three proposals in flight, each can be in a
             // different phase, and the fourth is ready to follow.
             in_flight_max: 4,

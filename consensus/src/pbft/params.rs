@@ -37,7 +37,7 @@ pub struct Settings {
 
 impl Default for Settings {
     fn default() -> Self {
-        PbftParameters::default().settings()
+        Self::of(&PbftParameters::default().without_validators())
     }
 }
 

@@ -174,7 +174,7 @@ impl<P: Proposal> Agreement<P> {
         let announced = announced
             .filter_map(|(height, slot)| slot.decided.as_ref().map(|(id, _)| (height, *id)));
         let mut announced: Vec<_> = announced.collect();
-        if self.stable_checkpoint.0 > self.rules.validators.first_height() {
+        if self.stable_checkpoint.0 > self.rules.first_height {
             announced.push(self.stable_checkpoint);
         }
         for (height, id) in announced {

@@ -7,47 +7,32 @@
 //! All headers have the same weight. While fewer than 2q − n validators are faulty, there is only
 //! one branch, because any two quorums share an honest validator.
 
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{
-    BlockTree, EngineFields, Header, PbftParams, PublicKey, Seal, SharedHeader, U256,
-};
+use synod_ledger::{BlockTree, Header, PbftParams, PublicKey, Seal, SharedHeader, U256};
 use synod_machine::Time;
 
-use super::{PbftParameters, Settings};
+use super::Settings;
 use crate::HeaderError;
-use crate::engine::{Parameters, built_in};
 use crate::rule::{FUTURE_MIN, check_successor};
 
 /// The header rule, with the parameters of a chain.
 #[derive(Clone, Debug)]
 pub struct PbftRule {
     params: PbftParams,
-    parameters: PbftParameters,
     validators: Vec<PublicKey>,
 }
 
 impl PbftRule {
     /// The rule for a valid genesis.
     pub fn new(params: PbftParams) -> Self {
-        Self::with_further_params(params, &EngineFields::new())
-            .expect("the fields have their types")
-    }
-
-    pub(crate) fn with_further_params(
-        params: PbftParams,
-        further: &EngineFields,
-    ) -> Result<Self, String> {
-        let parameters: PbftParameters = built_in::read(&params, further)?;
-        parameters.check(params.validators.len())?;
-        Ok(Self { validators: params.keys(), params, parameters })
+        Self { validators: params.keys(), params }
     }
 
     /// The settings of the chain's replicas.
     pub(super) const fn settings(&self) -> Settings {
-        self.parameters.settings()
+        Settings::of(&self.params)
     }
 
     /// The chain's parameters.

@@ -33,7 +33,6 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
     }
 
     /// How many of these votes each certificate in it has.
-    #[doc(hidden)]
     fn certificates_within(&self) -> Vec<usize> {
         Vec::new()
     }

@@ -67,9 +67,6 @@ pub const VALIDATORS_MAX: usize = VOTES_MAX;
 #[derive(Clone, Debug)]
 pub struct Validators {
     keys: Arc<[PublicKey]>,
-    /// The height of the block that begins their era. It belongs to [`VotingRules::genesis`], but
-    /// that struct cannot grow.
-    first_height: Height,
 }
 
 /// Why a list of keys is not a valid set of validators.
@@ -103,16 +100,7 @@ impl Validators {
                 return Err(ValidatorsError::Twice { first, second });
             }
         }
-        Ok(Self { keys: keys.into(), first_height: Height::GENESIS })
-    }
-
-    /// The same validators for an era whose first block has this height.
-    pub(crate) fn beginning_at(self, first_height: Height) -> Self {
-        Self { first_height, ..self }
-    }
-
-    pub(super) const fn first_height(&self) -> Height {
-        self.first_height
+        Ok(Self { keys: keys.into() })
     }
 
     /// The number of validators: the paper's |R|.
@@ -167,6 +155,8 @@ pub struct VotingRules {
     pub chain: ChainId,
     /// The id of the genesis block, which is decided without votes.
     pub genesis: BlockId,
+    /// The height of that block.
+    pub first_height: Height,
     /// The validators.
     pub validators: Validators,
 }
@@ -199,14 +189,13 @@ impl Decision {
     }
 
     /// The decision for the block with which the validators begin.
-    #[doc(hidden)]
     pub fn first(rules: &VotingRules) -> Self {
-        Self { height: rules.validators.first_height, ..Self::genesis(rules.genesis) }
+        Self { height: rules.first_height, ..Self::genesis(rules.genesis) }
     }
 
     /// Whether the certificate proves the decision.
     pub fn verify(&self, rules: &VotingRules) -> bool {
-        let first_height = rules.validators.first_height;
+        let first_height = rules.first_height;
         if self.height <= first_height {
             return self.height == first_height
                 && self.id == rules.genesis

@@ -80,7 +80,7 @@ impl Minting {
             resent: None,
             next_win,
             has_lost_disk: false,
-            is_suspended: chain.genesis().is_play(),
+            is_suspended: chain.genesis().is_on_demand(),
         };
         let in_era = tree.iter().filter(|node| !chain.is_past(node.header()));
         in_era.for_each(|node| minting.note_if_own(node.header()));
@@ -138,7 +138,7 @@ impl Minting {
                 }
             }
             ChainEvent::SuspendMinting(is_suspended) => {
-                self.is_suspended = is_suspended || cx.chain().genesis().is_play();
+                self.is_suspended = is_suspended || cx.chain().genesis().is_on_demand();
                 self.next_win = None;
                 // Otherwise the search starts when the reorganisation is finished.
                 if cx.is_settled() {

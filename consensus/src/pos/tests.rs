@@ -44,7 +44,7 @@ impl Minter {
         let header = genesis().block().header().clone();
         let tip = header.id();
         Self {
-            pos: PosRule::new(params(retarget)),
+            pos: PosRule::new(params(retarget), synod_ledger::RulesVersion::FIRST),
             tree: BlockTree::new(header, U256::ZERO),
             tip,
             second: 0,
@@ -192,7 +192,7 @@ fn the_difficulty_follows_the_intervals_and_never_becomes_zero() {
 
 #[test]
 fn next_win_returns_the_first_second_in_which_a_wallet_wins() {
-    let pos = PosRule::new(params(Retarget::Off));
+    let pos = PosRule::new(params(Retarget::Off), synod_ledger::RulesVersion::FIRST);
     let seed = Bytes([1; 32]);
     let address = key(1).address();
     let win = |stake, from, until| pos.next_win(&seed, &address, Amount(stake), 1_000, from..until);
@@ -207,7 +207,10 @@ fn next_win_returns_the_first_second_in_which_a_wallet_wins() {
 /// Epochs of three blocks.
 fn minter_with_epochs() -> Minter {
     let params = PosParams { stake_depth: 8, ..params(Retarget::Off) };
-    Minter { pos: PosRule::new(params).with_lottery(Lottery::Epoch), ..Minter::new(Retarget::Off) }
+    Minter {
+        pos: PosRule::new(params, synod_ledger::RulesVersion::FIRST).with_lottery(Lottery::Epoch),
+        ..Minter::new(Retarget::Off)
+    }
 }
 
 #[test]
@@ -247,7 +250,10 @@ fn a_maker_with_many_variants_of_a_block_can_choose_between_two_seeds() {
 #[test]
 fn stakes_are_locked_before_anybody_knows_a_bit_of_the_seed() {
     for stake_depth in 2..=synod_ledger::STAKE_DEPTH_MAX {
-        let pos = PosRule::new(PosParams { stake_depth, ..params(Retarget::Off) });
+        let pos = PosRule::new(
+            PosParams { stake_depth, ..params(Retarget::Off) },
+            synod_ledger::RulesVersion::FIRST,
+        );
         let last_parent_of_epoch_2 = 3 * pos.epoch_blocks() - 1;
         assert!(last_parent_of_epoch_2 <= u64::from(stake_depth), "{stake_depth}");
     }

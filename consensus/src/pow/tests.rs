@@ -71,7 +71,7 @@ impl Miner {
 
     fn with_version(version: RulesVersion, window: u32, target: CompactTarget) -> Self {
         let retarget = Retarget::Lwma { window };
-        let pow = PowRule::with_version(
+        let pow = PowRule::new(
             PowParams { target, block_time_ms: 1_000, retarget, declared: true },
             version,
         );

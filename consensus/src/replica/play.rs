@@ -1,4 +1,4 @@
-//! Blocks on demand ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
+//! Blocks on demand ([`Genesis::is_on_demand`](synod_ledger::Genesis::is_on_demand)):
 //! blocks are made when somebody asks for them, and nobody else makes any.
 //!
 //! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators
@@ -88,7 +88,7 @@ impl Replica {
     /// Makes a block that [`Command::AddBlock`] can add.
     pub fn draft(&self, draft: &Draft) -> Result<Block, DraftError> {
         let chain = self.chain();
-        if !chain.genesis().is_play() {
+        if !chain.genesis().is_on_demand() {
             return Err(DraftError::NoPlay);
         }
         let parent = self.tree().get(&draft.parent).ok_or(DraftError::Parent)?.header();
@@ -144,7 +144,7 @@ impl Replica {
     }
 
     pub(crate) fn on_play_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
-        if !self.chain().genesis().is_play() {
+        if !self.chain().genesis().is_on_demand() {
             return;
         }
         match command {
@@ -171,7 +171,7 @@ impl Replica {
 impl Context<'_> {
     /// The time of a new child of `parent`: the local time, or that of a devnet.
     pub fn time_after(&self, parent: &Header) -> Time {
-        if self.chain().genesis().is_play() {
+        if self.chain().genesis().is_on_demand() {
             next_time(parent, self.store.play_time)
         } else {
             self.now

@@ -118,20 +118,17 @@ impl Replica {
     }
 
     /// The transactions of this node's user that wait for a block, by id.
-    #[doc(hidden)]
     pub fn open_transactions(&self) -> Vec<Tx> {
         self.pool.local().open().cloned().collect()
     }
 
     /// A transaction that this node's user submitted, as long as it has a
     /// [status](Self::tx_status).
-    #[doc(hidden)]
     pub fn acknowledged_transaction(&self, id: &TxId) -> Option<&Tx> {
         self.pool.local().get(id)
     }
 
     /// The transactions of this node's user that are neither confirmed nor in the mempool.
-    #[doc(hidden)]
     pub fn displaced_transactions(&self) -> Vec<Tx> {
         self.pool.displaced().cloned().collect()
     }
@@ -200,7 +197,6 @@ impl Replica {
     }
 
     /// Whether a neighbour has proved that it is a validator.
-    #[doc(hidden)]
     pub fn is_validator(&self, peer: PeerId) -> bool {
         self.committee.as_ref().is_some_and(|it| it.links.reached().contains_key(&peer))
     }

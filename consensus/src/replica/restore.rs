@@ -70,7 +70,7 @@ impl Replica {
             .with_replacement(params.chain.replaces_by_fee() && params.chain.can_replace());
         let mut pool = PaymentPool::restore(mempool, local_txs, relayed);
         // The host tells when transactions may go, and none may go before.
-        pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());
+        pool.hold(params.chain.genesis().is_on_demand() && params.chain.about().is_final());
         Self {
             engine: AnyEngine::restore(&params, store.tree(), engine_records),
             committee: Committee::new(&params).map(Box::new),

@@ -11,7 +11,6 @@ use super::{Replica, SubmitError};
 impl Replica {
     /// Why a transaction of this node's user does not replace those with which it conflicts. `None`
     /// if it does, or has no conflict.
-    #[doc(hidden)]
     pub fn replacement_refusal(&self, tx: &Tx) -> Option<ReplacementError> {
         let spenders = || tx.inputs.iter().filter_map(|input| self.mempool().spender(&input.coin));
         let original = match self.mempool().originals(self.state(), self.store.rules(), tx) {

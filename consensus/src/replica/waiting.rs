@@ -15,7 +15,6 @@ use crate::pbft::{self, PbftEngine};
 
 /// What the next block waits for.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Waiting {
     /// The reason.
     pub reason: WaitingFor,
@@ -29,7 +28,6 @@ pub struct Waiting {
 
 /// The reason why there is no new block, or no final one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WaitingFor {
     /// This validator has lost its disk, and does not vote.
     Disk,
@@ -104,7 +102,7 @@ impl Replica {
                 .waiting_for_quorum(role, true)
                 .or_else(|| self.waiting_for_payments())
                 .or_else(|| self.waiting_for_primary(engine, role, now)),
-            _ if self.chain().genesis().is_play() => Some(Waiting::new(
+            _ if self.chain().genesis().is_on_demand() => Some(Waiting::new(
                 WaitingFor::Request,
                 "blocks are made on demand; run `synod mine`",
             )),

@@ -4,7 +4,6 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt::Debug;
-use core::panic::{RefUnwindSafe, UnwindSafe};
 
 use synod_collections::{Collect, SharedSort};
 use synod_machine::registry::{Tag, tag_of};
@@ -34,11 +33,6 @@ pub struct AddedSearch {
     overlay: Box<dyn ErasedOverlay>,
     peer: Peer,
 }
-
-// Like the protocols that are built in, an overlay owns its state and changes it only through
-// `&mut`.
-impl UnwindSafe for AddedSearch {}
-impl RefUnwindSafe for AddedSearch {}
 
 /// What the peer keeps for its overlay.
 #[derive(Debug)]

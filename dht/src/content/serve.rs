@@ -11,7 +11,7 @@ use super::{
 };
 use crate::search::{HITS_MAX, ITEMS_MAX, Item, Question};
 
-#[doc(hidden)]
+/// The keyspace of the shared items' descriptions.
 pub const KEYSPACE_ITEM: u8 = 0x00;
 const KEYSPACE_PIECE: u8 = Key::COLD;
 

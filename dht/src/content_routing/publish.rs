@@ -136,7 +136,6 @@ impl Publisher {
 impl ContentRouting {
     /// Returns the key and the publisher of each provider record that this peer stores in a DHT, or
     /// `None` if it takes no part in it.
-    #[doc(hidden)]
     pub fn stored_records(&self, table: Dht) -> Option<impl Iterator<Item = (Id, Id)>> {
         let store = match table {
             Dht::Chord => &self.chord()?.store,

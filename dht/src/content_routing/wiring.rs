@@ -11,6 +11,7 @@ use synod_machine::Rng;
 
 pub use self::bounds::OutOfRange;
 use super::Params;
+use crate::OverlayKind;
 use crate::added::OverlayType;
 use crate::overlay::{Node, ProviderKey, Quorum};
 use crate::search::flood::Strategy;
@@ -20,7 +21,6 @@ use crate::{Contact, added, chord, kademlia};
 
 /// The overlays of a network, and the settings that all its peers share.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Wiring {
     /// The added overlays.
     pub added: Vec<&'static OverlayType>,
@@ -66,12 +66,10 @@ pub struct Wiring {
     /// The greatest time to live of a query, in hops.
     pub ttl: u8,
     /// How a flood spreads.
-    #[doc(hidden)]
     pub spread: Spread,
 }
 
 /// The strategies of a flood that users can choose by name (Lv et al. 2002).
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Spread {
@@ -85,7 +83,6 @@ pub enum Spread {
 
 /// What sets one peer apart from the others of its network.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Member {
     /// This peer.
     pub own: Node,
@@ -101,7 +98,6 @@ pub struct Member {
 
 /// All that content routing needs to start.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Setup {
     /// The built-in overlays.
     pub parts: Params,
@@ -185,6 +181,19 @@ impl Member {
 }
 
 impl Wiring {
+    /// Turns an overlay on. An index has no servers yet, and libp2p's Kademlia is up to the host.
+    pub fn join(&mut self, overlay: OverlayKind) {
+        match overlay {
+            OverlayKind::Chord => self.chord = true,
+            OverlayKind::Flood => self.flood = true,
+            OverlayKind::Index => self.index = Some(Vec::new()),
+            OverlayKind::KademliaLab => self.kademlia = true,
+            OverlayKind::KademliaLibp2p => {}
+            OverlayKind::Other(name) => self.added.extend(crate::added::find(name)),
+            OverlayKind::Superpeer => self.superpeer = true,
+        }
+    }
+
     /// The setup of one peer.
     ///
     /// # Panics

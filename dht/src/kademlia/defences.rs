@@ -13,7 +13,6 @@ use crate::overlay::{Id, Node};
 
 /// The defences of a node against Sybils that surround a key. By default it has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Defences {
     /// Whether each read and write tests if the k closest nodes are closer to its key than chance
     /// explains. A read then does not end before it has reached them.
@@ -25,7 +24,6 @@ pub struct Defences {
 
 /// The result of testing the nodes that are closest to a key.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Inspection {
     /// The key.
     pub key: Id,

@@ -42,7 +42,6 @@ pub struct Bullshark {
 
 /// What a validator saves before it sends a header or a vote.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Record {
     /// Number 0: its last header, and the certificates of the parents.
     Header(Ref, Vec<Quorum>),
@@ -53,7 +52,6 @@ pub enum Record {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// The certificate of a header.
     Certificate(Quorum),

@@ -84,7 +84,6 @@ type Rule = Config<GasperParams>;
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// A validator's vote for a head and a checkpoint.
     Attestation(Arc<Gossiped>),
@@ -94,7 +93,6 @@ pub enum Message {
 
 /// A timer. It only wakes the engine, which reads its duties from the clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Timer {
     /// The validator's committee attests.
     Attest,
@@ -106,7 +104,6 @@ pub enum Timer {
 
 /// What a validator stores, one of each kind.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Record {
     /// What it has signed last.
     Signed(LastSigned),

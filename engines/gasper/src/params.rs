@@ -8,7 +8,6 @@ use synod_consensus::engine::{Parameters, Rng, SwarmSetting};
 
 /// The parameters of Gasper. A slot lasts one block time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct GasperParams {
     /// The number of slots in an epoch. Ethereum has 32; the default gives a small network larger
     /// committees and earlier finality.

@@ -54,7 +54,6 @@ pub struct State {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// The sender gives up all rounds to this one, and has this highest QC.
     NewView(u64, Quorum),

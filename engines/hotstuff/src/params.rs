@@ -9,7 +9,6 @@ use crate::Cx;
 
 /// The parameters of HotStuff.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct HotStuffParams {
     /// The timeout.
     #[serde(flatten)]
@@ -21,7 +20,6 @@ pub struct HotStuffParams {
 /// Who leads which round.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Leaders {
     /// All in turn, for two rounds each. Two honest ones in a row commit.
     #[default]

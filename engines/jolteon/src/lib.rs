@@ -63,7 +63,6 @@ impl Statement for Timeout {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// The block of a round's leader.
     Proposal(Vertex<Certificates>),

@@ -36,7 +36,6 @@ pub struct Mysticeti {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// The sender's block of a round.
     Vertex(Vertex),

@@ -111,12 +111,7 @@ impl<D> Vertex<D> {
         parent.filter(|parent| parent.round == round).copied()
     }
 
-    /// Its parents of the round just before its own.
-    pub fn strong_parents(&self) -> impl Iterator<Item = &Ref> {
-        self.parents.iter().filter(|parent| parent.round + 1 == self.round)
-    }
-
-    /// The authors of its [strong parents](Self::strong_parents).
+    /// The authors of its strong parents: those of the round just before its own.
     #[doc(hidden)]
     pub fn strong_authors(&self) -> ValidatorSet {
         self.0.parent_index.strong_authors()

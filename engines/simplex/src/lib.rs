@@ -47,7 +47,6 @@ pub struct State {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// A certificate that is passed on.
     Certificate(Quorum<Ballot>),

@@ -58,7 +58,6 @@ pub struct State {
 /// A message between validators.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Message {
     /// The answer to the poll with this number: the tip that the sender prefers.
     Chits(u64, Ref),

@@ -10,7 +10,6 @@ const COUNT_MAX: u32 = 1_000;
 
 /// The parameters of Snowman. The defaults are those of AvalancheGo.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SnowmanParams {
     /// How long a proposer has its turn, and after which time queries are sent again.
     #[serde(flatten)]

@@ -12,7 +12,6 @@ const ID_BITS: usize = 256;
 
 /// One validator's view of a contest between blocks.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Snowball {
     preference: Option<Ref>,
     /// How many polls each prefix has won. A prefix is the first bits of a block's id.

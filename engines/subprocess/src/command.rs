@@ -3,7 +3,7 @@
 use std::path::{self, Path, PathBuf};
 use std::{env, fs, process};
 
-use synod_consensus::engine::{self, digest};
+use synod_consensus::engine::digest;
 
 #[derive(Debug)]
 pub(crate) struct Command {
@@ -20,7 +20,11 @@ struct Word {
 
 impl Command {
     pub(crate) fn parse(given: &str) -> Result<Self, String> {
-        let words = if Path::new(given).is_file() { vec![given.to_owned()] } else { split(given)? };
+        let words = if Path::new(given).is_file() {
+            vec![given.to_owned()]
+        } else {
+            shlex::split(given).ok_or("a quote is not closed")?
+        };
         let is_alone = words.len() == 1;
         let word = |(index, text): (usize, String)| {
             // The name of a program is looked up in `PATH`, whatever lies in this folder.
@@ -42,31 +46,11 @@ impl Command {
         }
     }
 
-    /// What the user may have meant, if the command gives no answer.
-    pub(crate) fn hint(&self) -> Option<String> {
-        if self.python().is_some() {
-            return None;
-        }
-        let instead = |command: &str| Some(format!("try `--protocol {}`", quote(command)));
-        let [Word { text, .. }] = self.words.as_slice() else {
-            let file = self.words.iter().find(|word| word.text.ends_with(".py"))?;
-            return if file.is_file { instead(&file.text) } else { None };
-        };
-        // A module, perhaps with a class, as other tools for Python take it.
-        let module = text.split(':').next()?.trim_end_matches(".py");
-        let files = [format!("{module}.py"), format!("{}.py", module.replace('.', "/"))];
-        let path = Path::new(text);
-        if let Some(file) = files.iter().find(|file| Path::new(file).is_file()) {
-            instead(file)
-        } else if engine::find(text).is_some() {
-            Some(format!("the program has this engine, so use `--consensus {text}`"))
-        } else if path.is_dir() {
-            Some("it is a folder, so name the protocol's file in it".into())
-        } else if path.is_file() {
-            Some("write a program as ./FILE, and a script as in `--protocol 'node FILE'`".into())
-        } else {
-            Some("name a Python file, such as mine.py, or a program with its arguments".into())
-        }
+    /// What the user can do if the command gives no answer. The Python library explains its own
+    /// failures.
+    pub(crate) fn hint(&self) -> Option<&'static str> {
+        let hint = "name a Python file, such as mine.py, or a program with its arguments";
+        self.python().is_none().then_some(hint)
     }
 
     pub(crate) fn files(&self) -> impl Iterator<Item = &Path> {
@@ -74,7 +58,8 @@ impl Command {
     }
 
     pub(crate) fn absolute(&self) -> String {
-        Vec::from_iter(self.words.iter().map(|word| quote(&word.text))).join(" ")
+        let words = self.words.iter().map(|word| word.text.as_str());
+        shlex::Quoter::new().allow_nul(true).join(words).expect("every character is allowed")
     }
 
     pub(crate) fn digest(&self) -> Result<String, String> {
@@ -157,42 +142,3 @@ const PYTHON_START: &str = "import sys; sys.path[:] = filter(None, sys.path); im
     library = sys.modules['synod_protocol'] = type(sys)('synod_protocol'); \
     exec(compile(os.environ.pop('SYNOD_LIBRARY'), '<synod_protocol>', 'exec'), vars(library)); \
     exec(compile(os.environ.pop('SYNOD_RUNNER'), '<synod_protocol>', 'exec'))";
-
-/// Splits a command at white space outside quotes.
-fn split(command: &str) -> Result<Vec<String>, String> {
-    let mut words = Vec::new();
-    let mut word: Option<String> = None;
-    let mut open_quote = None;
-    for character in command.chars() {
-        match open_quote {
-            Some(quote) if character == quote => open_quote = None,
-            None if character.is_whitespace() => words.extend(word.take()),
-            None if matches!(character, '\'' | '"') => {
-                open_quote = Some(character);
-                word.get_or_insert_default();
-            }
-            Some(_) | None => word.get_or_insert_default().push(character),
-        }
-    }
-    words.extend(word);
-    open_quote.map_or(Ok(words), |quote| Err(format!("a {quote} is not closed")))
-}
-
-fn quote(word: &str) -> String {
-    let is_plain =
-        !word.is_empty() && !word.contains(|it: char| it.is_whitespace() || "'\"".contains(it));
-    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', "'\"'\"'")) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quoted_words_are_split_into_the_same_words() {
-        let words = ["node", "my file.js", "it's \"so\"", "", "$HOME;"].map(String::from);
-        let command = words.clone().map(|word| quote(&word)).join("  ");
-        assert_eq!(split(&command), Ok(words.to_vec()));
-        assert_eq!(split("node 'a"), Err("a ' is not closed".into()));
-    }
-}

@@ -7,12 +7,10 @@
 //! A mistake of the child during a run is a panic whose message explains it, as a violated
 //! invariant of any other engine is.
 //!
-//! Unlike the other engines, it starts processes and so needs `std`. Its names are for synod's own
-//! crates: they are hidden, and may change.
+//! Unlike the other engines, it starts processes and so needs `std`.
 
 mod actions;
 mod command;
-#[doc(hidden)]
 pub mod fuzzing;
 mod lies;
 mod lines;
@@ -35,9 +33,7 @@ use self::process::{Process, Role};
 use self::validator::Remote;
 
 /// A protocol in Python that works, from which a user can begin.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Example {
     name: &'static str,
     class: &'static str,
@@ -75,7 +71,6 @@ impl Example {
 }
 
 /// A protocol that a command runs.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Protocol {
     command: Command,
@@ -86,7 +81,6 @@ pub struct Protocol {
 }
 
 /// Why a command gives no protocol.
-#[doc(hidden)]
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("cannot load the protocol `{command}`: {reason}")]
 pub struct LoadError {
@@ -95,7 +89,6 @@ pub struct LoadError {
 }
 
 /// How the program runs its children.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// A child may use the terminal for a debugger, and take any time.
@@ -113,31 +106,26 @@ pub enum Mode {
 ///
 /// The command is the path of a Python file, or a program with its arguments. No shell reads it,
 /// but quotes keep words together.
-#[doc(hidden)]
 pub fn load(command: &str) -> Result<&'static Protocol, LoadError> {
     add(command).map_err(|reason| LoadError { command: command.to_owned(), reason })
 }
 
 /// The protocols that have been loaded, in that order.
-#[doc(hidden)]
 pub fn loaded() -> Vec<&'static Protocol> {
     LOADED.lock().unwrap_or_else(PoisonError::into_inner).clone()
 }
 
 /// The loaded protocol with this name.
-#[doc(hidden)]
 pub fn find(name: &str) -> Option<&'static Protocol> {
     loaded().into_iter().find(|protocol| protocol.name() == name)
 }
 
 /// Sets the mode of the children that start from now on.
-#[doc(hidden)]
 pub fn set_mode(mode: Mode) {
     *MODE.lock().unwrap_or_else(PoisonError::into_inner) = mode;
 }
 
 /// Ends the children that are kept for later threads, and waits for them.
-#[doc(hidden)]
 pub fn end_unused_children() {
     session::Session::release_all();
 }

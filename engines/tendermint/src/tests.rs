@@ -56,7 +56,7 @@ fn empty_blocks_are_refused_where_blocks_are_made_on_demand() {
         stop.time = '1 s'
         chain.engine = { kind = 'tendermint', commit-pause-ms = 100, empty-blocks = true }";
     let chain = Scenario::parse(text).and_then(|it| it.chain()).expect("a valid scenario");
-    let error = Chain::real(chain.genesis().clone().for_play()).expect_err("it has no effect");
+    let error = Chain::real(chain.genesis().clone().on_demand()).expect_err("it has no effect");
     assert!(error.to_string().contains("`empty_blocks` has no effect"), "{error}");
 }
 

@@ -9,7 +9,6 @@ use crate::{Diagnosis, Goal};
 
 /// What a search has found. That it has found nothing proves nothing.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Findings {
     /// The goal.
     pub goal: Goal,
@@ -51,7 +50,6 @@ pub struct Findings {
 
 /// An attack that reaches the goal.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Attack {
     /// The scenario that replays it.
     #[serde(skip)]
@@ -83,7 +81,6 @@ pub struct Attack {
 
 /// A run in which an engine's own check has failed, or a fork that was not the goal.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Violation {
     /// The scenario that replays it. It is shrunk unless the search has found a fork, too.
     #[serde(skip)]
@@ -111,7 +108,6 @@ pub struct Violation {
 /// Tries at whose end a final block had been due for several timeouts. They may have recovered
 /// later.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Stalls {
     /// Their number.
     pub tries: u64,
@@ -121,7 +117,6 @@ pub struct Stalls {
 
 /// A known fault with which an attack is compared.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Rival {
     /// `crash`, or the name of the adversary.
     pub name: String,
@@ -133,7 +128,6 @@ pub struct Rival {
 
 /// A figure with its 95 % confidence interval: in seconds, in tx/s, or a share from 0 to 1.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Estimate {
     /// The mean over the seeds.
     pub mean: f64,

@@ -5,8 +5,6 @@
 //! engine it knows only what that declares, and what a run without faults shows.
 //! `docs/decisions/0039-search.md` has the reasons.
 //!
-//! This crate is a part of synod, and its names may change.
-//!
 //! `synod compare adversaries` replays the findings in `lab/experiment/presets/found`. After a
 //! change to an engine or to the search, make them again with the command in their first line.
 
@@ -37,7 +35,6 @@ use self::target::{Habits, Target};
 
 /// A search for attacks. Its findings do not depend on the number of threads.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Search {
     /// The network that is attacked, such as the default [`network`] of the goal. It has validators
     /// and an open load, and no faults of its own.

@@ -15,7 +15,6 @@ use crate::target::Target;
 
 /// How far a search is.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Progress {
     /// What it is doing.
     pub stage: Stage,

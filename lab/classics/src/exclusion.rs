@@ -36,7 +36,6 @@ const STAY: Duration = ms(20);
 
 /// The timers of a node that wants to enter once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Timer {
     /// The node wants to enter now.
     Want,
@@ -46,7 +45,6 @@ pub enum Timer {
 
 /// What the functions of this module tell the judge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fact {
     /// See [`want`].
     Wants,
@@ -60,7 +58,6 @@ pub enum Fact {
 
 /// Whose turn it is, if several wait.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Fairness {
     /// Anybody's.
     Any,

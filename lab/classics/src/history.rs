@@ -58,7 +58,6 @@ pub struct History {
 /// What the times of a history's operations are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Times {
     /// The columns in which a slide has them.
     Columns,

@@ -235,7 +235,6 @@ impl Section {
 
 impl Experiment {
     /// The JSON Schema of the file, from which the manual's reference is written.
-    #[doc(hidden)]
     pub fn schema() -> serde_json::Value {
         schemars::schema_for!(Self).to_value()
     }

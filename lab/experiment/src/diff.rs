@@ -46,7 +46,6 @@ impl Comparison {
 
 /// A cell, or some of its runs or metrics, that could not be compared.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Omission {
     /// The labels of the cell.
     pub cell: Vec<String>,

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
-use synod_scenario::overlay::compare::Mode;
 use synod_sim::model::Topology;
 
 use crate::Experiment;
@@ -112,10 +112,16 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
         (Workload::Search(search), Platform::Simulated) => {
             // An hour of maintenance, or a message on several links of each node for each search.
             let per_peer = match search.overlay() {
-                Some(Mode::Flood) => 800.0 + 4.0 * f64::from(search.queries),
-                Some(Mode::Index) => 800.0,
-                Some(Mode::Superpeer) => 1_500.0 + f64::from(search.queries),
-                Some(Mode::Chord | Mode::Kademlia | Mode::Other(_)) | None => 4_500.0,
+                Some(OverlayKind::Flood) => 800.0 + 4.0 * f64::from(search.queries),
+                Some(OverlayKind::Index) => 800.0,
+                Some(OverlayKind::Superpeer) => 1_500.0 + f64::from(search.queries),
+                Some(
+                    OverlayKind::Chord
+                    | OverlayKind::KademliaLab
+                    | OverlayKind::KademliaLibp2p
+                    | OverlayKind::Other(_),
+                )
+                | None => 4_500.0,
             };
             f64::from(search.peers) * per_peer / MESSAGES_PER_SECOND
         }

@@ -9,9 +9,10 @@ use std::num::NonZero;
 
 use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::{Family, Makers};
+use synod_dht::OverlayKind;
 use synod_machine::Time;
 use synod_scenario::config::{PlanDraft, Retarget};
-use synod_scenario::overlay::compare::{Mode, SPAN};
+use synod_scenario::overlay::compare::SPAN;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan};
 use synod_sim::model::{Distribution, Span};
@@ -69,7 +70,6 @@ impl MemoryNeed {
     }
 
     /// The memory in which a scenario starts, with the links and the load that its files have.
-    #[doc(hidden)]
     pub fn of_start(scenario: &Scenario, draft: &PlanDraft) -> Self {
         Self::with_coins(scenario, draft.plan().graph.link_count(), draft.coins())
     }
@@ -80,7 +80,8 @@ impl MemoryNeed {
             if coins_per_wallet > scenario.chain.coins { "load" } else { "chain.coins" };
         let coins = f64::from(coins_per_wallet) * f64::from(PEOPLE);
         let named = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
-        let modes = named.filter_map(|name| name.parse().ok()).chain(scenario.gossip.table());
+        let modes =
+            named.filter_map(|name| OverlayKind::in_scenarios(name)).chain(scenario.gossip.table());
         let overlays: f64 = modes.collect_set().into_iter().map(overlay_bytes).sum();
         let peer_bytes = overlays + if scenario.chain.enabled { PEER_BYTES } else { 0.0 };
         let searches = scenario.searches.as_ref();
@@ -104,7 +105,6 @@ impl MemoryNeed {
     }
 
     /// The memory of a scenario at its end, with the links and the load that its files have.
-    #[doc(hidden)]
     pub fn of_draft(scenario: &Scenario, draft: &PlanDraft) -> Self {
         Self::of_start(scenario, draft).with_growth(scenario, Some(draft.plan()))
     }
@@ -183,7 +183,7 @@ impl MemoryNeed {
 
     fn of_search(search: &SearchConfig) -> Self {
         let peers = f64::from(search.peers);
-        let peer_bytes = overlay_bytes(search.overlay().unwrap_or(Mode::Flood));
+        let peer_bytes = overlay_bytes(search.overlay().unwrap_or(OverlayKind::Flood));
         let cycles = search.churn.as_ref().map_or(0.0, |churn| {
             SPAN.as_secs_f64() / (churn.sessions.mean_secs() + churn.gaps.mean_secs())
         });
@@ -305,7 +305,7 @@ impl Growth {
         let encoded_bytes = ENCODED_INPUT_BYTES + ENCODED_OUTPUT_BYTES * f64::from(load.outputs);
         let tx_bytes = load.transaction_bytes.map_or(encoded_bytes, f64::from);
         let weighed_bytes =
-            tx_bytes * f64::from(plan.map_or(load.bundle_size(), ScenarioPlan::bundle));
+            tx_bytes * f64::from(plan.map_or(load.bundle_size(), |plan| plan.load.bundle));
         // Engines that only order fill their blocks by the encoded length.
         let payment_bytes = if has_votes { encoded_bytes } else { weighed_bytes };
         let room = blocks * f64::from(chain.block_bytes_max) / payment_bytes
@@ -349,11 +349,11 @@ const PAYMENT_BYTES: f64 = 1_500.0;
 /// What each validator keeps of a transaction.
 const PAYMENT_BYTES_PER_VALIDATOR: f64 = 40.0;
 /// A node's part in an overlay.
-const fn overlay_bytes(mode: Mode) -> f64 {
+const fn overlay_bytes(mode: OverlayKind) -> f64 {
     match mode {
-        Mode::Chord | Mode::Index | Mode::Superpeer => 5_000.0,
-        Mode::Kademlia => 10_000.0,
-        Mode::Flood | Mode::Other(_) => 2_500.0,
+        OverlayKind::Chord | OverlayKind::Index | OverlayKind::Superpeer => 5_000.0,
+        OverlayKind::KademliaLab | OverlayKind::KademliaLibp2p => 10_000.0,
+        OverlayKind::Flood | OverlayKind::Other(_) => 2_500.0,
     }
 }
 

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 use nix::unistd::gethostname;
-use synod_collections::SharedSort;
 use synod_machine::Time;
 pub use synod_records::{RunCost, RunOutcome, RunRecord, SentMessages};
 use synod_scenario::config::{Arrivals, Bundle};
@@ -138,10 +137,7 @@ pub fn with_searches(
     if !experiment.has_searches() {
         of_chain
     } else if experiment.has_chain() {
-        // The costs of single nodes came later, and must not shift the columns of searches.
-        let first = Some(ChainMetric::BusiestNodeBytesPerSecond.into());
-        let later = of_chain.iter().position(|it| it.id == first).unwrap_or(of_chain.len());
-        of_chain.splice(later..later, searches);
+        of_chain.extend(searches);
         of_chain
     } else {
         searches.chain(without_chain).collect()
@@ -150,10 +146,7 @@ pub fn with_searches(
 
 /// The simulated metrics of a scenario.
 fn scenario_metrics(experiment: &Experiment) -> Vec<Metric> {
-    let mut chains = Vec::from_iter(chain_metrics(experiment).filter(|it| it.is_simulated()));
-    // Released programs have this column only on real nodes, so it must not shift the others.
-    chains.shared_sort_by_key(|metric| *metric == ChainMetric::CpuCoresPerPeer);
-    let chains = chains.into_iter().map(Metric::of);
+    let chains = chain_metrics(experiment).filter(|it| it.is_simulated()).map(Metric::of);
     with_searches(experiment, chains.collect(), vec![Metric::of(ChainMetric::BytesPerPeerSecond)])
 }
 

@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
-use synod_scenario::overlay::Overlay;
-use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
+use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
 use synod_sim::model::{Churn, ModelError, Span};
 use synod_text::list;
 
@@ -66,11 +66,15 @@ impl SearchConfig {
         &self,
         seed: u64,
     ) -> Result<(ComparisonConfig, ComparisonSettings), ModelError> {
+        let overlay = self.overlay().ok_or_else(|| ModelError::Form {
+            expected: "chord, flood, index, kademlia-lab, superpeer or an added overlay",
+            got: self.mode.clone(),
+        })?;
         let config = ComparisonConfig {
             churn: self.churn.clone(),
             free_riders: self.free_riders,
             popularity: self.popularity,
-            ..ComparisonConfig::new(self.mode.parse()?, self.peers, self.queries, seed)
+            ..ComparisonConfig::new(overlay, self.peers, self.queries, seed)
         };
         let settings = self.settings();
         config.check().and(settings.check(self.peers)).map(|()| (config, settings))
@@ -92,24 +96,24 @@ impl SearchConfig {
     }
 
     /// The overlay that `mode` names, if this program has it.
-    pub(crate) fn overlay(&self) -> Option<Mode> {
-        self.mode.parse().ok()
+    pub(crate) fn overlay(&self) -> Option<OverlayKind> {
+        OverlayKind::in_scenarios(&self.mode)
     }
 
     /// Whether the overlay is a plugin, which is not told the number of replicas.
     pub(crate) fn is_plugin(&self) -> bool {
-        matches!(self.overlay(), Some(Mode::Other(_)))
+        matches!(self.overlay(), Some(OverlayKind::Other(_)))
     }
 
     /// Whether a field of this section has an effect on these searches.
     pub(crate) fn uses(&self, field: &str) -> bool {
         let is = |mode| self.overlay() == Some(mode);
         match field {
-            "leaves" | "redundancy" | "superpeer-degree" => is(Mode::Superpeer),
-            "replace-neighbours" => is(Mode::Flood),
+            "leaves" | "redundancy" | "superpeer-degree" => is(OverlayKind::Superpeer),
+            "replace-neighbours" => is(OverlayKind::Flood),
             // Every mode sets the servers of an index apart, so that all get the same searches.
             "stable-servers" => self.churn.is_some(),
-            "ttl" => is(Mode::Flood) || is(Mode::Superpeer),
+            "ttl" => is(OverlayKind::Flood) || is(OverlayKind::Superpeer),
             _ => true,
         }
     }
@@ -123,7 +127,8 @@ impl SearchConfig {
     /// copy of a query need not take the shortest, so the reach must be several times the number of
     /// nodes.
     pub(crate) fn is_flood_cut_short(&self) -> bool {
-        self.overlay() == Some(Mode::Flood) && self.flood_reach() < 10.0 * f64::from(self.peers)
+        self.overlay() == Some(OverlayKind::Flood)
+            && self.flood_reach() < 10.0 * f64::from(self.peers)
     }
 
     /// Runs the searches in the simulator. Returns `None` if `stop` became true.
@@ -138,7 +143,7 @@ impl SearchConfig {
 pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
     let searches = scenario.searches.as_ref()?;
     let kinds = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
-    let overlays = match &Vec::from_iter(kinds.map(|name| Overlay::label_of(name)))[..] {
+    let overlays = match &Vec::from_iter(kinds.map(|name| OverlayKind::label_of(name)))[..] {
         [] => String::new(),
         [only] => format!(" in {only}"),
         several => format!(" in {} by turns, measured together", list(several, "and")),

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use synod_consensus::engine::{Makers, params_of};
+use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
-use synod_scenario::overlay::Overlay;
 use synod_scenario::overlay::compare::KADEMLIA_CYCLE_ROUNDS;
 use synod_sim::model::Span;
 
@@ -115,7 +115,10 @@ pub(crate) fn lack(scenario: &Scenario, window: Window, first: &[&Metric]) -> Op
     let (overlays, searches) = scenario.overlays.as_ref().zip(scenario.searches.as_ref())?;
     let cycle = overlays.round.duration().saturating_mul(KADEMLIA_CYCLE_ROUNDS);
     let measured = scenario.stop.time.duration().saturating_sub(searches.from.duration());
-    let has_kademlia = overlays.kinds.iter().any(|it| matches!(it.parse(), Ok(Overlay::Kademlia)));
+    let has_kademlia = overlays
+        .kinds
+        .iter()
+        .any(|it| OverlayKind::in_scenarios(it) == Some(OverlayKind::KademliaLab));
     (MAINTENANCE.into_iter().any(has) && has_kademlia && cuts(measured, cycle))
         .then(|| format!("Kademlia's maintenance needs whole cycles of {}", time(cycle)))
 }

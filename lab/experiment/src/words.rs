@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use synod_collections::SharedSort;
+use synod_dht::OverlayKind;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
-use synod_scenario::overlay::Overlay;
 use synod_text::duration::format_duration;
 use synod_text::{WITHOUT_EXPONENT, decimals_for_three_digits, list, number, wrap_words};
 
@@ -150,7 +150,7 @@ pub fn axis_title(name: &str) -> String {
 
 /// What people call a label of the axis with this name. Results keep the label itself.
 pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
-    if matches!(axis, "mode" | "overlay") { Overlay::label_of(label) } else { label }
+    if matches!(axis, "mode" | "overlay") { OverlayKind::label_of(label) } else { label }
 }
 
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.

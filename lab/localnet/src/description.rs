@@ -19,7 +19,8 @@ mod tests;
 mod to_scenario;
 mod validators;
 
-use synod_node::config::{Defence, DhtKind, SearchKind};
+use synod_dht::OverlayKind;
+use synod_node::config::Defence;
 use synod_node::net::Multiaddr;
 use synod_sim::model::Links;
 
@@ -60,13 +61,13 @@ pub struct Description {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overlays {
     /// The distributed hash tables.
-    pub dht: Vec<DhtKind>,
+    pub dht: Vec<OverlayKind>,
     /// The number of nodes that store a provider record; `None` for the default.
     pub replicas: Option<u8>,
     /// The defences of `kademlia-lab` against Sybils.
     pub defences: Vec<Defence>,
     /// The search protocols.
-    pub search: Vec<SearchKind>,
+    pub search: Vec<OverlayKind>,
     /// The other parameters that were set.
     pub params: OverlayFields,
     /// The name of a node that serves the central index, besides the `servers` in `params`.
@@ -139,7 +140,7 @@ impl Description {
     }
 
     /// Whether the network makes blocks on demand, or a block for each transaction.
-    pub const fn is_play(&self) -> bool {
+    pub const fn is_on_demand(&self) -> bool {
         !self.chain.pace.is_timed()
     }
 
@@ -155,7 +156,7 @@ impl Description {
 
     /// Whether the nodes must stay on this machine, and accept no external node.
     pub fn is_private(&self) -> bool {
-        self.chain.is_always_private || self.has_known_keys() || self.is_play()
+        self.chain.is_always_private || self.has_known_keys() || self.is_on_demand()
     }
 
     /// Why the network's pace or engine does not allow a feature, if that is so.

@@ -197,6 +197,9 @@ pub enum LocalnetError {
         /// The locked amount.
         got: Amount,
     },
+    /// The genesis cannot start a chain.
+    #[error("the settings do not result in a valid genesis: {0}")]
+    Chain(#[from] synod_consensus::ChainError),
     /// No valid genesis can be made from the settings.
     #[error("the settings do not result in a valid genesis: {reason}")]
     Genesis {
@@ -490,7 +493,6 @@ pub enum LocalnetError {
 
 /// A node that has found its store damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DamagedPeer {
     /// The node's name.
     pub name: String,
@@ -540,7 +542,7 @@ impl LocalnetError {
             Self::FaultsNeedTcp => "faults_need_tcp",
             Self::ForeignDirectory { .. } => "foreign_directory",
             Self::Funds { .. } => "insufficient_funds",
-            Self::Genesis { .. } => "genesis_invalid",
+            Self::Chain(_) | Self::Genesis { .. } => "genesis_invalid",
             Self::Interrupted | Self::InterruptedAfterSend { .. } => "interrupted",
             Self::Io { .. } => "io",
             Self::Key { .. } => "key",

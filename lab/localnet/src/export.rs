@@ -10,8 +10,9 @@ mod timeline;
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_collections::{Collect, SharedSort};
+use synod_dht::OverlayKind;
 use synod_ledger::{Address, Amount, ChainId};
-use synod_node::config::{SearchKind, load_genesis};
+use synod_node::config::load_genesis;
 use synod_scenario::Scenario;
 use synod_scenario::config::{Action, Switch};
 use synod_scenario::real::{PEERS_MAX, START_SPREAD};
@@ -33,7 +34,6 @@ const AFTERMATH: Span = Span::from_millis(30_000);
 
 /// A network's fault history as a scenario.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Export {
     /// The scenario.
     pub scenario: Scenario,
@@ -214,7 +214,7 @@ fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_
 }
 
 fn set_index_server(network: &Network, export: &mut Export, rosters: &[&Roster]) {
-    let has_index = network.description().overlays.search.contains(&SearchKind::Index);
+    let has_index = network.description().overlays.search.contains(&OverlayKind::Index);
     let Some(overlays) = export.scenario.overlays.as_mut().filter(|_| has_index) else {
         return;
     };

@@ -235,8 +235,7 @@ impl Folder {
 
     /// Loads the chain that the network's genesis defines.
     pub fn chain(&self) -> Result<Arc<Chain>, LocalnetError> {
-        Chain::real(load_genesis(&self.genesis_path())?)
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
+        Ok(Chain::real(load_genesis(&self.genesis_path())?)?)
     }
 
     /// Whether a command holds the [`ChangeLock`].

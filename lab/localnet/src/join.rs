@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use synod_collections::Collect;
 use synod_consensus::{Chain, light};
-use synod_ledger::{ChainId, VersionedGenesis};
+use synod_ledger::{ChainId, Genesis};
 use synod_node::config::{
     Config, ConfigError, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis,
 };
@@ -32,7 +32,7 @@ use crate::process::machines::own_address_towards;
 #[derive(Clone, Debug)]
 pub struct JoinTarget {
     /// The chain's genesis.
-    pub genesis: VersionedGenesis,
+    pub genesis: Genesis,
     /// The addresses of the bootstrap nodes.
     pub bootstrap: Vec<Multiaddr>,
     /// The gossip protocol of the network.
@@ -264,15 +264,14 @@ pub fn create_peer(
 }
 
 /// Refuses a configuration with which the node would not start.
-fn check_config(config: &Config, genesis: &VersionedGenesis) -> Result<(), LocalnetError> {
+fn check_config(config: &Config, genesis: &Genesis) -> Result<(), LocalnetError> {
     let refusal = |reason| LocalnetError::Toml { path: CONFIG.into(), reason };
     let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
     if let Some(mistake) = mistake_in(&text) {
         return Err(refusal(format!("not written, because of {mistake}")));
     }
     if config.light {
-        let chain = Chain::real(genesis.clone())
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        let chain = Chain::real(genesis.clone())?;
         light::Params::new(chain, light::Limits::default())
             .map_err(|error| refusal(format!("not written, because of `--light`: {error}")))?;
     }

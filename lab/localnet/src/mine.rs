@@ -28,7 +28,7 @@ pub async fn lock(network: &mut Network, feature: Feature) -> Result<File, Local
     network.refresh();
     match network.description().refusal(feature) {
         None => Ok(lock),
-        Some(what) if network.description().is_play() => {
+        Some(what) if network.description().is_on_demand() => {
             Err(LocalnetError::Check { what: what.to_owned() })
         }
         Some(reason) => {

@@ -27,7 +27,6 @@ use crate::query::{machines, processes, status};
 
 /// The chain that a reset deletes.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct OldChain {
     /// The chain's id.
     pub chain_id: String,
@@ -39,7 +38,6 @@ pub struct OldChain {
 
 /// The result of [`run`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Reset {
     /// Whether the network was running, and should be [started](start_after_reset).
     pub was_running: bool,

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
 use serde::Serialize;
-use synod_ledger::{BlockId, Height, VersionedGenesis};
+use synod_ledger::{BlockId, Genesis, Height};
 use synod_machine::Bytes;
 use synod_node::api::types::BlockRef;
 use synod_node::net::Identity;
@@ -41,7 +41,6 @@ use crate::query::side;
 
 /// The result of [`list`], sorted by name.
 #[derive(Clone, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct SnapshotList {
     /// The snapshots that have all their files. The files' content is checked when it is used.
     pub snapshots: Vec<Snapshot>,
@@ -52,7 +51,6 @@ pub struct SnapshotList {
 
 /// A snapshot that cannot be used.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct DamagedSnapshot {
     /// Its name.
     pub name: String,
@@ -100,7 +98,7 @@ pub async fn save(network: &mut Network, name: &str) -> Result<Snapshot, Localne
             return Err(LocalnetError::NotRunning { peer: node.name.clone() });
         }
     }
-    if network.description().is_play() {
+    if network.description().is_on_demand() {
         settle(network).await?;
     }
     let peer = side::acting(network).await?.first().clone();
@@ -158,7 +156,7 @@ fn check_one_machine(network: &Network) -> Result<(), LocalnetError> {
 
 /// Gives a chain that is reverted or copied a new instance, so that the nodes which have its other
 /// blocks cannot connect. A chain that is always private has no such nodes.
-fn with_new_instance(genesis: VersionedGenesis) -> Result<VersionedGenesis, LocalnetError> {
+fn with_new_instance(genesis: Genesis) -> Result<Genesis, LocalnetError> {
     if genesis.until_era(1).is_private() {
         return Ok(genesis);
     }

@@ -11,8 +11,8 @@ use synod_localnet::folder::names::LOG;
 use synod_node::api::types::{Status, TransactionInfo, TransactionStatus};
 use tempfile::TempDir;
 
-use crate::Exit;
 use crate::cli::signals::is_interrupted;
+use crate::exit::Exit;
 
 /// How long a state may take. On an idle machine none takes a tenth of that.
 const PATIENCE: Duration = Duration::from_secs(120);

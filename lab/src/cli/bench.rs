@@ -207,8 +207,7 @@ fn table(context: &Context, reports: &[BenchReport]) -> String {
         table.add_row(vec![
             report.name.into(),
             format_number(report.value).into(),
-            // JSON has the unit in its released spelling.
-            report.unit.replace("payments/s", "tx/s").into(),
+            report.unit.into(),
             format_number(report.reference).into(),
             format!("{:.3}", report.ratio).into(),
             bound.into(),

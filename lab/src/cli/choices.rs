@@ -2,13 +2,13 @@
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use synod_consensus::{PaymentRoute, engine};
+use synod_dht::OverlayKind;
 use synod_dht::added;
 use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
 use synod_localnet::description::pace::Pace;
 use synod_localnet::description::settings::{Consensus, Gossip, Transport};
 use synod_scenario::config::GossipConfig;
-use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 
 /// A value that an option accepts.
@@ -44,13 +44,18 @@ pub(super) fn swarm() -> impl TypedValueParser<Value = Swarm> {
         .map(|name| Swarm::named(&name).expect("the parser accepts only the program's engines"))
 }
 
-pub(super) fn overlay() -> impl TypedValueParser<Value = Overlay> {
-    let summary = |name| added::find(name).map(|overlay| overlay.about().summary);
-    let value = |overlay: Overlay| {
-        let value = PossibleValue::new(overlay.label()).alias(overlay.name());
-        summary(overlay.name()).into_iter().fold(value, PossibleValue::help)
+pub(super) fn overlay() -> impl TypedValueParser<Value = OverlayKind> {
+    let value = |overlay: OverlayKind| {
+        // A scenario's name is accepted wherever a scenario is made.
+        let value = PossibleValue::new(overlay.label()).alias(overlay.scenario_name());
+        match added::find(overlay.label()) {
+            Some(plugin) => value.help(plugin.about().summary),
+            None => value,
+        }
     };
-    PossibleValuesParser::new(Overlay::all().map(value)).try_map(|name| name.parse::<Overlay>())
+    let overlays = OverlayKind::with_plugins(&OverlayKind::SIMULATED);
+    PossibleValuesParser::new(overlays.into_iter().map(value))
+        .map(|name| OverlayKind::in_scenarios(&name).expect("the parser accepts only these"))
 }
 
 pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {

@@ -13,6 +13,7 @@ use clap::Args;
 use serde::Serialize;
 use serde_json::json;
 use synod_collections::{Collect, SharedSort};
+use synod_dht::OverlayKind;
 use synod_dht::content::CONTENT_BYTES_MAX;
 use synod_localnet::LocalnetError;
 use synod_localnet::folder::files;
@@ -23,9 +24,7 @@ use synod_localnet::search::content::{
 };
 use synod_localnet::search::overlays;
 use synod_localnet::search::trace::Trace;
-use synod_node::api::types::{
-    FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
-};
+use synod_node::api::types::{FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem};
 use synod_scenario::input;
 
 use super::absent;
@@ -129,14 +128,14 @@ pub(super) struct FindArgs {
 
 /// The protocol to use, or `None` for all protocols that the network runs.
 #[derive(Clone, Debug)]
-struct ModeArg(Option<FindMode>);
+struct ModeArg(Option<OverlayKind>);
 
 fn mode_arg(text: &str) -> Result<ModeArg, String> {
     if text == "all" {
         return Ok(ModeArg(None));
     }
-    let names: Vec<&str> = FindMode::all().iter().map(|mode| mode.label()).collect();
-    FindMode::named(text)
+    let names: Vec<&str> = OverlayKind::all().iter().map(|mode| mode.label()).collect();
+    OverlayKind::on_nodes(text)
         .map(|mode| ModeArg(Some(mode)))
         .ok_or_else(|| format!("expected one of: {}, all", names.join(", ")))
 }

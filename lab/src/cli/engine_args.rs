@@ -122,7 +122,7 @@ pub(super) fn pace_warning(network: &Description, block_time: Option<Duration>) 
     }
     let on_demand = "`--block-time` does not set the pace of blocks on demand; it applies with \
                      `--mine continuous`";
-    network.is_play().then(|| on_demand.to_owned())
+    network.is_on_demand().then(|| on_demand.to_owned())
 }
 
 /// The parameters of `--param`.

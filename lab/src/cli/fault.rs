@@ -17,7 +17,8 @@ use synod_localnet::network::Network;
 use synod_localnet::process::PeerState;
 use synod_localnet::query::reach;
 use synod_node::api::types::{Faults, Shape, WaitingFor};
-use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
+use synod_peer::Behaviour;
+use synod_scenario::config::{Action, PeerSelection, Tail};
 use synod_sim::model::{ModelError, Rate, Span};
 use synod_text::percent;
 
@@ -167,7 +168,7 @@ Example:
         /// accuse, corrupt, deny, exaggerate, grinder, hoard, honest, multi-minter, repeat,
         /// saboteur, selfish-miner or silent
         #[arg(value_parser = parse_behaviour)]
-        behaviour: PeerBehaviour,
+        behaviour: Behaviour,
     },
     /// Show the active faults of all nodes
     #[command(after_help = "Example:\n  synod fault show")]
@@ -225,7 +226,7 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
     }
 }
 
-fn parse_behaviour(text: &str) -> Result<PeerBehaviour, String> {
+fn parse_behaviour(text: &str) -> Result<Behaviour, String> {
     let named = ALL.into_iter().find(|behaviour| behaviours::name(*behaviour) == text);
     named.ok_or_else(|| format!("expected one of: {}", ALL.map(behaviours::name).join(", ")))
 }

@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_experiment::protocols;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_localnet::LocalnetError;
 use synod_localnet::description::LOOPBACK;
 use synod_localnet::description::settings::{Gossip, Transport};
@@ -207,13 +207,17 @@ impl RoleArgs {
     pub(super) fn peer(
         &self,
         context: &Context,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         transport: Transport,
     ) -> Result<NewPeer, CommandError> {
         let mining = match &self.miner {
-            Some(miner) => {
-                miner::for_external_node(context, miner, &self.passphrase, self.hash_rate, genesis)?
-            }
+            Some(miner) => Some(miner::for_external_node(
+                context,
+                miner,
+                &self.passphrase,
+                self.hash_rate,
+                genesis,
+            )?),
             None => None,
         };
         Ok(NewPeer { name: self.name.clone(), light: self.light, mining, transport, ip: LOOPBACK })

@@ -10,10 +10,11 @@ use comfy_table::Cell;
 use futures::future::join_all;
 use serde_json::json;
 use synod_collections::Collect;
+use synod_dht::OverlayKind;
 use synod_localnet::network::Network;
 use synod_localnet::query::reach;
 use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
-use synod_node::api::types::{ConnectedPeer, FindMode, KademliaInfo, OverlaysInfo};
+use synod_node::api::types::{ConnectedPeer, KademliaInfo, OverlaysInfo};
 use synod_text::escape;
 
 use self::tables::Tables;
@@ -60,14 +61,14 @@ pub(super) struct OverlayArgs {
     dot: bool,
     /// Show only this overlay: chord, kademlia-lab, flood, superpeer, index or a plugin
     #[arg(long, value_parser = parse_mode)]
-    mode: Option<FindMode>,
+    mode: Option<OverlayKind>,
 }
 
-fn parse_mode(text: &str) -> Result<FindMode, String> {
-    let mut modes = FindMode::all();
-    modes.retain(|mode| *mode != FindMode::Kademlia);
-    let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
-    let mode = modes.into_iter().find(|mode| mode.name() == text);
+fn parse_mode(text: &str) -> Result<OverlayKind, String> {
+    let mut modes = OverlayKind::all();
+    modes.retain(|mode| *mode != OverlayKind::KademliaLibp2p);
+    let names: Vec<&str> = modes.iter().map(|mode| mode.node_name()).collect();
+    let mode = modes.into_iter().find(|mode| mode.node_name() == text);
     mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
 }
 
@@ -193,7 +194,7 @@ pub(super) async fn overlay(context: &Context, args: OverlayArgs) -> Result<(), 
             "--ring shows Chord, which this network does not run; `synod overlay` shows what it runs",
         ));
     }
-    let mode = if args.ring { Some(FindMode::Chord) } else { args.mode };
+    let mode = if args.ring { Some(OverlayKind::Chord) } else { args.mode };
     let edges = edges(&vertices, &names, mode);
     if args.dot && !context.shell.json {
         context.shell.print_verbatim(&dot(&vertices, &edges));
@@ -219,10 +220,10 @@ fn dot(vertices: &BTreeMap<String, OverlaysInfo>, edges: &[OverlayEdge]) -> Stri
     }
     for OverlayEdge { overlay, role, from, to } in edges {
         let color = match overlay {
-            FindMode::Chord => "blue",
-            FindMode::Flood => "gray",
-            FindMode::Kademlia | FindMode::KademliaLab => "darkgreen",
-            FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => "red",
+            OverlayKind::Chord => "blue",
+            OverlayKind::Flood => "gray",
+            OverlayKind::KademliaLibp2p | OverlayKind::KademliaLab => "darkgreen",
+            OverlayKind::Index | OverlayKind::Other(_) | OverlayKind::Superpeer => "red",
         };
         let style = if matches!(*role, "finger" | "leaf") { "dashed" } else { "solid" };
         let [from, to] = [from, to].map(|name| escape::dot(name));

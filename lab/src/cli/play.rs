@@ -177,7 +177,7 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
         let lock = change::lock_blocks(&network).await?;
         network.refresh();
         // Other commands need not wait for a timed block.
-        let lock = network.description().is_play().then_some(lock);
+        let lock = network.description().is_on_demand().then_some(lock);
         Ok((lock, side_of(&network, args.peer.as_deref()).await?))
     };
     let (_lock, side) = unless_interrupted(preparing).await?;

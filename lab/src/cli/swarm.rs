@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::{Serialize, Serializer};
+use synod_dht::OverlayKind;
 use synod_experiment::protocols;
-use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{EVENT_BUDGET, SeedRun, Swarm, SwarmTest};
 
 use self::options::{EngineOptions, scenario_of};
@@ -59,7 +59,7 @@ pub(super) struct SwarmArgs {
     params: Vec<(String, String)>,
     /// Test an overlay or a search protocol instead of a blockchain
     #[arg(long, conflicts_with = "consensus", value_parser = super::choices::overlay())]
-    overlay: Option<Overlay>,
+    overlay: Option<OverlayKind>,
     /// The gossip protocol of all runs [default: a random one for each]
     #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
     gossip: Option<String>,
@@ -261,10 +261,10 @@ const FIRST_LINE_AFTER: Duration = Duration::from_secs(5);
 const LINE_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 impl SwarmReport {
-    fn new(overlay: Option<Overlay>, from: u64) -> Self {
+    fn new(overlay: Option<OverlayKind>, from: u64) -> Self {
         Self {
             commit: COMMIT,
-            overlay: overlay.map(Overlay::name),
+            overlay: overlay.map(OverlayKind::scenario_name),
             from,
             chains: overlay.is_none().then(ChainTotals::default),
             ..Self::default()
@@ -355,7 +355,7 @@ mod tests {
     use super::*;
 
     /// The sorted names of the fields of a report with one failure, and of that failure.
-    fn fields(overlay: Option<Overlay>) -> [String; 2] {
+    fn fields(overlay: Option<OverlayKind>) -> [String; 2] {
         let test = overlay.map_or(SwarmTest::of_engine(Swarm::Pow), SwarmTest::of_overlay);
         let mut run = test.with_budget(1_000).run_seed(1);
         run.report.verdict = Verdict::NoProgress("stuck".to_owned());
@@ -376,6 +376,6 @@ mod tests {
         assert_eq!(fields(None), [of_engine, "reason replay seed step time"]);
         let of_overlay = "commit failures from interrupted overlay runs seeds_per_second slowest \
                           verdicts wall_seconds";
-        assert_eq!(fields(Some(Overlay::Index)), [of_overlay, "reason replay seed"]);
+        assert_eq!(fields(Some(OverlayKind::Index)), [of_overlay, "reason replay seed"]);
     }
 }

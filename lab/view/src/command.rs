@@ -7,7 +7,8 @@ use synod_collections::Collect;
 use synod_consensus::engine;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::selection::selection;
-use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Switch, Tail};
+use synod_peer::Behaviour;
+use synod_scenario::config::{Action, PeerSelection, Switch, Tail};
 use synod_sim::model::Span;
 
 use self::devnet::Order;
@@ -25,7 +26,7 @@ pub(crate) enum Command {
     },
     Behave {
         nodes: Vec<usize>,
-        behaviour: PeerBehaviour,
+        behaviour: Behaviour,
     },
     /// Cuts the nodes off from all others.
     Cut {
@@ -247,7 +248,7 @@ pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
 }
 
 /// The name of a behaviour in scenarios.
-fn behaviour_name(behaviour: PeerBehaviour) -> String {
+fn behaviour_name(behaviour: Behaviour) -> String {
     serde_json::json!(behaviour).as_str().unwrap_or_default().to_owned()
 }
 

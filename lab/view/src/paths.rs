@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::search_key;
 use synod_dht::search::Question;
 use synod_localnet::search::overlays::search_message_kinds;
-use synod_node::api::types::FindMode;
 use synod_peer::observation::{MessageFacts, ShortId, short_id};
 
 /// The longest path that is recorded. A flood among a thousand nodes is cut short.
@@ -20,7 +20,7 @@ pub(crate) struct Hop(usize, usize, String, f64);
 #[derive(Debug)]
 pub(crate) struct Path {
     searcher: usize,
-    mode: FindMode,
+    mode: OverlayKind,
     pub(crate) key: ShortId,
     /// The nodes that Chord's lookup has asked and that have not answered. Maintenance uses the
     /// same kinds of messages.
@@ -32,7 +32,7 @@ pub(crate) struct Path {
 }
 
 impl Path {
-    pub(crate) fn new(searcher: usize, mode: FindMode, question: &Question) -> Self {
+    pub(crate) fn new(searcher: usize, mode: OverlayKind, question: &Question) -> Self {
         let key = short_id(search_key(question));
         Self {
             searcher,
@@ -56,7 +56,7 @@ impl Path {
     ) -> bool {
         let belongs = match &*message.kind {
             "chord_step"
-                if self.mode == FindMode::Chord
+                if self.mode == OverlayKind::Chord
                     && from == self.searcher
                     && message.about == Some(self.key) =>
             {
@@ -65,7 +65,7 @@ impl Path {
             }
             "chord_next" | "chord_owner" => to == self.searcher && self.asked.remove(&from),
             "kad_store"
-                if self.mode == FindMode::KademliaLab
+                if self.mode == OverlayKind::KademliaLab
                     && from == self.searcher
                     && message.about == Some(self.key) =>
             {
@@ -92,7 +92,7 @@ mod tests {
 
     #[test]
     fn the_steps_of_a_chord_search_are_told_from_those_of_upkeep() {
-        let mut path = Path::new(0, FindMode::Chord, &Question::words("fox").expect("a word"));
+        let mut path = Path::new(0, OverlayKind::Chord, &Question::words("fox").expect("a word"));
         let key = Some(path.key);
         let other = Some(ShortId::ZERO);
         let table = [

@@ -20,11 +20,11 @@ use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
 use synod_collections::SharedSort;
+use synod_dht::OverlayKind;
 use synod_ledger::ChainId;
 use synod_localnet::folder::wallets::{Wallets, is_test};
 use synod_localnet::network::{ChangeWatch, Network};
 use synod_localnet::query::processes;
-use synod_node::api::types::FindMode;
 
 use self::chain::ChainView;
 use self::members::Numbering;
@@ -205,16 +205,10 @@ fn unix_ms() -> f64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs_f64() * 1_000.0
 }
 
-fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
+fn modes(network: &Network) -> impl Iterator<Item = OverlayKind> + use<> {
     let description = network.description();
-    let names: Vec<&str> = description
-        .overlays
-        .dht
-        .iter()
-        .map(|dht| dht.name())
-        .chain(description.overlays.search.iter().map(|it| it.name()))
-        .collect();
-    FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
+    let joined = [description.overlays.dht.as_slice(), &description.overlays.search].concat();
+    OverlayKind::all().into_iter().filter(move |mode| joined.contains(mode))
 }
 
 fn era_id(network: &Network) -> Option<ChainId> {
@@ -252,7 +246,7 @@ fn header(network: &Network, numbering: Numbering) -> Header {
         speed: 1.0,
         nodes: numbering.facts(network),
         wallets: payers,
-        modes: modes(network).map(FindMode::label).collect(),
+        modes: modes(network).map(OverlayKind::label).collect(),
         behaviours: behaviours(),
         theory: success_by_theory(),
     }

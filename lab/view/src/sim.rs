@@ -12,13 +12,13 @@ mod tables;
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use synod_dht::OverlayKind;
 use synod_machine::{Effect, Input, PeerId, Time};
 use synod_peer::detail::{Detail, EngineWatch};
 use synod_peer::observation::{
     MessageFacts, Observation, Observed, ShortId, short_id, stored_block,
 };
 use synod_peer::{Behaviour, Command, Peer};
-use synod_scenario::overlay::Overlay;
 use synod_scenario::{Scenario, ScenarioPlan, Trial};
 use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 
@@ -343,7 +343,7 @@ fn millis(time: Time) -> f64 {
 }
 
 /// The overlays of a run.
-fn modes(plan: &ScenarioPlan) -> &[Overlay] {
+fn modes(plan: &ScenarioPlan) -> &[OverlayKind] {
     plan.overlays().map_or(&[], |overlays| overlays.modes())
 }
 
@@ -366,7 +366,7 @@ fn header(scenario: &Scenario, plan: &ScenarioPlan) -> Header {
         speed: speed(plan),
         nodes: node_facts(plan),
         wallets: Vec::new(),
-        modes: modes(plan).iter().map(|mode| searches::find_mode(*mode).name()).collect(),
+        modes: modes(plan).iter().map(|mode| mode.node_name()).collect(),
         behaviours: behaviours(),
         theory: success_by_theory(),
     }

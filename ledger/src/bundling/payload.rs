@@ -26,7 +26,6 @@ pub type SealReader = fn(&[u8]) -> Payload;
 
 /// The parts of a value whose length a simulation can change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Payload {
     /// The number of its transactions.
     pub payments: usize,
@@ -77,7 +76,6 @@ impl Payload {
     }
 
     /// The same for an encoded value. What is no such value has none.
-    #[doc(hidden)]
     pub fn of_encoded<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Self {
         wire::decode_value::<T>(bytes).map(|value| Self::of(&value)).unwrap_or_default()
     }

@@ -11,16 +11,11 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::ops::Deref;
-use core::panic::{RefUnwindSafe, UnwindSafe};
 
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Time};
 
-use super::other::canonical_params;
-use super::{
-    Engine, EngineFields, GenesisError, Lottery, RulesVersion, VersionedGenesis, chain_id_of,
-    check_name,
-};
+use super::{Engine, Genesis, GenesisError, Lottery, RulesVersion, chain_id_of, check_name};
 use crate::{
     Address, Amount, Block, BlockId, ChainId, Coinbase, Header, Height, Output, Seal, StakeRules,
     U256, digest,
@@ -38,7 +33,6 @@ const ERA_TIME_MAX_MS: u64 = 200 * 365 * 24 * 3_600_000;
 /// The definition of an era after the first: one table `[[eras]]` of a genesis file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct EraEntry {
     /// The last block of the previous era.
     pub terminal: BlockId,
@@ -58,9 +52,6 @@ pub struct EraEntry {
     pub lottery: Option<Lottery>,
     /// The consensus engine, its parameters and its validators.
     pub engine: Engine,
-    /// The engine's [further parameters](VersionedGenesis::with_further_params).
-    #[serde(default, skip_serializing_if = "EngineFields::is_empty")]
-    pub params: EngineFields,
     /// The stakes that the era block creates, in addition to those that exist. Empty unless the era
     /// uses proof of stake.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -68,15 +59,13 @@ pub struct EraEntry {
 }
 
 impl EraEntry {
-    /// Returns an entry with the default lottery and the previous era's pace, and without further
-    /// parameters and stakes.
+    /// Returns an entry with the default lottery and the previous era's pace, and without stakes.
     pub const fn new(
         terminal: BlockId,
         terminal_height: Height,
         time_ms: u64,
         engine: Engine,
     ) -> Self {
-        let params = EngineFields::new();
         Self {
             terminal,
             terminal_height,
@@ -85,7 +74,6 @@ impl EraEntry {
             clock_ahead_ms: 0,
             lottery: None,
             engine,
-            params,
             stakes: Vec::new(),
         }
     }
@@ -99,7 +87,6 @@ const fn is_zero(number: &u64) -> bool {
 /// A staked UTXO that an era block creates. It adds to the supply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct EraStake {
     /// The name of the owner.
     pub name: String,
@@ -118,7 +105,6 @@ impl EraStake {
 
 /// Why an era cannot follow the current one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum EraError {
     /// The nodes' clocks would be too far ahead for a header.
     #[error("`clock_ahead_ms` is {got}, but the clock can be at most 200 years ahead")]
@@ -271,9 +257,9 @@ impl Era {
     }
 
     /// Checks `entry`, and derives the era that follows the current one of a valid `genesis`.
-    pub(super) fn after(genesis: &VersionedGenesis, mut entry: EraEntry) -> Result<Self, EraError> {
+    pub(super) fn after(genesis: &Genesis, mut entry: EraEntry) -> Result<Self, EraError> {
         entry.lottery = entry.lottery.filter(|lottery| *lottery != genesis.version().lottery());
-        entry.on_demand = entry.on_demand.filter(|on_demand| *on_demand != genesis.is_play());
+        entry.on_demand = entry.on_demand.filter(|on_demand| *on_demand != genesis.is_on_demand());
         entry.check(genesis)?;
         let previous = genesis.era().cloned();
         let earlier = previous.as_ref().map_or(Amount::ZERO, Self::stake_from_eras);
@@ -283,7 +269,7 @@ impl Era {
         let digest = entry.digest(genesis.era_digest());
         Ok(Self(Arc::new(Derived {
             block: entry.block(genesis.chain_id(), chain_id_of(&digest)),
-            is_on_demand: entry.on_demand.unwrap_or(genesis.is_play()),
+            is_on_demand: entry.on_demand.unwrap_or(genesis.is_on_demand()),
             entry,
             number: genesis.era_number() + 1,
             digest,
@@ -316,10 +302,6 @@ impl fmt::Debug for Era {
     }
 }
 
-// Only the block's caches can change, and a panic leaves each of them empty or complete.
-impl RefUnwindSafe for Era {}
-impl UnwindSafe for Era {}
-
 impl EraEntry {
     fn digest(&self, previous: Bytes<32>) -> Bytes<32> {
         let Self {
@@ -330,13 +312,13 @@ impl EraEntry {
             clock_ahead_ms,
             lottery,
             engine,
-            params,
             stakes,
         } = self;
-        let engine = (engine.canonical(), canonical_params(params), lottery);
+        // The ids of stored eras cover an empty table of parameters.
+        let engine = (engine.canonical(), "{}", lottery);
         let era = digest("era", &(previous, terminal, terminal_height, time_ms, engine, stakes));
         if on_demand.is_none() && *clock_ahead_ms == 0 {
-            return era; // The eras of earlier releases keep their ids.
+            return era; // Stored eras without a pace have this id.
         }
         digest("era with a pace", &(era, on_demand, clock_ahead_ms))
     }
@@ -356,7 +338,7 @@ impl EraEntry {
         Block::new(header, coinbase, Vec::new())
     }
 
-    fn check(&self, genesis: &VersionedGenesis) -> Result<(), EraError> {
+    fn check(&self, genesis: &Genesis) -> Result<(), EraError> {
         if genesis.era_number() == ERAS_MAX {
             return Err(EraError::Count);
         }

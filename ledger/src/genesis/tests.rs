@@ -1,10 +1,11 @@
 //! Tests of genesis validation, of the file format and of the chain id.
 
+use alloc::collections::BTreeSet;
 use alloc::string::ToString;
 use alloc::vec;
 
 use super::*;
-use crate::{State, testing};
+use crate::{CompactTarget, State, testing};
 
 fn pow(genesis: &mut Genesis) -> &mut PowParams {
     genesis.engine.pow_mut().expect("the test chain uses proof of work")
@@ -77,11 +78,9 @@ fn a_change_of_any_field_changes_the_chain_id() {
 }
 
 #[test]
-fn a_version_of_the_rules_gives_a_chain_of_its_own_except_the_first() {
+fn a_version_of_the_rules_gives_a_chain_of_its_own() {
     let plain = testing::genesis();
-    let [first, newest] = [VersionedGenesis::from(&plain), VersionedGenesis::newest(plain.clone())];
-    assert_eq!((first.digest(), first.chain_id()), (plain.digest(), plain.chain_id()));
-    assert_eq!((first.rules().chain, first.block()), (plain.chain_id(), plain.block()));
+    let newest = testing::newest(plain.clone());
     assert_ne!(newest.chain_id(), plain.chain_id());
     assert_eq!(
         (newest.rules().chain, newest.block().header().chain),
@@ -93,27 +92,18 @@ fn a_version_of_the_rules_gives_a_chain_of_its_own_except_the_first() {
 #[test]
 fn a_genesis_file_names_the_version_of_its_rules() {
     let plain = testing::genesis();
-    let text =
-        serde_json::to_string(&VersionedGenesis::from(&plain)).expect("a genesis serialises");
-    assert_eq!(
-        text,
-        serde_json::to_string(&plain).expect("a genesis serialises"),
-        "the first version is not named"
-    );
-    let newest = VersionedGenesis::newest(plain);
+    let text = serde_json::to_string(&plain).expect("a genesis serialises");
+    assert!(text.starts_with(r#"{"name":"#), "the first version is not named: {text}");
+    let newest = testing::newest(plain);
     let text = serde_json::to_string(&newest).expect("a genesis serialises");
     assert!(text.starts_with(r#"{"rules":2,"name":"#), "{text}");
-    assert_eq!(
-        serde_json::from_str::<VersionedGenesis>(&text).expect("a genesis deserialises"),
-        newest
-    );
+    assert_eq!(serde_json::from_str::<Genesis>(&text).expect("a genesis deserialises"), newest);
     for (changed, reason) in
         [("0", "unknown version 0"), ("3", "knows 1 to 2"), ("2,\"tyme\":1", "unknown field")]
     {
         let text = text.replacen('2', changed, 1);
-        let error = serde_json::from_str::<VersionedGenesis>(&text)
-            .expect_err("an invalid genesis")
-            .to_string();
+        let error =
+            serde_json::from_str::<Genesis>(&text).expect_err("an invalid genesis").to_string();
         assert!(error.contains(reason), "{error}");
     }
 }

@@ -15,7 +15,6 @@ const ORIGINALS_MAX: usize = 100;
 
 /// Why a transaction does not replace those with which it conflicts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReplacementError {
     /// It does not pay the fees of all originals and the relay fee.
     #[error("a replacement needs a fee of at least {expected}, but has {got}")]
@@ -66,7 +65,6 @@ impl Mempool {
 
     /// Returns the transactions that [`insert`](Self::insert) would replace by `tx`. There are none
     /// if it conflicts with none, or is invalid.
-    #[doc(hidden)]
     pub fn originals(
         &self,
         state: &State,

@@ -9,7 +9,7 @@ use synod_machine::Bytes;
 
 use super::{Coin, Signatures, State, Undo};
 use crate::stake::Stakes;
-use crate::{Amount, Block, BlockError, ChainId, Era, Height, Rules, VersionedGenesis};
+use crate::{Amount, Block, BlockError, ChainId, Era, Genesis, Height, Rules};
 
 impl State {
     /// Returns the era of the last block, unless it is the first.
@@ -34,7 +34,7 @@ impl State {
     /// size, the transactions and the evidence are checked as ever.
     pub fn connect_in(
         &self,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         rules: &Rules,
         block: &Block,
         signatures: Signatures,
@@ -48,7 +48,7 @@ impl State {
     }
 
     /// Returns the era that follows that of the last block.
-    pub(crate) fn next_era<'a>(&self, genesis: &'a VersionedGenesis) -> Option<&'a Era> {
+    pub(crate) fn next_era<'a>(&self, genesis: &'a Genesis) -> Option<&'a Era> {
         // The list begins with era 2.
         genesis.eras().get(self.era().map_or(0, |era| era.number() as usize - 1))
     }

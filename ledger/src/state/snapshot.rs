@@ -14,8 +14,8 @@ use super::State;
 use crate::coins::Coins;
 use crate::stake::Stakes;
 use crate::{
-    Address, Amount, BlockId, ChainId, Coin, Era, Height, OutPoint, Rules, StakeRules,
-    StoredStakes, VersionedGenesis,
+    Address, Amount, BlockId, ChainId, Coin, Era, Genesis, Height, OutPoint, Rules, StakeRules,
+    StoredStakes,
 };
 
 /// A state without its UTXOs and stakes.
@@ -60,7 +60,7 @@ impl State {
     /// Returns the state of a snapshot of any era of `genesis`. `era` is the id in the header of
     /// the snapshot's last block.
     pub fn on_disk_in(
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         era: ChainId,
         snapshot: Snapshot,
         stakes: Option<StoredStakes>,

@@ -8,7 +8,6 @@ use super::FinalBlock;
 
 /// What a validator of an ordering protocol knows of commits that its chain does not show.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[non_exhaustive]
 pub struct CommitsInfo {
     /// The blocks after the tip that it has committed, and that wait for their certificates.
     pub uncertified: Vec<FinalBlock>,

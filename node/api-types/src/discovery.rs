@@ -2,85 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::IntoDeserializer;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_dht::added;
+use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_machine::Bytes;
-use synod_node_config::DhtKind;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
+use utoipa::{IntoParams, PartialSchema, ToSchema};
 
-/// An overlay in which to search. `kademlia` is libp2p's, which a request can also call
-/// `kademlia-libp2p`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum FindMode {
-    /// Chord.
-    Chord,
-    /// Flooding.
-    Flood,
-    /// A central index.
-    Index,
-    /// libp2p's Kademlia.
-    Kademlia,
-    /// This project's own Kademlia.
-    KademliaLab,
-    /// The added overlay with this name.
-    #[serde(skip)]
-    Other(&'static str),
-    /// Superpeers.
-    Superpeer,
-}
+/// The schema of an [`OverlayKind`].
+pub(crate) struct FindMode;
 
-impl FindMode {
-    /// The built-in modes.
-    pub const ALL: [Self; 6] =
-        [Self::Chord, Self::Kademlia, Self::KademliaLab, Self::Flood, Self::Superpeer, Self::Index];
-
-    /// Those of this program: the built-in ones, and then the added ones.
-    pub fn all() -> Vec<Self> {
-        Self::ALL
-            .into_iter()
-            .chain(added::all().map(|overlay| Self::Other(overlay.about().name)))
-            .collect()
-    }
-
-    /// The name in JSON and on the command line.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Chord => "chord",
-            Self::Flood => "flood",
-            Self::Index => "index",
-            Self::Kademlia => "kademlia",
-            Self::KademliaLab => "kademlia-lab",
-            Self::Other(name) => name,
-            Self::Superpeer => "superpeer",
-        }
-    }
-
-    /// The name in text for people. Unlike `kademlia`, it means the same in scenarios.
-    pub const fn label(self) -> &'static str {
-        if matches!(self, Self::Kademlia) { DhtKind::Kademlia.label() } else { self.name() }
-    }
-
-    /// The mode with this name or label.
-    pub fn named(text: &str) -> Option<Self> {
-        Self::all().into_iter().find(|mode| mode.name() == text || mode.label() == text)
+impl PartialSchema for FindMode {
+    fn schema() -> RefOr<Schema> {
+        let description = "An overlay in which to search. `kademlia` is libp2p's, which a request \
+                           can also call\n`kademlia-libp2p`.";
+        let mut kinds = OverlayKind::BUILT_IN;
+        kinds.sort();
+        let names = kinds.map(OverlayKind::node_name);
+        let schema = ObjectBuilder::new().schema_type(Type::String).enum_values(Some(names));
+        schema.description(Some(description)).into()
     }
 }
 
-impl Serialize for FindMode {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
-
-impl<'de> Deserialize<'de> for FindMode {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let label = Self::named(&text).map_or(text.as_str(), |mode| mode.label());
-        synod_node_config::by_name(label.into_deserializer(), &Self::all(), Self::label)
-    }
-}
+impl ToSchema for FindMode {}
 
 /// What to search for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -100,7 +43,8 @@ pub enum FindQuestion {
 #[serde(deny_unknown_fields)]
 pub struct FindRequest {
     /// The overlay in which to search.
-    pub mode: FindMode,
+    #[schema(value_type = FindMode)]
+    pub mode: OverlayKind,
     /// What to search for.
     pub question: FindQuestion,
     /// The time to live in hops, with `flood` and `superpeer`, up to the network's `ttl`. With 0,
@@ -190,7 +134,8 @@ pub struct FetchRequest {
 #[serde(deny_unknown_fields)]
 pub struct LookupRequest {
     /// The overlay: `chord`, `kademlia` or `kademlia-lab`.
-    pub table: FindMode,
+    #[schema(value_type = FindMode)]
+    pub table: OverlayKind,
     /// The key.
     #[schema(value_type = String)]
     pub key: Bytes<32>,
@@ -325,9 +270,8 @@ pub struct ChordInfo {
     pub fingers: Vec<NodeRef>,
     /// The number of keys that it stores.
     pub keys: u64,
-    /// The number of provider records under these keys. Earlier releases do not tell it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub records: Option<u64>,
+    /// The number of provider records under these keys.
+    pub records: u64,
 }
 
 /// A node's state in this project's own Kademlia.

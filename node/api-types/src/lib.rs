@@ -14,7 +14,6 @@ mod eras;
 mod error_code;
 pub mod fault_files;
 mod headers;
-pub mod hex;
 mod ids;
 mod node;
 mod outcome;
@@ -37,9 +36,9 @@ pub use chain::{
 pub use commits::CommitsInfo;
 pub use conflicted::{ConflictedList, ConflictedQuery};
 pub use discovery::{
-    BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,
-    HitInfo, IndexInfo, ItemInfo, ItemsQuery, KademliaInfo, LookupAnswer, LookupRequest, NewItem,
-    NodeRef, OverlaysInfo, PublishRequest, SuperpeerInfo, TrafficInfo,
+    BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindQuestion, FindRequest, HitInfo,
+    IndexInfo, ItemInfo, ItemsQuery, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef,
+    OverlaysInfo, PublishRequest, SuperpeerInfo, TrafficInfo,
 };
 pub use drain::{DrainInfo, DrainQuery};
 pub use eras::EraInfo;

@@ -217,9 +217,6 @@ pub enum WaitingFor {
     Stake,
     /// The miner has not found a block yet.
     Work,
-    /// A reason that this version of the client does not know.
-    #[serde(other)]
-    Unknown,
 }
 
 /// Why a chain waits for the clock: its newest block has a later time. A clock that was ahead for
@@ -292,12 +289,10 @@ pub struct ChainInfo {
     pub fee_min: Amount,
     /// The number of blocks after which a coinbase can be spent.
     pub maturity: u64,
-    /// The size of the largest valid transaction, in bytes. Left out by earlier releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub transaction_bytes_max: Option<u64>,
-    /// Whether the current era's engine makes blocks final. Left out by earlier releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub has_finality: Option<bool>,
+    /// The size of the largest valid transaction, in bytes.
+    pub transaction_bytes_max: u64,
+    /// Whether the current era's engine makes blocks final.
+    pub has_finality: bool,
 }
 
 /// The size of the mempool.

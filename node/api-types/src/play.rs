@@ -5,8 +5,6 @@ use synod_ledger::{Address, BlockId, Height, Tx};
 use synod_machine::wire;
 use utoipa::ToSchema;
 
-use crate::hex;
-
 /// The body of `POST /v1/mine`. An empty object makes one block with the transactions that wait.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -31,7 +29,7 @@ pub struct MineRequest {
 impl MineRequest {
     /// One block with these transactions only, on any parent.
     pub fn branch(parent: BlockId, payments: &[Tx]) -> Self {
-        let payments = payments.iter().map(|tx| hex::encode(&wire::encode(tx))).collect();
+        let payments = payments.iter().map(|tx| const_hex::encode(wire::encode(tx))).collect();
         Self { parent: Some(parent), payments: Some(payments), ..Self::default() }
     }
 }

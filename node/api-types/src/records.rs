@@ -1,16 +1,18 @@
 //! The provider records that a node stores for a DHT.
 
 use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_machine::Bytes;
 use utoipa::ToSchema;
 
-use crate::FindMode;
+use crate::discovery::FindMode;
 
 /// An element of the answer of `GET /v1/overlays/records`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StoredRecords {
     /// The DHT: `chord` or `kademlia-lab`.
-    pub overlay: FindMode,
+    #[schema(value_type = FindMode)]
+    pub overlay: OverlayKind,
     /// This node's id in it.
     #[schema(value_type = String)]
     pub id: Bytes<32>,

@@ -10,7 +10,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::chain::CoinbaseInfo;
 use super::outcome::{ConflictingTransaction, TransactionOutcome, TransactionStatus};
-use super::{ErrorBody, ErrorDetail, hex};
+use super::{ErrorBody, ErrorDetail};
 
 /// The inputs and outputs of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -451,7 +451,7 @@ impl SubmitRequest {
     /// The request that submits `tx`.
     #[inline] // A client calls this for each transaction.
     pub fn new(tx: &Tx) -> Self {
-        Self { transaction: hex::encode(&wire::encode(tx)) }
+        Self { transaction: const_hex::encode(wire::encode(tx)) }
     }
 }
 

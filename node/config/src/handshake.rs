@@ -5,7 +5,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 
 /// What a peer must announce to be accepted by the nodes of a network.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ impl Handshake {
     /// Private chains are copied, and created again from the same seed, and then have the same keys
     /// and addresses. There, only nodes that share a genesis file belong together. The nodes of
     /// other chains belong together if their genesis has the same instance.
-    pub fn of(genesis: &VersionedGenesis, path: &Path) -> io::Result<Self> {
+    pub fn of(genesis: &Genesis, path: &Path) -> io::Result<Self> {
         let chain = genesis.chain_id().to_string();
         if genesis.is_private() {
             let path = path.canonicalize()?;

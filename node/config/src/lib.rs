@@ -18,12 +18,13 @@ use std::path::PathBuf;
 use multiaddr::Multiaddr;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
+use synod_dht::OverlayKind;
 use synod_ledger::{Address, BlockId};
 
 pub use handshake::Handshake;
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
 pub use overlay_params::OverlayParams;
-pub use overlays::{Defence, DhtKind, OverlaysConfig, SearchKind, by_name};
+pub use overlays::{Defence, OverlaysConfig};
 pub use read::{ConfigError, adversaries, load_genesis, parse_genesis};
 pub use run_file::RunFile;
 
@@ -175,10 +176,10 @@ impl GossipKind {
     }
 
     /// The DHT over which items travel, if any.
-    pub const fn table(self) -> Option<DhtKind> {
+    pub const fn table(self) -> Option<OverlayKind> {
         match self {
-            Self::Chord => Some(DhtKind::Chord),
-            Self::Kadcast => Some(DhtKind::KademliaLab),
+            Self::Chord => Some(OverlayKind::Chord),
+            Self::Kadcast => Some(OverlayKind::KademliaLab),
             Self::Flood | Self::Gossipsub | Self::Mesh | Self::Plumtree => None,
         }
     }

@@ -4,45 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use multiaddr::{Multiaddr, Protocol};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_dht::added;
+use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Wiring;
 use synod_dht::overlay::Quorum;
 use synod_dht::search::index::SERVERS_MAX;
 
 use super::{GossipKind, OverlayParams};
-
-/// A distributed hash table (DHT).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum DhtKind {
-    /// Chord.
-    Chord,
-    /// libp2p's Kademlia.
-    #[serde(alias = "kademlia-libp2p")]
-    Kademlia,
-    /// This project's own Kademlia.
-    KademliaLab,
-}
-
-impl DhtKind {
-    /// All kinds.
-    pub const ALL: [Self; 3] = [Self::Chord, Self::Kademlia, Self::KademliaLab];
-
-    /// The name in configurations.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Chord => "chord",
-            Self::Kademlia => "kademlia",
-            Self::KademliaLab => "kademlia-lab",
-        }
-    }
-
-    /// The name in text for people. Unlike `kademlia`, it means the same in scenarios.
-    pub const fn label(self) -> &'static str {
-        if matches!(self, Self::Kademlia) { "kademlia-libp2p" } else { self.name() }
-    }
-}
 
 /// A defence of this project's Kademlia against Sybils (Sridhar et al. 2024).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -67,70 +35,6 @@ impl Defence {
     }
 }
 
-/// An unstructured search.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum SearchKind {
-    /// Flooding.
-    Flood,
-    /// A central index.
-    Index,
-    /// The added overlay with this name.
-    Other(&'static str),
-    /// Superpeers.
-    Superpeer,
-}
-
-impl SearchKind {
-    /// The built-in kinds.
-    pub const ALL: [Self; 3] = [Self::Flood, Self::Index, Self::Superpeer];
-
-    /// Those of this program: the built-in ones, and then the added ones.
-    pub fn all() -> Vec<Self> {
-        Self::ALL
-            .into_iter()
-            .chain(added::all().map(|overlay| Self::Other(overlay.about().name)))
-            .collect()
-    }
-
-    /// The name in configurations.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Flood => "flood",
-            Self::Index => "index",
-            Self::Other(name) => name,
-            Self::Superpeer => "superpeer",
-        }
-    }
-}
-
-impl Serialize for SearchKind {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.name())
-    }
-}
-
-impl<'de> Deserialize<'de> for SearchKind {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        by_name(deserializer, &Self::all(), Self::name)
-    }
-}
-
-/// Reads the name of one of `all`. The error is the one that a derived `Deserialize` gives.
-pub fn by_name<'de, D: Deserializer<'de>, T: Copy>(
-    deserializer: D,
-    all: &[T],
-    name: fn(T) -> &'static str,
-) -> Result<T, D::Error> {
-    let got = String::deserialize(deserializer)?;
-    all.iter().copied().find(|it| name(*it) == got).ok_or_else(|| {
-        let names: Vec<String> = all.iter().map(|it| format!("`{}`", name(*it))).collect();
-        serde::de::Error::custom(format!(
-            "unknown variant `{got}`, expected one of {}",
-            names.join(", ")
-        ))
-    })
-}
-
 /// The section `[overlays]`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -141,7 +45,8 @@ pub struct OverlaysConfig {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub defences: Vec<Defence>,
     /// The DHTs that it takes part in.
-    pub dht: Vec<DhtKind>,
+    #[serde(deserialize_with = "OverlayKind::dhts")]
+    pub dht: Vec<OverlayKind>,
     /// The addresses of the central index's servers, each with `/p2p/<peer id>`. A node that is
     /// listed is a server.
     pub index: Vec<Multiaddr>,
@@ -155,7 +60,8 @@ pub struct OverlaysConfig {
     /// of superpeers, and so on. All nodes of a network must have the same.
     pub round_ms: u64,
     /// The searches that it takes part in.
-    pub search: Vec<SearchKind>,
+    #[serde(deserialize_with = "OverlayKind::searches")]
+    pub search: Vec<OverlayKind>,
     /// The other parameters.
     #[serde(skip_serializing_if = "OverlayParams::is_default")]
     pub params: OverlayParams,
@@ -207,15 +113,8 @@ impl OverlaysConfig {
     /// The overlays with their parameters. An index has no servers yet.
     pub fn wiring(&self) -> Wiring {
         let mut wiring = Wiring::default();
-        wiring.chord = self.dht.contains(&DhtKind::Chord);
-        wiring.kademlia = self.dht.contains(&DhtKind::KademliaLab);
-        for kind in BTreeSet::from_iter(&self.search) {
-            match kind {
-                SearchKind::Flood => wiring.flood = true,
-                SearchKind::Index => wiring.index = Some(Vec::new()),
-                SearchKind::Other(name) => wiring.added.extend(added::find(name)),
-                SearchKind::Superpeer => wiring.superpeer = true,
-            }
+        for kind in BTreeSet::from_iter(self.dht.iter().chain(&self.search)) {
+            wiring.join(*kind);
         }
         wiring.round = self.round();
         wiring.replicas = self.replica_count();
@@ -252,11 +151,11 @@ impl OverlaysConfig {
                 format!("expected 1 to {}, got {}", Quorum::REPLICAS_MAX, self.replica_count());
             return Some((&["overlays", "replicas"], message));
         }
-        if !self.defences.is_empty() && !self.dht.contains(&DhtKind::KademliaLab) {
+        if !self.defences.is_empty() && !self.dht.contains(&OverlayKind::KademliaLab) {
             let message = "only kademlia-lab has defences; add it to overlays.dht".into();
             return Some((&["overlays", "defences"], message));
         }
-        if self.search.contains(&SearchKind::Index) && self.index.is_empty() {
+        if self.search.contains(&OverlayKind::Index) && self.index.is_empty() {
             let message = "the index needs a server; write its address in overlays.index".into();
             return Some((&["overlays", "search"], message));
         }

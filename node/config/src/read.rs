@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use multiaddr::{Multiaddr, Protocol};
 use serde::de::DeserializeOwned;
 use synod_consensus::adversary::Behaviour;
-use synod_ledger::{GenesisError, VersionedGenesis};
+use synod_ledger::{Genesis, GenesisError};
 use synod_machine::text::{self, TextError};
 use toml::de::DeTable;
 
@@ -168,13 +168,13 @@ pub fn adversaries() -> impl Iterator<Item = &'static str> {
 }
 
 /// Reads and checks the genesis file at `path`.
-pub fn load_genesis(path: &Path) -> Result<VersionedGenesis, ConfigError> {
+pub fn load_genesis(path: &Path) -> Result<Genesis, ConfigError> {
     parse_genesis(&read(path, GENESIS_BYTES_MAX)?, path)
 }
 
 /// Parses and checks `text` as the content of the genesis file `path`.
-pub fn parse_genesis(text: &str, path: &Path) -> Result<VersionedGenesis, ConfigError> {
-    let genesis: VersionedGenesis = parse(text, path)?;
+pub fn parse_genesis(text: &str, path: &Path) -> Result<Genesis, ConfigError> {
+    let genesis: Genesis = parse(text, path)?;
     genesis.check().map_err(|source| ConfigError::Genesis { path: path.to_path_buf(), source })?;
     Ok(genesis)
 }

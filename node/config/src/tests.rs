@@ -102,12 +102,12 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
         overlays: OverlaysConfig {
             capacity: 50,
             defences: vec![Defence::Regions],
-            dht: vec![DhtKind::Chord, DhtKind::KademliaLab],
+            dht: vec![OverlayKind::Chord, OverlayKind::KademliaLab],
             index: vec![server.parse().expect("an address")],
             ledger: false,
             replicas: Some(20),
             round_ms: 5_000,
-            search: vec![SearchKind::Flood, SearchKind::Index],
+            search: vec![OverlayKind::Flood, OverlayKind::Index],
             params: OverlayParams::default(),
         },
     };

@@ -29,12 +29,12 @@ use synod_node_api_types::{
     ConflictedQuery, ConnectedPeer, EraInfo, ErrorBody, Faults, HeaderInfo, Health, HistoryPage,
     HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolPage, MempoolQuery, MineRequest,
     Mined, Progress, ProgressQuery, Reloaded, Spenders, Status, SubmitRequest, Submitted,
-    TransactionInfo, TreeNode, TreeQuery, hex,
+    TransactionInfo, TreeNode, TreeQuery,
 };
 use synod_peer::detail::Detailed;
 use tokio::time::Instant;
 
-use self::http::{ConnectionPool, HttpError, Response};
+use self::http::{Http, HttpError, Response};
 pub use drain::Drain;
 pub use events::Events;
 
@@ -42,7 +42,7 @@ pub use events::Events;
 #[derive(Clone, Debug)]
 pub struct Client {
     base: String,
-    connections: ConnectionPool,
+    http: Http,
     timeout: Duration,
     /// The header with the node's token.
     authorization: Option<HeaderValue>,
@@ -137,8 +137,7 @@ impl Client {
         let base =
             if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
         let base = base.trim_end_matches('/').to_owned();
-        let client =
-            Self { base, connections: ConnectionPool::default(), timeout, authorization: None };
+        let client = Self { base, http: Http::new(timeout), timeout, authorization: None };
         match std::env::var(TOKEN_VARIABLE) {
             Ok(token) => client.with_token(&token),
             Err(_) => client,
@@ -308,7 +307,7 @@ impl Client {
     ) -> BoxFuture<'a, Result<Vec<Result<Submitted, ApiError>>, ClientError>> {
         Box::pin(async move {
             let request = BatchRequest {
-                transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
+                transactions: txs.iter().map(|tx| const_hex::encode(wire::encode(tx))).collect(),
             };
             let path = "/v1/transactions/batch";
             let outcomes: Vec<BatchOutcome> =
@@ -384,13 +383,7 @@ impl Client {
     /// `GET /v1/events?kinds=all,engine`: the node's present state, and then all that it does. A
     /// reader that is too slow gets an error, and must ask again.
     pub fn observations(&self) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
-        Box::pin(async move {
-            match self.stream("/v1/events?kinds=all,engine").await {
-                // A node of an earlier release does not describe its engine.
-                Err(ClientError::Api(_)) => self.stream("/v1/events?kinds=all").await,
-                result => result,
-            }
-        })
+        Box::pin(async move { self.stream("/v1/events?kinds=all,engine").await })
     }
 
     /// `GET /v1/events?kinds=search`: the node's messages of the kinds that searches use.
@@ -509,7 +502,7 @@ impl Client {
                 reason: error.to_string(),
             })?;
             let response =
-                self.connections.send(request, deadline).await.map_err(|error| error.at(url))?;
+                self.http.send(request, deadline).await.map_err(|error| error.at(url))?;
             let status = response.status;
             if status.is_success() {
                 return Ok(response);

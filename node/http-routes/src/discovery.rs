@@ -10,6 +10,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderName, StatusCode, header};
 use axum::response::IntoResponse;
+use synod_dht::OverlayKind;
 use synod_dht::content::{AddError, hash_of};
 use synod_dht::content_routing::{self, Dht, SearchMode};
 use synod_dht::overlay::{Cost, Failure as OverlayFailure, Quorum};
@@ -20,8 +21,8 @@ use synod_node::api::client::ErrorCode;
 use synod_node::api::error::{BODY_TOO_LARGE, Failure};
 use synod_node::api::extract::{Body, PathParam, QueryParams, RawBody};
 use synod_node::api::types::{
-    CostInfo, ErrorBody, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo,
-    ItemInfo, ItemsQuery, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
+    CostInfo, ErrorBody, FetchRequest, FindAnswer, FindQuestion, FindRequest, HitInfo, ItemInfo,
+    ItemsQuery, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
 };
 use synod_node::content_requests::{ContentRequest, FindHit, SearchBackend};
 use synod_node::net::PeerId;
@@ -119,11 +120,14 @@ pub(crate) async fn lookup(
 ) -> Result<Json<LookupAnswer>, Failure> {
     require_overlay(&api).await?;
     let table = match request.table {
-        FindMode::Chord => Some(Dht::Chord),
-        FindMode::Kademlia => None,
-        FindMode::KademliaLab => Some(Dht::Kademlia),
-        FindMode::Flood | FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => {
-            return Err(invalid(format!("{} has no routing table", request.table.name())));
+        OverlayKind::Chord => Some(Dht::Chord),
+        OverlayKind::KademliaLibp2p => None,
+        OverlayKind::KademliaLab => Some(Dht::Kademlia),
+        OverlayKind::Flood
+        | OverlayKind::Index
+        | OverlayKind::Other(_)
+        | OverlayKind::Superpeer => {
+            return Err(invalid(format!("{} has no routing table", request.table.node_name())));
         }
     };
     let started_at = Instant::now();
@@ -352,7 +356,7 @@ fn search_backend(request: &FindRequest, stored: u8) -> Result<SearchBackend, Fa
     // as libp2p's does, instead of continuing to the closest nodes. A ring with few replicas may
     // have lists of one successor, and then a lookup finds only the owner.
     let has_few = stored < content_routing::QUORUM.replicas();
-    let default_read = if request.mode == FindMode::KademliaLab || has_few {
+    let default_read = if request.mode == OverlayKind::KademliaLab || has_few {
         1
     } else {
         content_routing::QUORUM.needed().min(replicas)
@@ -361,13 +365,13 @@ fn search_backend(request: &FindRequest, stored: u8) -> Result<SearchBackend, Fa
     let quorum = Quorum::new(read, replicas).map_err(|error| invalid(error.to_string()))?;
     let ttl = request.ttl;
     Ok(SearchBackend::Ours(match request.mode {
-        FindMode::Chord => SearchMode::Table(Dht::Chord, quorum),
-        FindMode::Flood => SearchMode::Flood { ttl },
-        FindMode::Index => SearchMode::Index,
-        FindMode::Kademlia => return Ok(SearchBackend::Libp2p),
-        FindMode::KademliaLab => SearchMode::Table(Dht::Kademlia, quorum),
-        FindMode::Other(name) => SearchMode::Other(name),
-        FindMode::Superpeer => SearchMode::Superpeer { ttl },
+        OverlayKind::Chord => SearchMode::Table(Dht::Chord, quorum),
+        OverlayKind::Flood => SearchMode::Flood { ttl },
+        OverlayKind::Index => SearchMode::Index,
+        OverlayKind::KademliaLibp2p => return Ok(SearchBackend::Libp2p),
+        OverlayKind::KademliaLab => SearchMode::Table(Dht::Kademlia, quorum),
+        OverlayKind::Other(name) => SearchMode::Other(name),
+        OverlayKind::Superpeer => SearchMode::Superpeer { ttl },
     }))
 }
 

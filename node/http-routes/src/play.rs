@@ -129,7 +129,7 @@ pub(crate) async fn set_time(
 ) -> Result<Json<ChainTime>, Failure> {
     let genesis = api
         .handle
-        .query(|view| (view.chain.genesis().is_play(), view.chain.genesis().time_unix_ms));
+        .query(|view| (view.chain.genesis().is_on_demand(), view.chain.genesis().time_unix_ms));
     let (true, genesis) = genesis.await? else { return Err(DraftError::NoPlay.into()) };
     let time = time_unix_ms.checked_sub(genesis).map(Time::from_millis).ok_or(MineError::Past)?;
     api.handle.play(|reply| PlayRequest::SetTime { time, reply }).await??;

@@ -22,7 +22,7 @@ use synod_ledger::{
     Address, Amount, Block, BlockId, Coin, OutPoint, PaymentBuilder, Snapshot, Tx, TxId, Undo,
 };
 use synod_machine::{Bytes, Effect, Host, Input, Key, PeerId, Protocol, Time, wire};
-use synod_node::api::types::{ApiEvent, hex};
+use synod_node::api::types::ApiEvent;
 use synod_node::api::{router, views};
 use synod_node::handle::{
     Acknowledged, Archive, DriverRequest, NodeHandle, NodeInfo, Stopped, View,
@@ -53,7 +53,7 @@ pub(super) fn pay(user: u8, (outpoint, coin): (OutPoint, Coin), amount: u64) -> 
 
 /// The body that submits `tx`.
 pub(super) fn submit_body(tx: &Tx) -> Value {
-    serde_json::json!({ "transaction": hex::encode(&wire::encode(tx)) })
+    serde_json::json!({ "transaction": const_hex::encode(wire::encode(tx)) })
 }
 
 /// A disk in memory.

@@ -14,7 +14,7 @@ use synod_node::api::history::{self, TxPlace};
 use synod_node::api::types::{
     AddressInfo, BatchOutcome, BatchRequest, CoinPage, ConflictedList, ConflictedQuery, ErrorBody,
     HistoryPage, HistoryQuery, MempoolInfo, MempoolPage, RawTransaction, Spenders, SubmitRequest,
-    Submitted, hex,
+    Submitted,
 };
 use synod_node::api::{Api, LongAnswer, balance, conflicted, lookup, submit, views};
 use synod_node::handle::{ChainView, View};
@@ -226,7 +226,7 @@ pub(crate) async fn raw(
         (None, Some(coinbase)) => wire::encode(&coinbase.to_coinbase(chain)),
         (None, None) => return Err(Failure::unsettled()),
     };
-    Ok(Json(RawTransaction { transaction: hex::encode(&bytes) }))
+    Ok(Json(RawTransaction { transaction: const_hex::encode(bytes) }))
 }
 
 /// Lists the transactions and rewards of an address, newest first, with the amount, the height and

@@ -181,7 +181,7 @@ fn load_token(path: &Path) -> io::Result<String> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let mut secret = [0; 32];
             getrandom::fill(&mut secret).map_err(|error| io::Error::other(error.to_string()))?;
-            let token = super::types::hex::encode(&secret);
+            let token = const_hex::encode(secret);
             write_private_file(path, format!("{token}\n").as_bytes()).map_err(failed)?;
             Ok(token)
         }

@@ -12,7 +12,7 @@ use synod_machine::wire;
 
 use super::client::ErrorCode;
 use super::error::Failure;
-use super::types::{DrainInfo, DrainQuery, hex};
+use super::types::{DrainInfo, DrainQuery};
 use super::{Api, events, views};
 use crate::handle::{ChainView, View};
 
@@ -47,7 +47,7 @@ pub fn info(api: &Api, query: DrainQuery) -> BoxFuture<'_, Result<DrainInfo, Fai
         let (tip, height, txs) = api.handle.query(read_view).await??;
         // A block is connected before it is on disk, from where other nodes fetch it.
         api.handle.flush().await?;
-        let encode = |tx: &Tx| hex::encode(&wire::encode(tx));
+        let encode = |tx: &Tx| const_hex::encode(wire::encode(tx));
         let list = move || Ok(txs.iter().flatten().map(encode).collect());
         let transactions = api.read(list).await?;
         let mut files = Vec::new();

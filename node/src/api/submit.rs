@@ -10,7 +10,7 @@ use synod_ledger::{Tx, TxError};
 use super::client::ErrorCode;
 use super::error::Failure;
 use super::extract::Body;
-use super::types::{BatchOutcome, BatchRequest, SubmitRequest, Submitted, hex};
+use super::types::{BatchOutcome, BatchRequest, SubmitRequest, Submitted};
 use super::{Api, BATCH_BYTES_MAX, lookup};
 use crate::handle::{Acknowledged, ChainView, SubmitError};
 
@@ -26,7 +26,7 @@ pub fn post_batch() -> MethodRouter<Api> {
 
 /// Decodes a transaction from hexadecimal text.
 pub fn decode(text: &str) -> Result<Tx, Failure> {
-    let bytes = hex::decode(text).ok_or_else(|| {
+    let bytes = const_hex::decode(text).map_err(|_| {
         let message = "`transaction` is not valid hexadecimal";
         Failure::new(
             StatusCode::UNPROCESSABLE_ENTITY,

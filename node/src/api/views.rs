@@ -116,8 +116,8 @@ fn chain_info(chain: &Chain) -> ChainInfo {
         engine: genesis.engine.as_str().to_owned(),
         fee_min: rules.params.fee_min,
         maturity: rules.params.maturity,
-        transaction_bytes_max: Some(synod_ledger::payment_bytes_max(chain.rules()) as u64),
-        has_finality: Some(chain.has_finality()),
+        transaction_bytes_max: synod_ledger::payment_bytes_max(chain.rules()) as u64,
+        has_finality: chain.has_finality(),
     }
 }
 

@@ -121,7 +121,7 @@ pub(super) fn clock_wait(
     tip: &BlockId,
     now: Time,
 ) -> Option<ClockWait> {
-    if chain.genesis().is_play() {
+    if chain.genesis().is_on_demand() {
         return None; // The chain's time does not follow this clock.
     }
     let header = tree.get(tip)?.header();
@@ -156,8 +156,8 @@ fn millis(span: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use synod_ledger::{
-        CompactTarget, Engine, Genesis, Header, Height, LedgerParams, PowParams, Retarget, Seal,
-        U256,
+        CompactTarget, Engine, Genesis, Header, Height, LedgerParams, PowParams, Retarget,
+        RulesVersion, Seal, U256,
     };
     use synod_machine::Bytes;
 
@@ -219,13 +219,15 @@ mod tests {
             fee_min: synod_ledger::Amount(2),
         };
         let name = "test".to_owned();
-        Chain::simulated(Genesis {
+        let balances = vec![];
+        Chain::simulated(Genesis::new(
+            RulesVersion::FIRST,
             name,
-            time_unix_ms: GENESIS_UNIX_MS,
+            GENESIS_UNIX_MS,
             engine,
             ledger,
-            balances: vec![],
-        })
+            balances,
+        ))
         .expect("a valid genesis")
     }
 

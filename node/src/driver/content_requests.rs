@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{
     Command as DiscoveryCommand, Dht, Event as DiscoveryEvent, SearchMode, provider_keys,
     search_key,
@@ -15,7 +16,6 @@ use synod_peer::Command;
 use tokio::sync::oneshot;
 
 use super::{Driver, DriverError};
-use crate::config::DhtKind;
 use crate::content_requests::{
     ContentRequest, FetchResult, FindHit, FindResult, LookupResult, SearchBackend,
 };
@@ -162,7 +162,7 @@ impl Driver {
     /// Publishes an item's provider records in libp2p's Kademlia, or withdraws them if
     /// `is_provided` is false. Does nothing if the node does not take part in it.
     pub(super) fn provide(&mut self, item: &Item, is_provided: bool) {
-        if self.parts.overlays.dht.contains(&DhtKind::Kademlia) {
+        if self.parts.overlays.dht.contains(&OverlayKind::KademliaLibp2p) {
             let keys: Vec<Id> = provider_keys(item).collect();
             let is_ledger = is_ledger_item(item);
             for key in keys {

@@ -244,11 +244,12 @@ impl Dialler {
 
 #[cfg(test)]
 mod tests {
+    use synod_dht::OverlayKind;
+
     use super::*;
-    use crate::config::DhtKind;
 
     fn chord() -> OverlaysConfig {
-        OverlaysConfig { dht: vec![DhtKind::Chord], ..OverlaysConfig::default() }
+        OverlaysConfig { dht: vec![OverlayKind::Chord], ..OverlaysConfig::default() }
     }
 
     fn peers<const N: usize>() -> [PeerId; N] {

@@ -237,7 +237,7 @@ impl Driver {
         let is_new = !chain_node.tree().contains(&block.id())
             && chain_node.tree().contains(&block.header().parent);
         // The time of a devnet does not follow the clock.
-        if is_new && !chain_node.chain().genesis().is_play() {
+        if is_new && !chain_node.chain().genesis().is_on_demand() {
             self.parts
                 .chain_metrics
                 .block_delay

@@ -65,7 +65,7 @@ fn lacks_stake(replica: &Replica, owner: &Address, parent: Option<BlockId>) -> b
         state.eligible_stake_max(owner, shared, parent.height())
     };
     let stake = at_parent().unwrap_or_else(|| state.eligible_stake(owner));
-    replica.chain().genesis().is_play() && stake.0 == 0
+    replica.chain().genesis().is_on_demand() && stake.0 == 0
 }
 
 impl Play {
@@ -171,7 +171,7 @@ impl Driver {
 
     fn check_time(&self, time: Time) -> Result<(), MineError> {
         let replica = self.replica()?;
-        if !replica.chain().genesis().is_play() {
+        if !replica.chain().genesis().is_on_demand() {
             return Err(DraftError::NoPlay.into());
         }
         if replica.tree().best_header().header().time > time {
@@ -308,7 +308,7 @@ impl Driver {
     /// Sends the transactions of this node's user to the validators.
     fn release_payments(&mut self, order: &MineOrder) -> Result<Vec<TxId>, MineError> {
         let replica = self.replica()?;
-        if !replica.chain().genesis().is_play() {
+        if !replica.chain().genesis().is_on_demand() {
             return Err(DraftError::NoPlay.into());
         }
         if order.blocks != 1

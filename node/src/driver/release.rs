@@ -199,7 +199,8 @@ impl Driver {
             return Ok(());
         }
         // A devnet may hold back the transactions of this node's user.
-        let may_hold = replica.chain().genesis().is_play() && replica.chain().about().is_final();
+        let may_hold =
+            replica.chain().genesis().is_on_demand() && replica.chain().about().is_final();
         let shown = ids.iter().filter(|id| !may_hold || replica.tx_status(id).is_none());
         let payments = shown.filter_map(|id| replica.mempool().get(id));
         let messages = payments.map(wire::encode).collect();

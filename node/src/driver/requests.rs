@@ -3,11 +3,11 @@
 use std::time::{Duration, Instant};
 
 use synod_consensus::Command as ReplicaCommand;
+use synod_dht::OverlayKind;
 use synod_peer::{Behaviour, ChainNode, Command};
 
 use super::{Driver, clock, waiting};
 use crate::api::types::ClockWait;
-use crate::config::DhtKind;
 use crate::handle::{Acknowledged, DriverRequest, OverlaysView, View};
 
 impl Driver {
@@ -29,7 +29,7 @@ impl Driver {
                 self.refresh_info();
                 let now = self.clock.now();
                 let peer = self.host.protocol();
-                let libp2p = self.parts.overlays.dht.contains(&DhtKind::Kademlia);
+                let libp2p = self.parts.overlays.dht.contains(&OverlayKind::KademliaLibp2p);
                 let overlays = peer.content_routing().map(|machine| OverlaysView {
                     machine,
                     libp2p,

@@ -5,13 +5,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::attribution::{Role, explores};
-use synod_dht::content_routing::{Command, Dht, Event, Message, SearchMode, search_key};
+use synod_dht::content_routing::{Command, Event, Message, search_key};
 use synod_dht::overlay::QueryId;
 use synod_dht::{Id, chord};
 use synod_machine::{MessageCount, Wire};
-
-use crate::api::types::FindMode;
 
 /// What a node has sent for its overlays.
 #[derive(Debug, Default)]
@@ -19,7 +18,7 @@ pub struct OverlayTraffic {
     /// The messages that this node has sent, by kind.
     pub sent: BTreeMap<&'static str, MessageCount>,
     /// This node's part of the messages of all searches and lookups.
-    pub searches: BTreeMap<FindMode, MessageCount>,
+    pub searches: BTreeMap<OverlayKind, MessageCount>,
     /// Among these, the steps in Chord of this node's searches, and their answers.
     pub chord_search_steps: MessageCount,
     /// The overlays end each of them, and refuse too many at once.
@@ -30,7 +29,7 @@ pub struct OverlayTraffic {
 
 #[derive(Debug)]
 struct OpenSearch {
-    mode: FindMode,
+    mode: OverlayKind,
     key: Id,
     is_lookup: bool,
 }
@@ -39,9 +38,9 @@ struct OpenSearch {
 #[derive(Clone, Copy, Debug)]
 struct Request {
     /// The overlay that has numbered it, or `None` for the exchange of content.
-    part: Option<FindMode>,
+    part: Option<OverlayKind>,
     number: u32,
-    mode: FindMode,
+    mode: OverlayKind,
     is_search_step: bool,
 }
 
@@ -54,9 +53,13 @@ impl OverlayTraffic {
     pub(super) fn on_command(&mut self, command: &Command) {
         if let Command::Find { query, mode, question, .. } = command {
             let key = search_key(question);
-            self.open.insert(*query, OpenSearch { mode: of_mode(*mode), key, is_lookup: false });
+            self.open.insert(
+                *query,
+                OpenSearch { mode: OverlayKind::from(*mode), key, is_lookup: false },
+            );
         } else if let Command::Lookup { query, table, key } = *command {
-            self.open.insert(query, OpenSearch { mode: of_table(table), key, is_lookup: true });
+            self.open
+                .insert(query, OpenSearch { mode: OverlayKind::from(table), key, is_lookup: true });
         }
     }
 
@@ -76,7 +79,7 @@ impl OverlayTraffic {
     ) {
         let all_bytes = (receivers * bytes) as u64;
         self.sent.entry(message.kind()).or_default().add(receivers as u64, all_bytes);
-        let part = of_message(message);
+        let part = OverlayKind::of_message(message);
         match (Role::of(message), part) {
             (Role::Request(key, number), _) => {
                 let Some(search) = self.open.values().rfind(|it| it.asks(part, key)) else {
@@ -100,7 +103,7 @@ impl OverlayTraffic {
 
     pub(super) fn on_received<N: Wire>(&mut self, message: &Message<N>, bytes: usize) {
         let Role::Answer(number) = Role::of(message) else { return };
-        let part = of_message(message);
+        let part = OverlayKind::of_message(message);
         let index = self.unanswered.iter().position(|it| it.number == number && it.part == part);
         if let Some(request) = index.and_then(|index| self.unanswered.remove(index)) {
             self.count(request, bytes);
@@ -118,48 +121,19 @@ impl OverlayTraffic {
 
 impl OpenSearch {
     /// Whether it sends requests for this key, in this DHT or else to holders.
-    fn asks(&self, table: Option<FindMode>, key: Id) -> bool {
+    fn asks(&self, table: Option<OverlayKind>, key: Id) -> bool {
         match table {
-            Some(table @ FindMode::KademliaLab) => self.mode == table && explores(key, self.key),
+            Some(table @ OverlayKind::KademliaLab) => self.mode == table && explores(key, self.key),
             Some(table) => self.mode == table && self.key == key,
-            None => self.mode != FindMode::Flood && self.key == key,
+            None => self.mode != OverlayKind::Flood && self.key == key,
         }
-    }
-}
-
-const fn of_table(table: Dht) -> FindMode {
-    match table {
-        Dht::Chord => FindMode::Chord,
-        Dht::Kademlia => FindMode::KademliaLab,
-    }
-}
-
-const fn of_mode(mode: SearchMode) -> FindMode {
-    match mode {
-        SearchMode::Flood { .. } => FindMode::Flood,
-        SearchMode::Index => FindMode::Index,
-        SearchMode::Other(name) => FindMode::Other(name),
-        SearchMode::Superpeer { .. } => FindMode::Superpeer,
-        SearchMode::Table(table, _) => of_table(table),
-    }
-}
-
-/// `None` for the exchange of content.
-fn of_message<N>(message: &Message<N>) -> Option<FindMode> {
-    match message {
-        Message::Chord(_) => Some(FindMode::Chord),
-        Message::Content(_) => None,
-        Message::Flood(_) => Some(FindMode::Flood),
-        Message::Index(_) => Some(FindMode::Index),
-        Message::Kademlia(_) => Some(FindMode::KademliaLab),
-        Message::Other(message) => Some(FindMode::Other(message.overlay()?.about().name)),
-        Message::Superpeer(_) => Some(FindMode::Superpeer),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use synod_dht::content_routing::QUORUM;
+    use synod_dht::content_routing::{Dht, SearchMode};
     use synod_dht::overlay::Cost;
     use synod_dht::search::Question;
     use synod_machine::Bytes;
@@ -191,7 +165,7 @@ mod tests {
         }
         assert_eq!(traffic.sent["chord_step"], MessageCount { messages: 3, bytes: 120 });
         assert_eq!(traffic.chord_search_steps, MessageCount { messages: 2, bytes: 44 });
-        assert_eq!(traffic.searches[&FindMode::Chord], MessageCount { messages: 2, bytes: 44 });
+        assert_eq!(traffic.searches[&OverlayKind::Chord], MessageCount { messages: 2, bytes: 44 });
     }
 
     #[test]
@@ -203,6 +177,9 @@ mod tests {
         }
         traffic.on_received(&answer(0), 100);
         traffic.on_received(&answer(1), 4);
-        assert_eq!(traffic.searches[&FindMode::Chord], MessageCount { messages: 1_026, bytes: 4 });
+        assert_eq!(
+            traffic.searches[&OverlayKind::Chord],
+            MessageCount { messages: 1_026, bytes: 4 }
+        );
     }
 }

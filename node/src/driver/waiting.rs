@@ -60,7 +60,6 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
         Reason::Request => WaitingFor::Request,
         Reason::Turn => WaitingFor::Stake,
         Reason::Work => WaitingFor::Work,
-        _ => WaitingFor::Unknown,
     };
     Some(WaitingInfo {
         until_unix_ms: waiting.timer.and_then(host.deadline).and_then(|at| unix_ms(host.now, at)),

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 
 /// The era that a node announces. The default is the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ impl Default for EraTag {
 
 impl EraTag {
     /// The current era of a chain.
-    pub fn of(genesis: &VersionedGenesis) -> Self {
+    pub fn of(genesis: &Genesis) -> Self {
         match genesis.era() {
             Some(era) => Self { number: era.number(), digest: era.digest().to_string() },
             None => Self::default(),

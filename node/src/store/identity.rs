@@ -1,7 +1,7 @@
 //! Whose store a file is, and which layout it has.
 
 use redb::{ReadOnlyTable, ReadableDatabase, TableDefinition, TableError, WriteTransaction};
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_machine::Bytes;
 
 use super::tables::{RECORDS, Tables};
@@ -34,7 +34,7 @@ pub struct StoreIdentity {
 
 impl StoreIdentity {
     /// That of the node with the public key `peer`. It is the same in all eras of the chain.
-    pub fn new(genesis: &VersionedGenesis, peer: Bytes<32>) -> Self {
+    pub fn new(genesis: &Genesis, peer: Bytes<32>) -> Self {
         Self { chain: genesis.name.clone(), genesis: genesis.digest(), peer }
     }
 }

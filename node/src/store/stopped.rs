@@ -18,7 +18,6 @@ use synod_peer::{Record, codec};
 
 use super::hot::HotBytes;
 use super::{FILE, Store, StoreError, StoreIdentity, Write, decode, draft, files};
-use crate::api::types::hex;
 use crate::net::Identity;
 use crate::{damage_report, driver};
 
@@ -117,7 +116,7 @@ impl StoppedStore {
             if bytes > BATCH_BYTES_MAX {
                 break;
             }
-            blocks.push(hex::encode(&wire::encode(&block)));
+            blocks.push(const_hex::encode(wire::encode(&block)));
         }
         Ok(BlockBatch(blocks))
     }
@@ -222,7 +221,7 @@ fn replica_record(store: &Store, key: &Key) -> Result<Option<ReplicaRecord>, Sto
 }
 
 fn decode_block(text: &str) -> Option<Block> {
-    let block = codec::decode_block(&hex::decode(text)?).ok()?;
+    let block = codec::decode_block(&const_hex::decode(text).ok()?).ok()?;
     (block.header().root == block.merkle_root()).then_some(block)
 }
 

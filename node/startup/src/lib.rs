@@ -18,12 +18,12 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use nix::sys::signal::Signal;
 use prometheus_client::registry::Registry;
 use synod_consensus::{Chain, ChainError};
+use synod_dht::OverlayKind;
 use synod_dht::overlay::ProviderKey;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire};
 use synod_node::config::{
-    Config, ConfigError, DhtKind, Handshake, MiningConfig, RunFile, SABOTEUR, load_genesis,
-    stake_key,
+    Config, ConfigError, Handshake, MiningConfig, RunFile, SABOTEUR, load_genesis, stake_key,
 };
 use synod_node::driver::{self, DriverError, Records};
 use synod_node::handle::{NodeHandle, NodeInfo};
@@ -526,7 +526,7 @@ fn open_store(
         let peer = Bytes(public_key(identity));
         let store = StoppedStore::new(&config.data, Arc::clone(chain), peer).open()?;
         // The chains of tests are short, and their blocks have to be there at once.
-        if !config.light && !chain.genesis().is_play() {
+        if !config.light && !chain.genesis().is_on_demand() {
             store.prepare_coins(chain)?;
         }
         Ok(store)
@@ -570,7 +570,7 @@ fn net_config(
         kad_public: config.network.kad_public,
         // Pings are most of the cost of an idle connection, and overlays keep many.
         ping_interval: 5 * config.overlays.round().max(Duration::from_secs(1)),
-        kad_providers: config.overlays.dht.contains(&DhtKind::Kademlia)
+        kad_providers: config.overlays.dht.contains(&OverlayKind::KademliaLibp2p)
             && config.adversary.as_deref() != Some(SABOTEUR),
         frame_bytes_max: synod_peer::Message::<synod_dht::Contact>::BYTES_MAX,
         blocks_bytes_max: BLOCK_BYTES_MAX,

@@ -12,7 +12,7 @@ use super::StartError;
 pub(super) fn start(config: &Config, chain: &Chain, is_restored: bool) -> Play {
     let reward_to = config.mining.as_ref().map(|mining| mining.address);
     let turn = Turn::new(config.mine_after.clone(), config.bootstrap.is_empty(), Instant::now());
-    Play::new(reward_to, chain.genesis().is_play().then_some(config.mine), turn, is_restored)
+    Play::new(reward_to, chain.genesis().is_on_demand().then_some(config.mine), turn, is_restored)
 }
 
 /// Checks that other machines cannot reach a node of a private chain.

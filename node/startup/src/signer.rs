@@ -30,7 +30,7 @@ impl Signer {
         let wallet_key = wallet_key(config, own.address())?;
         let goal = stake_key::read_height(&config.data, &chain.genesis().chain_id().to_string());
         // With blocks on demand no node mints by itself.
-        let is_held = !chain.genesis().is_play()
+        let is_held = !chain.genesis().is_on_demand()
             && goal.map_or_else(|| wallet_key.is_some(), |goal| goal > Height::GENESIS);
         let hold = is_held.then(|| MintingHold::new(goal, chain.block_time()));
         let key = wallet_key.unwrap_or(own);

@@ -15,7 +15,6 @@ pub const SEARCH_KIND: &str = "search";
 
 /// What a message tells about a search. A DHT sends the same messages for its maintenance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct SearchFacts {
     /// What the message does.
     pub step: SearchStep,

@@ -10,7 +10,6 @@ use crate::stats::Interval;
 
 /// What a double spend can win and lose, in coins.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Prices {
     /// What the merchant is paid.
     pub amount: f64,
@@ -36,7 +35,6 @@ impl Prices {
 
 /// The mean result of an attack, in coins.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Balance {
     /// What the merchant has lost.
     pub stolen: f64,
@@ -53,7 +51,6 @@ pub struct Balance {
 
 /// The amount at which an attack neither gains nor loses on average, in coins.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct BreakEven {
     /// The measured amount; `None` without a success.
     pub amount: Option<f64>,

@@ -12,7 +12,6 @@ use crate::private_mining::{DuelParams, Wait};
 
 /// One combination of parameters. A [`Model`](super::Model) reads only those that it lists.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Case {
     /// The attacker's share of the hash rate, the stake or the validators. It is rounded to
     /// millionths.
@@ -83,7 +82,6 @@ impl Default for Case {
 
 impl Case {
     /// The number of validators that the attacker's share gives it, rounded down.
-    #[doc(hidden)]
     pub fn colluders(&self) -> u64 {
         self.attacker() * self.validators / PARTS
     }
@@ -119,7 +117,6 @@ pub(super) fn parts(share: f64) -> u64 {
 
 /// A field of a [`Case`] that a model reads, with the values that it accepts.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Parameter {
     /// Its name in reports.
     pub name: &'static str,
@@ -132,7 +129,6 @@ pub struct Parameter {
 
 /// An axis of a plot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum PlotAxis {
     /// The parameter's.
     X,
@@ -191,7 +187,6 @@ impl Parameter {
 /// The value of a [`Parameter`].
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
-#[non_exhaustive]
 pub enum Value {
     /// A whole number.
     Count(u64),

@@ -13,7 +13,6 @@ use crate::stats::{self, Counts, Interval};
 
 /// The results of a [`Study`].
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Findings {
     /// The study.
     pub study: Study,
@@ -25,7 +24,6 @@ pub struct Findings {
 
 /// The result of one case.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Finding {
     /// The parameters.
     pub case: Case,

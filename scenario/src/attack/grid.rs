@@ -22,7 +22,6 @@ use crate::private_mining::Wait;
 /// assert_eq!(grid.study().cases.len(), 2);
 /// ```
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Grid {
     /// The model.
     pub model: &'static Model,
@@ -35,7 +34,6 @@ pub struct Grid {
 
 /// The values of one field of a [`Case`].
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum Axis {
     /// Those of [`Case::blocks`].
     Blocks(Vec<u64>),

@@ -138,7 +138,7 @@ impl Race {
         let genesis =
             SharedHeader::from(Header { root, ..chain("grinding").block().header().clone() });
         let tree = BlockTree::new(genesis.clone(), U256::ZERO);
-        let pos = PosRule::with_version(params, RulesVersion::NEWEST).with_lottery(case.lottery);
+        let pos = PosRule::new(params, RulesVersion::NEWEST).with_lottery(case.lottery);
         let wallet = |secret: SecretKey, stake| Wallet {
             key: secret.public(),
             address: secret.address(),

@@ -17,7 +17,6 @@ use super::{
 
 /// A strategy that real replicas play many times.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Model {
     /// The strategy's name.
     pub name: &'static str,
@@ -91,7 +90,6 @@ pub(super) enum Runs {
 
 /// What a model compares with theory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Measure {
     /// The share of the runs in which the attacker succeeds.
     Success,

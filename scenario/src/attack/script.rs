@@ -53,7 +53,6 @@ pub(super) use self::twins::colluders_needed;
 
 /// The network under attack. Its nodes are the indices of `names`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Target {
     /// Its chain. The first nodes are the validators.
     pub chain: Arc<Chain>,
@@ -131,7 +130,6 @@ impl Target {
 
 /// What the user has chosen.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Params {
     /// The attacker's share of the hash rate or stake.
     pub share: f64,
@@ -192,7 +190,6 @@ impl Params {
 
 /// What an attacker needs.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Needs {
     /// The same in words, with the reason.
     pub text: String,
@@ -210,7 +207,6 @@ impl Needs {
 
 /// A strategy that applies to its target.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Attack {
     /// The strategy.
     pub strategy: &'static Strategy,
@@ -284,7 +280,6 @@ impl Attack {
 
 /// How one try of a double spend has ended.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Ended {
     /// The outcome.
     pub outcome: Outcome,
@@ -320,7 +315,6 @@ impl Ended {
 /// The outcome of a try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Outcome {
     /// The merchant delivered, the attacker gave up, and the payment is confirmed.
     GaveUp,
@@ -358,7 +352,6 @@ impl Outcome {
 
 /// An event of an attack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct TimelineEntry {
     /// Milliseconds since the attack began.
     pub at_ms: u64,
@@ -379,7 +372,6 @@ impl TimelineEntry {
 /// The network did not reach a state within its [limit](Self::limit).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("waiting for {awaited}")]
-#[non_exhaustive]
 pub struct Timeout {
     /// The state.
     pub awaited: &'static str,

@@ -27,7 +27,7 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_consensus::Chain;
 use synod_consensus::engine::Makers;
-use synod_ledger::{Amount, Balance, Block, Engine, Genesis, PosParams, Retarget};
+use synod_ledger::{Amount, Balance, Block, Engine, Genesis, PosParams, Retarget, RulesVersion};
 use synod_machine::{PeerId, Time};
 
 use super::case::{Case, PARTS, Parameter};
@@ -150,13 +150,10 @@ pub(super) fn chain(case: &Case, unbonding: u64, cash: Amount, seed: u64) -> Arc
         finder_share: 10,
     };
     let balances = [balances(1, Amount(100 * Amount::COIN)), stakes.into()].concat();
-    let genesis = Genesis {
-        name: format!("stake {seed}"),
-        time_unix_ms: 0,
-        engine: Engine::Pos(pos),
-        ledger: LEDGER,
-        balances,
-    };
+    let engine = Engine::Pos(pos);
+    let ledger = LEDGER;
+    let genesis =
+        Genesis::new(RulesVersion::FIRST, format!("stake {seed}"), 0, engine, ledger, balances);
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 

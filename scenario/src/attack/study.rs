@@ -26,7 +26,6 @@ use crate::private_mining::Wait;
 /// # Ok::<(), synod_scenario::attack::StudyError>(())
 /// ```
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Study {
     /// The strategy.
     pub model: &'static Model,
@@ -43,7 +42,6 @@ pub struct Study {
 /// Why a study cannot run.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("invalid {field}, {got}: expected {expected}")]
-#[non_exhaustive]
 pub struct StudyError {
     /// The parameter's name.
     pub field: &'static str,

@@ -22,6 +22,7 @@ mod draw;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::PeerId;
+use synod_peer::Behaviour;
 use synod_sim::model::{Rate, Span};
 
 use super::{PeerSelection, ScenarioError, Switch};
@@ -148,7 +149,7 @@ pub enum Action {
         /// The nodes to which the action applies.
         peers: PeerSelection,
         /// The new behaviour.
-        behaviour: PeerBehaviour,
+        behaviour: Behaviour,
     },
     /// Stops nodes and erases their disks.
     Wipe {
@@ -247,40 +248,6 @@ pub enum Tail {
     Lost,
 }
 
-/// The behaviour of a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-#[schemars(rename = "Conduct")]
-pub enum PeerBehaviour {
-    /// Sends false evidence of double signing to its neighbours, once a second.
-    Accuse,
-    /// Corrupts what it forwards: blocks get a wrong Merkle root, transactions lose their
-    /// signatures.
-    Corrupt,
-    /// Ignores requests for headers, blocks and transactions.
-    Deny,
-    /// Claims to have a chain with the maximum possible work.
-    Exaggerate,
-    /// Tries a thousand variants of each block that it mints, and publishes the one after which it
-    /// wins again first.
-    Grind,
-    /// Does not forward gossip: a free rider.
-    Hoard,
-    /// Follows the protocol.
-    Honest,
-    /// Mints on every branch and withholds evidence: nothing at stake.
-    MultiMint,
-    /// Receives messages but sends none.
-    Mute,
-    /// Sends every message three times.
-    Repeat,
-    /// Withholds its blocks and publishes them when that costs others the most: selfish mining.
-    /// Honest on chains without proof of work.
-    Selfish,
-    /// Stays in the overlays, but answers no searches and forges the records that it passes on.
-    Sabotage,
-}
-
 /// The direction in which a cut loses messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -372,7 +339,6 @@ impl Action {
     }
 
     /// The request, if the action is a switch.
-    #[doc(hidden)]
     pub fn as_switch(&self) -> Option<&Switch> {
         if let Self::Switch(switch) = self { Some(switch) } else { None }
     }
@@ -406,7 +372,7 @@ impl Action {
         }
     }
 
-    #[doc(hidden)]
+    /// The groups of nodes that the action names.
     pub fn selections_mut(&mut self) -> &mut [PeerSelection] {
         match self {
             Self::Bandwidth { peers, .. }
@@ -440,7 +406,7 @@ impl Action {
             | Self::Resume { .. }
             | Self::Start { .. }
             | Self::Switch(_)
-            | Self::Turn { behaviour: PeerBehaviour::Honest, .. } => Impact::Harmless,
+            | Self::Turn { behaviour: Behaviour::Honest, .. } => Impact::Harmless,
             Self::Bandwidth { .. }
             | Self::Clock { .. }
             | Self::Delay { .. }

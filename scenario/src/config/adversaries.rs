@@ -67,7 +67,6 @@ pub enum ValidatorBehaviour {
 
 impl ValidatorBehaviour {
     /// The behaviour with this name, if pBFT or an added engine has it.
-    #[doc(hidden)]
     pub fn named(name: &str) -> Result<Self, de::value::Error> {
         let added = engine::added()
             .flat_map(|engine| engine.adversaries())

@@ -8,7 +8,6 @@ use super::{Scenario, ScenarioError};
 /// The form of quorum certificates, which sets their size and the time to verify one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Certificates {
     /// As with BLS signatures: 96 bytes and a bit for each validator, and the time
     /// `processor.verify-aggregate`. Only in the simulator.

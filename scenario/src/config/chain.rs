@@ -157,7 +157,6 @@ pub enum EngineConfig {
 
 impl EngineConfig {
     /// pBFT with its default parameters.
-    #[doc(hidden)]
     pub fn pbft(validators: u32) -> Self {
         Self::Pbft {
             validators,
@@ -170,7 +169,6 @@ impl EngineConfig {
     }
 
     /// Proof of stake with equal stakes and its default parameters.
-    #[doc(hidden)]
     pub fn pos(minters: u32, stake: Coins, slasher: bool) -> Self {
         Self::Pos {
             minters,
@@ -291,7 +289,6 @@ pub enum Relay {
 /// The dissemination of transactions: how they reach the nodes that make blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum PaymentRoute {
     /// They are gossiped to all nodes.
     Gossip,
@@ -356,7 +353,7 @@ impl ChainConfig {
         let genesis = self.without_files().genesis(peers, &founders)?;
         let chain = Chain::simulated_with_relay(genesis, self.block_relay()?);
         let chain = chain.map_err(|error| match error {
-            ChainError::Engine(error) => {
+            ChainError::Engine(_) | ChainError::OnDemand { .. } => {
                 ScenarioError::field("engine", "parameters that the engine accepts", error)
             }
             ChainError::Genesis(error) => ScenarioError::Genesis(error),

@@ -11,7 +11,6 @@ use synod_sim::model::Distribution;
 
 use super::{ChainConfig, Scenario};
 use crate::payer::PEOPLE;
-use crate::plan::Workload;
 use crate::{Load, ScenarioError};
 
 /// The UTXOs of each wallet under a load.
@@ -29,16 +28,16 @@ impl Scenario {
         let for_load = self.load.as_ref().and_then(|config| {
             let mut load = config.load(&self.stop).ok()?;
             let no_file = |_: &str| Err(io::ErrorKind::NotFound.into());
-            let workload = config.workload(&mut load, &no_file, &mut Vec::new()).ok()?;
-            Some(self.supply_for(&load, &workload).coins)
+            config.complete(&mut load, &no_file, &mut Vec::new()).ok()?;
+            Some(self.supply_for(&load).coins)
         });
         for_load.unwrap_or_else(|| self.usual_coins())
     }
 
     /// The number of UTXOs of each wallet for a load whose pace is known. Refuses a load that needs
     /// more than the default can rise to, because the run would measure that shortage.
-    pub(super) fn coins_for(&self, load: &Load, workload: &Workload) -> Result<u32, ScenarioError> {
-        let Supply { coins, least } = self.supply_for(load, workload);
+    pub(super) fn coins_for(&self, load: &Load) -> Result<u32, ScenarioError> {
+        let Supply { coins, least } = self.supply_for(load);
         if f64::from(coins) >= least {
             return Ok(coins);
         }
@@ -49,20 +48,20 @@ impl Scenario {
         Err(ScenarioError::field("chain.coins", expected, coins))
     }
 
-    fn supply_for(&self, load: &Load, workload: &Workload) -> Supply {
+    fn supply_for(&self, load: &Load) -> Supply {
         let usual = self.usual_coins();
         if self.chain.coins != ChainConfig::default().coins {
             return Supply { coins: usual, least: 0.0 };
         }
         let end = self.expected_end();
-        let bundle = f64::from(workload.bundle);
+        let bundle = f64::from(load.bundle);
         // The outputs of a double spend are never spent.
         let loss = load.inputs as f64 - load.outputs as f64 * (1.0 - load.conflicts);
-        let used_up = loss.max(0.0) * workload.pace.count(load, end) / bundle;
+        let used_up = loss.max(0.0) * load.pace.count(load, end) / bundle;
         let needed = |waits: f64| {
             let under_way = match load.clients {
                 Some(clients) => f64::from(clients.count) * waits.min(2.0),
-                None => workload.pace.peak(load, end, waits * self.change_wait_secs()) / bundle,
+                None => load.pace.peak(load, end, waits * self.change_wait_secs()) / bundle,
             };
             (under_way * load.inputs as f64 + used_up) / f64::from(PEOPLE)
         };

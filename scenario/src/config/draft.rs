@@ -27,7 +27,7 @@ impl PlanDraft {
     pub fn finish(self) -> Result<ScenarioPlan, ScenarioError> {
         let Self { scenario, mut plan, coins } = self;
         if coins != scenario.chain.coins {
-            plan.chain = scenario.draw_chain(plan.seed, coins, plan.bundle())?;
+            plan.chain = scenario.draw_chain(plan.seed, coins, plan.load.bundle)?;
         }
         Ok(plan)
     }

@@ -74,7 +74,6 @@ impl Boundary {
 
 impl Scenario {
     /// The first engine, and those that switches name.
-    #[doc(hidden)]
     pub fn engines(&self) -> Vec<&'static About> {
         let later = self.switches().filter_map(|switch| engine::find(switch.engine.as_ref()?));
         [self.chain.engine.about()].into_iter().chain(later).collect()
@@ -87,7 +86,6 @@ impl Scenario {
 
     /// For each era, its share of the run's time, and the scenario as if it had that engine
     /// throughout and no actions. That serves estimates of time and memory.
-    #[doc(hidden)]
     pub fn by_era(&self) -> Vec<(f64, Self)> {
         let drawn = self.switches().next().and_then(|_| self.draw_peers(self.seed).ok());
         let mut scenario = Self { actions: Vec::new(), ..self.clone() };
@@ -156,7 +154,6 @@ impl Scenario {
 
 impl ScenarioPlan {
     /// The eras that the plan's switches begin.
-    #[doc(hidden)]
     pub fn later_eras(&self) -> &[PlannedEra] {
         &self.eras.later
     }
@@ -189,7 +186,6 @@ impl ScenarioPlan {
     }
 
     /// The same plan with the chain of one of its eras, and that era's validators.
-    #[doc(hidden)]
     pub fn in_era_of(&self, chain: &Arc<Chain>) -> Self {
         let mut plan = Self { chain: Arc::clone(chain), ..self.clone() };
         let mut eras = self.eras.current.iter().chain(&self.eras.later);

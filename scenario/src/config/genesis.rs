@@ -3,7 +3,7 @@
 use synod_consensus::pow;
 use synod_ledger::{
     Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PbftParams, PosParams,
-    PowParams, Validator, VersionedGenesis,
+    PowParams, RulesVersion, Validator,
 };
 use synod_machine::PeerId;
 
@@ -13,7 +13,6 @@ use crate::payer::{balances, signer};
 
 /// What a genesis has beside the scenario: its name and time, and the keys of wallets and nodes.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Founders {
     /// The chain's name.
     pub name: String,
@@ -67,32 +66,30 @@ impl Founders {
 impl ChainConfig {
     /// The genesis for a network of this many nodes. The result still needs
     /// [its own check](Genesis::check).
-    pub fn genesis(
-        &self,
-        peers: u32,
-        founders: &Founders,
-    ) -> Result<VersionedGenesis, ScenarioError> {
+    pub fn genesis(&self, peers: u32, founders: &Founders) -> Result<Genesis, ScenarioError> {
         let mut chain = self.without_formulas(peers)?.with_params_in_place()?;
         let stakes = chain.take_stakes(founders)?;
         let staked = Vec::from_iter(stakes.iter().map(|balance| balance.stake));
         let validators = (0..chain.engine.validator_count(peers)).map(|peer| founders.peer(peer));
-        let genesis = Genesis {
-            name: founders.name.clone(),
-            time_unix_ms: founders.time_unix_ms,
-            engine: chain.engine_in_genesis(validators.collect(), founders, &staked),
-            ledger: LedgerParams {
-                subsidy: self.subsidy.0,
-                halving_interval: self.halving_interval,
-                maturity: self.maturity,
-                block_bytes_max: self.block_bytes_max,
-                fee_min: self.fee_min.0,
-            },
-            balances: [founders.wallets.clone(), stakes].concat(),
+        let engine = chain.engine_in_genesis(validators.collect(), founders, &staked);
+        let ledger = LedgerParams {
+            subsidy: self.subsidy.0,
+            halving_interval: self.halving_interval,
+            maturity: self.maturity,
+            block_bytes_max: self.block_bytes_max,
+            fee_min: self.fee_min.0,
         };
-        let genesis = VersionedGenesis::newest(genesis)
-            .with_lottery(self.lottery.into())
-            .with_further_params(chain.params);
-        Ok(if founders.is_devnet { genesis.for_play() } else { genesis })
+        let balances = [founders.wallets.clone(), stakes].concat();
+        let genesis = Genesis::new(
+            RulesVersion::NEWEST,
+            founders.name.clone(),
+            founders.time_unix_ms,
+            engine,
+            ledger,
+            balances,
+        );
+        let genesis = genesis.with_lottery(self.lottery.into());
+        Ok(if founders.is_devnet { genesis.on_demand() } else { genesis })
     }
 
     /// The engine of an era that begins with these validators and these staked coins.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_dht::gossip::{DESCRIPTORS_MAX, NEIGHBOURS_MAX};
 use synod_dht::rumour::Shuffle;
@@ -14,7 +15,6 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::Span;
 
 use super::{ScenarioError, check_period};
-use crate::overlay::Overlay;
 
 /// The gossip protocol for blocks and transactions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -52,7 +52,6 @@ pub struct FloodConfig {}
 /// The parameters of Kadcast.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct KadcastConfig {
     /// The number of contacts of each bucket that get an item, at least 1. With the default, the
     /// paper's evaluation reaches nearly all nodes when many have failed.
@@ -62,7 +61,6 @@ pub struct KadcastConfig {
 /// The parameters of Plumtree. The paper gives no values for them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct PlumtreeConfig {
     /// How long ids are collected before they are announced outside the tree.
     pub announce_delay: Span,
@@ -184,10 +182,10 @@ impl GossipConfig {
     }
 
     /// The overlay whose routing table the gossip needs, if any.
-    pub const fn table(&self) -> Option<Overlay> {
+    pub const fn table(&self) -> Option<OverlayKind> {
         match self {
-            Self::Chord {} => Some(Overlay::Chord),
-            Self::Kadcast(_) => Some(Overlay::Kademlia),
+            Self::Chord {} => Some(OverlayKind::Chord),
+            Self::Kadcast(_) => Some(OverlayKind::KademliaLab),
             Self::Flood(_) | Self::Mesh(_) | Self::Plumtree(_) | Self::Rumour(_) => None,
         }
     }

@@ -14,7 +14,6 @@ use synod_machine::Time;
 use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
-use crate::plan::Workload;
 use crate::plan::arrival_schedule::Pace;
 use crate::{Clients, Load, padding};
 
@@ -146,13 +145,13 @@ impl LoadConfig {
         self.transactions_until(until) / f64::from(self.bundle_size())
     }
 
-    /// What the plan keeps beside `load`, whose rate becomes the mean of a varying one.
-    pub(super) fn workload(
+    /// Adds what may depend on a file: the pace, its mean rate, and the size of a bundle.
+    pub(super) fn complete(
         &self,
         load: &mut Load,
         read: &dyn Fn(&str) -> io::Result<String>,
         warnings: &mut Vec<String>,
-    ) -> Result<Workload, ScenarioError> {
+    ) -> Result<(), ScenarioError> {
         let pace = self.pace(load, read, warnings)?;
         let bundle = match (&pace, self.bundle) {
             (Pace::Changing(rates), Some(bundle)) => {
@@ -161,8 +160,9 @@ impl LoadConfig {
             _ => self.bundle_size(),
         };
         self.check_sizes(bundle).map_err(|error| error.within("load"))?;
-        let Self { transaction_bytes, replacements, .. } = *self;
-        Ok(Workload { pace, bundle, transaction_bytes, replacements })
+        load.pace = pace;
+        load.bundle = bundle;
+        Ok(())
     }
 
     fn check_double_spends(&self) -> Result<(), ScenarioError> {
@@ -241,6 +241,10 @@ impl LoadConfig {
             conflicts: self.conflicts,
             from: Time(self.from.nanos()),
             until: Time(until.nanos()),
+            bundle: self.bundle_size(),
+            transaction_bytes: self.transaction_bytes,
+            replacements: self.replacements,
+            pace: Pace::Steady,
         })
     }
 

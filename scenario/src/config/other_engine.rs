@@ -28,7 +28,6 @@ impl OtherEngine {
 
 impl Scenario {
     /// Says so if all nodes would be validators by default, but there are too many.
-    #[doc(hidden)]
     pub fn validators_warning(&self) -> Option<String> {
         let EngineConfig::Other(engine) = &self.chain.engine else { return None };
         let is_default = self.chain.enabled && engine.validators.is_none();
@@ -38,7 +37,6 @@ impl Scenario {
 }
 
 /// Says so if not all of so many nodes are validators by default. `setting` chooses their number.
-#[doc(hidden)]
 pub fn validator_limit_warning(nodes: usize, setting: &str) -> Option<String> {
     (nodes > VALIDATORS_MAX).then(|| {
         format!(

@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{OutOfRange, Spread, Wiring};
 use synod_dht::search::{ITEMS_MAX, Item, index};
 use synod_machine::{Bytes, PeerId, Rng, Time};
 use synod_sim::model::Span;
 
 use super::{PeerSelection, ScenarioError, StopConfig};
-use crate::overlay::{Overlay, OverlayPlan, SearchPlan, node_of};
+use crate::overlay::{OverlayPlan, SearchPlan, node_of};
 
 /// The overlays that every node runs beside its chain. The defaults are those of real nodes. The
 /// parameters of overlays that do not run are ignored.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct OverlaysConfig {
     /// Any of `chord`, `flood`, `index`, `kademlia-lab` (or `kademlia`) and `superpeer`, and of the
     /// overlays that the program has added.
@@ -72,7 +72,6 @@ pub struct OverlaysConfig {
 /// networks").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum FloodStrategy {
     /// To all neighbours, for `ttl` hops.
     Flood,
@@ -86,7 +85,6 @@ pub enum FloodStrategy {
 /// take turns.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct SearchesConfig {
     /// The number of searches, of all overlays together.
     pub count: u32,
@@ -123,7 +121,6 @@ pub struct SearchesConfig {
 /// ground until they are closer to an item's key than those of all honest nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct SybilsConfig {
     /// The number of Sybils, at most 1,000. They are the last nodes, and leave at least two honest.
     pub sybils: u32,
@@ -135,7 +132,6 @@ pub struct SybilsConfig {
 /// What nodes search for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum SearchTarget {
     /// An item by its name, which the node lacks and another online node has. The search succeeds
     /// when such a node has said so.
@@ -163,7 +159,6 @@ impl Default for OverlaysConfig {
 
 impl OverlaysConfig {
     /// The parameters of a wiring, without its overlays and servers.
-    #[doc(hidden)]
     pub fn with_params_of(wiring: &Wiring) -> Self {
         let span = |time: std::time::Duration| Span::from_nanos(time.as_nanos() as u64);
         Self {
@@ -195,14 +190,17 @@ impl OverlaysConfig {
     }
 
     /// These overlays, with the defaults.
-    pub fn of(kinds: impl IntoIterator<Item = Overlay>) -> Self {
-        Self { kinds: kinds.into_iter().map(|kind| kind.to_string()).collect(), ..Self::default() }
+    pub fn of(kinds: impl IntoIterator<Item = OverlayKind>) -> Self {
+        Self {
+            kinds: kinds.into_iter().map(|kind| kind.scenario_name().into()).collect(),
+            ..Self::default()
+        }
     }
 
     /// The plan, without searches. `needed` is the DHT that gossip needs, if any.
     pub(super) fn plan(
         &self,
-        needed: Option<Overlay>,
+        needed: Option<OverlayKind>,
         peers: u32,
         seed: u64,
     ) -> Result<OverlayPlan, ScenarioError> {
@@ -210,16 +208,10 @@ impl OverlaysConfig {
         let servers = self.servers.draw(peers, seed, "servers")?;
         let mut wiring = Wiring::default();
         for mode in &modes {
-            match *mode {
-                Overlay::Chord => wiring.chord = true,
-                Overlay::Flood => wiring.flood = true,
-                Overlay::Index => {
-                    wiring.index = Some(servers.iter().map(|peer| node_of(seed, *peer)).collect());
-                }
-                Overlay::Kademlia => wiring.kademlia = true,
-                Overlay::Other(name) => wiring.added.extend(synod_dht::added::find(name)),
-                Overlay::Superpeer => wiring.superpeer = true,
-            }
+            wiring.join(*mode);
+        }
+        if let Some(index) = &mut wiring.index {
+            index.extend(servers.iter().map(|peer| node_of(seed, *peer)));
         }
         let wiring = self.apply_to(wiring, servers.len())?;
         Ok(OverlayPlan {
@@ -233,7 +225,6 @@ impl OverlaysConfig {
     }
 
     /// Gives these parameters to the overlays of `wiring`, and checks those that they read.
-    #[doc(hidden)]
     pub fn apply_to(
         &self,
         mut wiring: Wiring,
@@ -267,12 +258,22 @@ impl OverlaysConfig {
         Ok(wiring)
     }
 
-    fn modes(&self, needed: Option<Overlay>) -> Result<Vec<Overlay>, ScenarioError> {
-        let names = || Vec::from_iter(Overlay::all().map(Overlay::label)).join(", ");
+    fn modes(&self, needed: Option<OverlayKind>) -> Result<Vec<OverlayKind>, ScenarioError> {
+        let names = || {
+            Vec::from_iter(
+                OverlayKind::with_plugins(&OverlayKind::SIMULATED)
+                    .into_iter()
+                    .map(OverlayKind::label),
+            )
+            .join(", ")
+        };
         let wrong =
             |got: String| ScenarioError::field("kinds", format!("some of {}", names()), got);
-        let parse = |name: &String| name.parse().map_err(|_| wrong(format!("`{name}`")));
-        let mut modes = self.kinds.iter().map(parse).collect::<Result<BTreeSet<Overlay>, _>>()?;
+        let parse = |name: &String| {
+            OverlayKind::in_scenarios(name).ok_or_else(|| wrong(format!("`{name}`")))
+        };
+        let mut modes =
+            self.kinds.iter().map(parse).collect::<Result<BTreeSet<OverlayKind>, _>>()?;
         modes.extend(needed);
         if modes.is_empty() { Err(wrong("none".to_owned())) } else { Ok(Vec::from_iter(modes)) }
     }
@@ -331,7 +332,7 @@ impl SearchesConfig {
 
     pub(super) fn check(
         &self,
-        modes: &[Overlay],
+        modes: &[OverlayKind],
         peers: u32,
         stop: &StopConfig,
     ) -> Result<(), ScenarioError> {

@@ -108,7 +108,6 @@ impl PeerSelection {
     }
 
     /// The selected nodes of a network with `peers` nodes, in ascending order.
-    #[doc(hidden)]
     pub fn draw(&self, peers: u32, seed: u64, field: &str) -> Result<Vec<PeerId>, ScenarioError> {
         if let Some(role) = self.first_role() {
             let expected = "node numbers, because only actions can name a role";

@@ -24,7 +24,6 @@ use crate::plan::twins::{self, TWINS};
 /// or round begins one. A move that does not repeat ends early if it stalls all validators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Move {
     /// What happens to the nodes.
     #[serde(rename = "do")]
@@ -79,7 +78,6 @@ pub struct Move {
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum MoveKind {
     /// The nodes are down, and start from their disks when the move ends.
     Crash,

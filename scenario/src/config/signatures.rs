@@ -13,7 +13,6 @@ use super::{Certificates, ChainConfig, Scenario, ScenarioError};
 
 /// A signature scheme, whose sizes and times the simulator uses.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum SignatureScheme {
     /// Ed25519 (RFC 8032), as on real nodes.
     #[default]
@@ -41,7 +40,6 @@ pub enum SignatureScheme {
 
 /// The sizes of a signature scheme, and its times on one core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SignatureCosts {
     /// The scheme's name in scenarios.
     pub name: &'static str,

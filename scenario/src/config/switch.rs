@@ -11,9 +11,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{About, EngineType, Makers};
 use synod_consensus::{Chain, ChainError};
-use synod_ledger::{
-    Amount, BlockId, EngineFields, EraEntry, EraStake, Height, Validator, VersionedGenesis,
-};
+use synod_ledger::{Amount, BlockId, EngineFields, EraEntry, EraStake, Genesis, Height, Validator};
 use synod_machine::{PeerId, Time};
 use synod_sim::model::Span;
 
@@ -26,7 +24,6 @@ use super::{
 /// A change of the engine, its parameters or its validators. What it leaves out stays as it is.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Switch {
     /// The time of the action, from the start of the run.
     pub at: Span,
@@ -102,7 +99,7 @@ pub struct SwitchContext {
 #[derive(Clone, Debug)]
 pub struct NextEra {
     /// The genesis with the new era.
-    pub genesis: VersionedGenesis,
+    pub genesis: Genesis,
     /// The request with all fields that the engine has, so that it means the same to any backend.
     pub switch: Switch,
     /// The stake that the era's first block creates.
@@ -113,10 +110,9 @@ pub struct NextEra {
 impl Switch {
     /// Checks the request, and adds its era to a genesis. The era follows the block `terminal` at
     /// `height`, and begins at `time`, rounded up to a millisecond.
-    #[doc(hidden)]
     pub fn next_era(
         &self,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         context: &SwitchContext,
         terminal: BlockId,
         height: Height,
@@ -142,14 +138,13 @@ impl Switch {
         entry.on_demand = Some(founders.is_devnet);
         entry.clock_ahead_ms = founders.clock_ahead_ms;
         entry.lottery = switch.lottery.map(Into::into);
-        entry.params = chain.params;
         entry.stakes = stakes;
         let genesis = genesis.clone().with_era(entry).map_err(|error| {
             ScenarioError::field("engine", "settings that the chain can change to", error)
         })?;
         let checked = Chain::simulated(genesis.clone()).map_err(|error| match error {
             ChainError::Genesis(error) => ScenarioError::Genesis(error),
-            ChainError::Declared | ChainError::Engine(_) => {
+            ChainError::Declared | ChainError::Engine(_) | ChainError::OnDemand { .. } => {
                 ScenarioError::field("params", "parameters that the engine accepts", error)
             }
         })?;

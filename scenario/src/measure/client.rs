@@ -17,7 +17,6 @@ use crate::{Acknowledged, Found, Trial};
 
 /// The phases of a client's latency, in their order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LatencyPhases {
     /// Until the client's node has accepted the transaction.
     pub accept: Duration,
@@ -40,10 +39,11 @@ impl LatencyPhases {
 }
 
 /// What either backend has seen of a transaction that the client's node has confirmed.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct ClientTimes {
+    /// When the client sent it.
     pub submitted: Time,
+    /// When the node accepted it.
     pub accepted: Time,
     /// When its block was mined or proposed.
     pub made: Time,
@@ -51,10 +51,12 @@ pub struct ClientTimes {
     pub arrived: Time,
     /// When the node decided the block, if that was before it had a certificate.
     pub decided: Option<Time>,
+    /// When the node confirmed it.
     pub confirmed: Time,
 }
 
 impl ClientTimes {
+    /// Splits its latency into phases.
     pub fn phases(self) -> LatencyPhases {
         let Self { submitted: mut begin, accepted, made, arrived, decided, confirmed } = self;
         let ends = match decided {

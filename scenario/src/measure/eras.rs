@@ -15,7 +15,6 @@ use super::{LoggedTx, RunLog, secs};
 
 /// The time of a run in which one engine ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LoggedEra {
     /// Its number on the chain, from 1.
     pub number: u32,
@@ -27,7 +26,6 @@ pub struct LoggedEra {
 
 /// The part of an era that lies within a window, as reports have it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct EraSpan {
     /// Its number on the chain, from 1.
     pub era: u32,

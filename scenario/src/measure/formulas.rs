@@ -290,7 +290,7 @@ impl<'a> Run<'a> {
         let sent = WITH_TRANSACTIONS.iter().filter_map(|kind| self.log.sent.get(*kind));
         let bytes: u64 = sent.map(|sent| sent.bytes).sum();
         let each = ratio(bytes as f64, self.accepted()?).ok_or(NONE_ACCEPTED)?;
-        let size = self.plan.transaction_bytes().ok_or("`load.transaction-bytes` is not set")?;
+        let size = self.plan.load.transaction_bytes.ok_or("`load.transaction-bytes` is not set")?;
         Ok(each / f64::from(size) / f64::from(self.plan.graph.peer_count()))
     }
 

@@ -15,7 +15,6 @@ use crate::metrics::Figure;
 
 /// The transactions, blocks and counters of a simulated or real run.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct RunLog {
     /// The time that is measured.
     pub window: Range<Time>,
@@ -55,7 +54,6 @@ pub struct RunLog {
 
 /// The times of a transaction.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct LoggedTx {
     /// When its client sent it, or was due to.
     pub submitted: Option<Time>,
@@ -80,7 +78,6 @@ pub struct LoggedTx {
 
 /// A block that has been on a peer's chain.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct LoggedBlock {
     /// When the first peer had it.
     pub found: Time,
@@ -96,7 +93,6 @@ pub struct LoggedBlock {
 
 /// What the processes of real nodes have used within a window.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct ProcessUsage {
     /// The length of the window times the number of peers.
     pub peer_seconds: f64,

@@ -12,7 +12,6 @@ use crate::payer::signer;
 
 /// The counters of a node. `None` stands for what its backend has not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct NodeUsage {
     /// The messages that it has sent.
     pub sent: MessageCount,
@@ -61,7 +60,6 @@ impl NodeUsage {
 /// What a node has cost within the window of a run. `None` stands for what was not measured, or
 /// what the node does not have.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NodeCosts {
     /// Its number, from 0.
     pub node: u32,

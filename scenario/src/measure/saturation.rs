@@ -18,7 +18,6 @@ use super::{ProcessUsage, RunLog};
 /// What has limited a run within its window. It is displayed as the answer to "what was saturated?"
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct Saturation {
     /// The busiest resource of each kind that has a limit, the busiest first.
     pub busy: Vec<Busiest>,
@@ -42,7 +41,6 @@ pub struct Saturation {
 
 /// The busiest resource of one kind.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Busiest {
     /// The kind.
     pub resource: Resource,
@@ -57,7 +55,6 @@ pub struct Busiest {
 /// A bound of synod or of its users, which is no part of any protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Bound {
     /// A transaction had to wait, because too many bytes of its validator's batches were open.
     Batches,
@@ -70,7 +67,6 @@ pub enum Bound {
 }
 
 /// A kind of thing that can be saturated.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bottleneck {
     /// The size of blocks.
@@ -85,7 +81,6 @@ pub enum Bottleneck {
 
 /// How real nodes have used the cores of their machines.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CoreUse {
     /// The metric `cpu_cores_per_peer`.
     pub per_peer: f64,
@@ -111,14 +106,12 @@ impl Saturation {
     }
 
     /// Adds whether the run of this log has kept up with its load.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_backlog(self, log: &RunLog) -> Self {
         Self { carried_share: backlog::carried_share(log), ..self }
     }
 
     /// The kinds of things that were saturated, without their nodes and numbers.
-    #[doc(hidden)]
     pub fn bottlenecks(&self) -> Vec<Bottleneck> {
         let resources = self.saturated_resources().into_iter().map(|it| it.resource);
         let others = [

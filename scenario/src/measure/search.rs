@@ -12,7 +12,6 @@ impl Figures {
 
     /// Adds the searches of a scenario to the figures of its chain. Of these, a network without a
     /// chain keeps only its traffic.
-    #[doc(hidden)]
     pub fn add_searches(&mut self, comparison: &Comparison, has_chain: bool) {
         if !has_chain {
             let traffic = ChainMetric::BytesPerPeerSecond;
@@ -90,12 +89,14 @@ const NONE_FOUND: &str = "no search succeeded";
 
 #[cfg(test)]
 mod tests {
+    use synod_dht::OverlayKind;
+
     use synod_machine::Time;
 
     use super::*;
     use crate::energy::EnergyModel;
     use crate::measure::{MeasureParams, Measurement};
-    use crate::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
+    use crate::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
     use crate::{Scenario, ScenarioPlan, Watch};
 
     fn measure(plan: ScenarioPlan) -> Figures {
@@ -113,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_comparison_has_the_figures_of_the_scenario_that_it_stands_for() {
-        let config = ComparisonConfig::new(Mode::Index, 10, 20, 1);
+        let config = ComparisonConfig::new(OverlayKind::Index, 10, 20, 1);
         let settings = ComparisonSettings::default();
         let comparison = compare::run(&config, settings, &|| false).expect("it is not stopped");
         let figures = measure(compare::plan(&compare::scenario(&config, settings), None, false));

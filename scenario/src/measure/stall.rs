@@ -12,7 +12,6 @@ use crate::plan::blocks_above;
 
 /// At the end of a run, transactions were pending and none had been confirmed for a long time.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Stall {
     /// When it began, in seconds of the run: at the last commit or, if nothing was pending then,
     /// with the next transaction.
@@ -53,7 +52,6 @@ const USUAL_WAITS: u32 = 3;
 
 impl Stall {
     /// The stall of two groups of clients that ran at the same time.
-    #[doc(hidden)]
     #[must_use]
     pub fn joined(self, other: Self) -> Self {
         let later = if self.since_seconds < other.since_seconds { other } else { self };
@@ -75,7 +73,6 @@ impl Stall {
     }
 
     /// The same without a chain; see [`blocks_above`](crate::ScenarioPlan::blocks_above).
-    #[doc(hidden)]
     pub fn patience_for(
         blocks_above: Option<usize>,
         is_final: bool,

@@ -14,21 +14,22 @@ use crate::plan::blocks_above;
 use crate::{ScenarioPlan, Trial};
 
 /// The eras of a run, with a backend's counters `T`. It is empty until the first switch.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct EraMeter<T>(Vec<MeteredEra<T>>);
 
 /// An era of an [`EraMeter`].
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct MeteredEra<T> {
+    /// The era's span, as the log has it.
     pub logged: LoggedEra,
+    /// The chain in this era.
     pub chain: Arc<Chain>,
     at_start: Option<T>,
     at_end: Option<T>,
 }
 
 impl<T> EraMeter<T> {
+    /// A meter that has seen no switch.
     pub const fn new() -> Self {
         Self(Vec::new())
     }
@@ -46,6 +47,7 @@ impl<T> EraMeter<T> {
         self.0.push(MeteredEra::new(new, now, Some(counters)));
     }
 
+    /// The eras in their order, or none before the first switch.
     pub fn eras(&self) -> &[MeteredEra<T>] {
         &self.0
     }

@@ -8,7 +8,6 @@ use super::{LoggedTx, secs};
 
 /// How throughput is estimated from the times of commits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Throughput {
     /// All commits within the window, divided by its length. It needs a warm-up that has filled the
     /// pipeline, which costs the simulator little.

@@ -29,7 +29,6 @@ const LATENCY_TOLERANCE: f64 = 0.005;
 /// What one transaction has waited for, from its submission until its client's peer has committed
 /// it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Explanation {
     /// `median`, or `slow` for the 99th percentile.
     pub rank: String,
@@ -39,7 +38,6 @@ pub struct Explanation {
 
 /// A part of a transaction's latency.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Wait {
     /// Its length.
     pub seconds: f64,

@@ -6,7 +6,6 @@ use super::{Better, MetricSpec, Unit};
 
 /// A metric of a network that commits transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "`spec` has the definitions")]
 pub enum ChainMetric {
     Knee,

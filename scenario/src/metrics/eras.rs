@@ -7,7 +7,6 @@ use crate::measure::EraSpan;
 
 /// The figures of one era of a run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct EraFigures {
     /// The era.
     #[serde(flatten)]
@@ -20,7 +19,7 @@ pub struct EraFigures {
 }
 
 impl EraFigures {
-    #[doc(hidden)]
+    /// An era's figures, without those that describe a whole run.
     pub fn new(span: EraSpan, carried_over: usize, mut figures: Figures) -> Self {
         for metric in OF_WHOLE_RUNS {
             figures.by_metric.remove(&metric.into());
@@ -37,7 +36,6 @@ impl Figures {
 
     /// Adds the figures of the eras. The whole run keeps those that need one engine only if its
     /// window has a single era.
-    #[doc(hidden)]
     pub fn set_eras(&mut self, eras: Vec<EraFigures>) {
         for id in OF_ONE_ENGINE.iter().copied().map(MetricId::from) {
             let Some(figure) = self.by_metric.get_mut(&id) else { continue };

@@ -6,7 +6,6 @@ use super::{Better, MetricSpec, Unit};
 
 /// A metric of searches in an overlay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, VariantArray)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "`spec` has the definitions")]
 pub enum SearchMetric {
     Asked,

@@ -1,18 +1,19 @@
 //! Counts the messages of simulated searches for each overlay, by their [`Role`].
 
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Message;
 use synod_dht::content_routing::attribution::{Role, explores};
 use synod_machine::{MessageCount, PeerId, Wire};
 
-use super::{Overlay, OverlayPlan};
+use super::OverlayPlan;
 
 /// What a peer sends requests for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
     /// To publish a provider record.
     Record,
-    Search(Overlay),
+    Search(OverlayKind),
 }
 
 /// The messages of an overlay so far.
@@ -27,7 +28,7 @@ pub(crate) struct Tally {
 }
 
 pub(crate) struct Attribution {
-    pub(super) tallies: Vec<(Overlay, Tally)>,
+    pub(super) tallies: Vec<(OverlayKind, Tally)>,
     /// By peer. Empty until the first request.
     open: Vec<Vec<Request>>,
     peers: usize,
@@ -42,7 +43,7 @@ struct Request {
     purpose: Purpose,
     is_open: bool,
     /// The messages that have no answer yet. `None` stands for the exchange of content.
-    unanswered: Vec<(Option<Overlay>, u32)>,
+    unanswered: Vec<(Option<OverlayKind>, u32)>,
 }
 
 impl Attribution {
@@ -81,7 +82,7 @@ impl Attribution {
         if self.open.is_empty() {
             return;
         }
-        let part = overlay_of(message);
+        let part = OverlayKind::of_message(message);
         let purpose = match Role::of(message) {
             Role::Answer(number) => to.first().and_then(|to| self.on_answer(*to, part, number)),
             Role::Request(key, number) => self.on_request(from, part, key, number, to.len()),
@@ -112,7 +113,7 @@ impl Attribution {
     fn on_request(
         &mut self,
         from: PeerId,
-        part: Option<Overlay>,
+        part: Option<OverlayKind>,
         key: Id,
         number: u32,
         copies: usize,
@@ -120,9 +121,9 @@ impl Attribution {
         let fits = |purpose| match (purpose, part) {
             (Purpose::Record, part) => part.is_some(),
             (Purpose::Search(mode), Some(table)) => mode == table,
-            (Purpose::Search(mode), None) => mode != Overlay::Flood,
+            (Purpose::Search(mode), None) => mode != OverlayKind::Flood,
         };
-        let has_regions = self.has_regions && part == Some(Overlay::Kademlia);
+        let has_regions = self.has_regions && part == Some(OverlayKind::KademliaLab);
         let is_for = |own: Id| own == key || (has_regions && explores(key, own));
         let mut requests = self.open[from.0 as usize].iter_mut().rev();
         let request = requests.find(|it| it.is_open && is_for(it.key) && fits(it.purpose))?;
@@ -130,7 +131,7 @@ impl Attribution {
         Some(request.purpose)
     }
 
-    fn on_answer(&mut self, to: PeerId, part: Option<Overlay>, number: u32) -> Option<Purpose> {
+    fn on_answer(&mut self, to: PeerId, part: Option<OverlayKind>, number: u32) -> Option<Purpose> {
         let requests = self.open.get_mut(to.0 as usize)?;
         let purpose = requests.iter_mut().find_map(|request| {
             let index = request.unanswered.iter().position(|it| *it == (part, number))?;
@@ -139,19 +140,6 @@ impl Attribution {
         })?;
         drop_finished(requests);
         Some(purpose)
-    }
-}
-
-/// The overlay of a message, or `None` for the exchange of content.
-fn overlay_of(message: &Message) -> Option<Overlay> {
-    match message {
-        Message::Chord(_) => Some(Overlay::Chord),
-        Message::Content(_) => None,
-        Message::Flood(_) => Some(Overlay::Flood),
-        Message::Index(_) => Some(Overlay::Index),
-        Message::Kademlia(_) => Some(Overlay::Kademlia),
-        Message::Other(message) => Some(Overlay::Other(message.overlay()?.about().name)),
-        Message::Superpeer(_) => Some(Overlay::Superpeer),
     }
 }
 

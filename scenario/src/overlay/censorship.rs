@@ -13,6 +13,7 @@ use std::ops::Range;
 
 use synod_collections::Collect;
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Dht, search_key};
 pub use synod_dht::kademlia::Defences;
 use synod_dht::search::Question;
@@ -22,18 +23,17 @@ pub use self::grinding::{Ground, Target};
 pub use self::results::CensorshipResults;
 use super::compare::{self, PEERS_MIN};
 use super::plan::identity;
-use super::{Overlay, OverlayPlan, SearchResults, node_of};
+use super::{OverlayPlan, SearchResults, node_of};
 use crate::Scenario;
 use crate::config::{ScenarioError, SybilsConfig};
 
 /// One simulated attack. The Sybils join before the item is published.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CensorshipConfig {
     /// The name of the item.
     pub item: String,
     /// The overlay in which nodes search for it.
-    pub overlay: Overlay,
+    pub overlay: OverlayKind,
     /// The number of honest nodes, at least 8.
     pub honest: u32,
     /// The number of Sybils.
@@ -80,7 +80,7 @@ const COPIES: usize = 3;
 
 impl CensorshipConfig {
     /// 20 Sybils against 500 honest nodes without defences, with the 20 replicas of IPFS.
-    pub fn new(item: &str, overlay: Overlay) -> Self {
+    pub fn new(item: &str, overlay: OverlayKind) -> Self {
         Self {
             item: item.to_owned(),
             overlay,
@@ -103,7 +103,7 @@ impl CensorshipConfig {
         scenario.seed = self.seed;
         scenario.peers = self.honest.saturating_add(self.sybils);
         let overlays = scenario.overlays.as_mut().expect("the base has overlays");
-        overlays.kinds = vec![self.overlay.to_string()];
+        overlays.kinds = vec![self.overlay.scenario_name().to_owned()];
         overlays.replicas = self.replicas;
         overlays.detection = self.defences.detection;
         overlays.regions = self.defences.regions;
@@ -151,14 +151,12 @@ const EFFORT_MAX: u64 = 100_000;
 
 impl OverlayPlan {
     /// The nodes that sabotage searches from their start.
-    #[doc(hidden)]
     pub fn sybils(&self) -> impl Iterator<Item = PeerId> + use<> {
         self.censorship().map_or(0..0, |censorship| censorship.sybils.clone()).map(PeerId)
     }
 
     /// The ids that Sybils need among honest nodes with these. `None` without a censorship, and
     /// without a DHT, where no id is better than another.
-    #[doc(hidden)]
     pub fn sybil_target(&self, honest: &[Id]) -> Option<Target> {
         let tables: Vec<Dht> = self.modes.iter().filter_map(|mode| mode.table()).collect();
         let key = self.censored_key().filter(|_| !tables.is_empty())?;

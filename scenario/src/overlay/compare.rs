@@ -15,6 +15,7 @@ mod short;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_machine::Time;
 use synod_sim::model::{Churn, ModelError};
 use synod_sim::{RunStatus, World};
@@ -22,9 +23,7 @@ use synod_sim::{RunStatus, World};
 pub(crate) use self::meter::SearchMeter;
 pub(crate) use self::scenario::{plan, scenario};
 pub use self::settings::ComparisonSettings;
-#[doc(hidden)]
 pub use self::short::ShortComparison;
-pub use super::Overlay as Mode;
 use super::SearchResults;
 use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
 use crate::run::EVENTS_PER_REPORT;
@@ -40,7 +39,7 @@ pub struct ComparisonConfig {
     /// The fraction of peers that share nothing.
     pub free_riders: f64,
     /// The overlay or search protocol.
-    pub mode: Mode,
+    pub mode: OverlayKind,
     /// The number of peers.
     pub peers: u32,
     /// The exponent of Zipf's law for the popularity of items, for queries and for copies; 0 is
@@ -61,14 +60,12 @@ pub struct ComparisonConfig {
 pub const SPAN: Duration = Duration::from_secs(3_600);
 /// Most of Kademlia's maintenance is a lookup that each node repeats after this many rounds. Its
 /// traffic is therefore measured over whole cycles.
-#[doc(hidden)]
 pub const KADEMLIA_CYCLE_ROUNDS: u32 = 32;
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
 
 /// All results of a comparison run.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Comparison {
     /// Those of the whole network.
     pub figures: ComparisonFigures,
@@ -134,7 +131,7 @@ pub struct MessageLoad {
 impl ComparisonConfig {
     /// The content of a scenario's searches: two copies per peer, one item per ten peers, two
     /// thirds free riders, and Zipf's law with exponent 1. There is no churn.
-    pub fn new(mode: Mode, peers: u32, queries: u32, seed: u64) -> Self {
+    pub fn new(mode: OverlayKind, peers: u32, queries: u32, seed: u64) -> Self {
         let usual = SearchesConfig::default();
         let (things, copies) = usual.amounts(peers);
         let SearchesConfig { free_riders, popularity, .. } = usual;

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::search_key;
 use synod_dht::overlay::Cost;
 use synod_dht::search::{Item, Name, Question};
 use synod_machine::{PeerId, Rng, Time};
 
+use super::OverlayPlan;
 use super::compare::Latency;
 use super::content::draw_peer;
-use super::{Overlay, OverlayPlan};
 use crate::ScenarioPlan;
 
 /// The searches of a run so far, by their numbers.
@@ -30,14 +31,13 @@ pub struct SearchLog {
 
 /// A search that the backend must send.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct DueSearch {
     /// Its number in the log.
     pub number: usize,
     /// The node that searches.
     pub peer: PeerId,
     /// Where it searches.
-    pub overlay: Overlay,
+    pub overlay: OverlayKind,
     /// The name of the item. Without one, the node looks up the key.
     pub item: Option<Name>,
     /// The key.
@@ -129,7 +129,7 @@ impl SearchLog {
     }
 
     /// Adds a search, and returns its number.
-    pub(super) fn begin(&mut self, at: Time, peer: PeerId, mode: Overlay, key: Id) -> usize {
+    pub(super) fn begin(&mut self, at: Time, peer: PeerId, mode: OverlayKind, key: Id) -> usize {
         self.all.push(Search { peer, life: 0, mode, key, at, setting: None, end: None });
         self.all.len() - 1
     }
@@ -141,7 +141,7 @@ pub(crate) struct Search {
     pub(crate) peer: PeerId,
     /// The number of the peer's starts by then. A search does not survive a crash.
     pub(super) life: u32,
-    pub(crate) mode: Overlay,
+    pub(crate) mode: OverlayKind,
     pub(crate) key: Id,
     pub(crate) at: Time,
     /// `None` unless the plan has asked for it.

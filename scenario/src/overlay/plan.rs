@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Member, Setup, Wiring};
 use synod_dht::search::flood::Strategy;
 use synod_dht::{Contact, Identity, Node};
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
-use super::{Catalogue, Overlay};
+use super::Catalogue;
 
 /// The overlays and searches of a run.
 #[derive(Clone, Debug)]
 pub struct OverlayPlan {
-    pub(crate) modes: Vec<Overlay>,
+    pub(crate) modes: Vec<OverlayKind>,
     pub(crate) wiring: Wiring,
     pub(crate) strategy: Strategy,
     /// The servers of the index. They send no searches in any mode, so that all get the same ones.
@@ -36,7 +37,7 @@ pub(crate) struct SearchPlan {
 
 impl OverlayPlan {
     /// The overlays that each peer runs.
-    pub fn modes(&self) -> &[Overlay] {
+    pub fn modes(&self) -> &[OverlayKind] {
         &self.modes
     }
 

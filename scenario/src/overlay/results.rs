@@ -1,6 +1,7 @@
 //! The figures of the searches of a run.
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::kademlia::Defences;
 use synod_machine::MessageCount;
 use synod_sim::NetOf;
@@ -10,12 +11,11 @@ use super::censorship::CensorshipResults;
 use super::compare::Latency;
 use super::host::online_count;
 use super::theory::{SearchTheory, superpeers_needed};
-use super::{Overlay, OverlayHost, OverlayPlan, Search, SearchLog, routing};
+use super::{OverlayHost, OverlayPlan, Search, SearchLog, routing};
 use crate::Trial;
 
 /// What the searches in one overlay found and cost. Each figure means the same for all overlays.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct SearchResults {
     /// The name of the overlay.
     pub overlay: &'static str,
@@ -49,7 +49,6 @@ pub struct SearchResults {
 
 /// The superpeers of a network.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct Superpeers {
     /// Their number.
     pub count: u32,
@@ -63,7 +62,6 @@ pub struct Superpeers {
 
 /// What a backend has observed beside its [`SearchLog`].
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct OverlayCounts {
     /// The number of nodes that are online at the end.
     pub online: u32,
@@ -71,21 +69,21 @@ pub struct OverlayCounts {
     pub leaves: Vec<u32>,
     /// The mean degree of the topology.
     pub degree: f64,
-    tallies: Vec<(Overlay, Tally)>,
+    tallies: Vec<(OverlayKind, Tally)>,
     /// The number of records that were to be published before the first search.
     records: u64,
 }
 
 impl OverlayCounts {
     /// Adds the messages of an overlay's searches, whose receivers are unknown.
-    pub fn add_searches(&mut self, overlay: Overlay, searches: MessageCount) {
+    pub fn add_searches(&mut self, overlay: OverlayKind, searches: MessageCount) {
         self.tallies.push((overlay, Tally { searches, ..Tally::default() }));
     }
 }
 
 impl SearchLog {
     /// The results of the plan's searches in these overlays together.
-    pub fn results(&self, modes: &[Overlay], counts: &OverlayCounts) -> SearchResults {
+    pub fn results(&self, modes: &[OverlayKind], counts: &OverlayCounts) -> SearchResults {
         let only = modes.first().copied().filter(|_| modes.len() == 1);
         let of_mode = || self.all.iter().filter(|search| modes.contains(&search.mode));
         let planned: Vec<&Search> = of_mode().filter(|it| it.setting.is_some()).collect();
@@ -104,11 +102,11 @@ impl SearchLog {
         // The tally also has the searches of oracles and pages.
         let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
         let records = counts.records;
-        let is_defended =
-            only == Some(Overlay::Kademlia) && self.plan.wiring.defences != Defences::default();
+        let is_defended = only == Some(OverlayKind::KademliaLab)
+            && self.plan.wiring.defences != Defences::default();
         let has_formula = !is_defended && self.plan.censorship().is_none();
         SearchResults {
-            overlay: only.map_or("all", Overlay::name),
+            overlay: only.map_or("all", OverlayKind::scenario_name),
             asked: planned.len() as u64,
             found: found as u64,
             hops: (found > 0).then(|| hops / found as f64),
@@ -119,7 +117,7 @@ impl SearchLog {
             publishing: (records > 0 && modes.iter().any(|mode| mode.table().is_some()))
                 .then(|| publishing as f64 / records as f64),
             superpeers: modes
-                .contains(&Overlay::Superpeer)
+                .contains(&OverlayKind::Superpeer)
                 .then(|| Superpeers::of(&self.plan, &counts.leaves, counts.online)),
             theory: only
                 .filter(|_| has_formula)
@@ -156,7 +154,7 @@ impl OverlayHost {
         Superpeers::of(&self.plan, &leaves(net), online_count(net))
     }
 
-    fn results_of(&self, net: &NetOf<Trial>, modes: &[Overlay]) -> SearchResults {
+    fn results_of(&self, net: &NetOf<Trial>, modes: &[OverlayKind]) -> SearchResults {
         let ends: usize = net.peers().map(|peer| net.neighbours(peer).count()).sum();
         let counts = OverlayCounts {
             online: online_count(net),

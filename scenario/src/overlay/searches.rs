@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Command, Dht, SearchMode, search_key};
 use synod_dht::overlay::{Cost, Failure, QueryId, Quorum};
 use synod_dht::search::{Hit, Question};
@@ -15,17 +16,16 @@ use synod_sim::NetOf;
 use super::attribution::Purpose;
 use super::host::{command, online_count, routing};
 use super::log::End;
-use super::{Overlay, OverlayHost, Ring, Search};
+use super::{OverlayHost, Ring, Search};
 use crate::Trial;
 
 impl Trial {
     /// Like [`search`](Self::search), but until the node has `wanted` hits.
-    #[doc(hidden)]
     pub fn search_until(
         &mut self,
         net: &mut NetOf<Self>,
         peer: PeerId,
-        overlay: Overlay,
+        overlay: OverlayKind,
         question: Question,
         wanted: u16,
     ) -> Option<QueryId> {
@@ -34,7 +34,6 @@ impl Trial {
     }
 
     /// Lets a node look up a key. Returns `None` if it is down or lacks that DHT.
-    #[doc(hidden)]
     pub fn look_up(
         &mut self,
         net: &mut NetOf<Self>,
@@ -48,14 +47,12 @@ impl Trial {
     }
 
     /// The nodes that such a search or lookup has found, its cost and its time, once it has ended.
-    #[doc(hidden)]
     pub fn answer(&self, query: QueryId) -> Option<(&[PeerId], Cost, Duration)> {
         let end = self.overlays.as_ref()?.searches.all.get(query.0 as usize)?.end.as_ref()?;
         Some((&end.peers, end.cost, end.took))
     }
 
     /// The nodes of the overlays, by peer.
-    #[doc(hidden)]
     pub fn overlay_nodes(&self) -> &[Node] {
         self.overlays.as_ref().map_or(&[], |host| &host.nodes)
     }
@@ -87,7 +84,7 @@ impl OverlayHost {
         &mut self,
         net: &mut NetOf<Trial>,
         peer: PeerId,
-        overlay: Overlay,
+        overlay: OverlayKind,
         question: Question,
         wanted: u16,
     ) -> usize {
@@ -104,7 +101,7 @@ impl OverlayHost {
         table: Dht,
         key: Id,
     ) -> usize {
-        let overlay = if table == Dht::Chord { Overlay::Chord } else { Overlay::Kademlia };
+        let overlay = OverlayKind::from(table);
         let number = self.searches.begin(net.now(), peer, overlay, key);
         self.send_lookup(net, number);
         number
@@ -166,12 +163,13 @@ impl OverlayHost {
         let quorum = Quorum::new(1, self.searches.replicas()).expect("the replicas were checked");
         let search = self.open(number);
         let mode = match search.mode {
-            Overlay::Chord => SearchMode::Table(Dht::Chord, quorum),
-            Overlay::Flood => SearchMode::Flood { ttl: 0 },
-            Overlay::Index => SearchMode::Index,
-            Overlay::Kademlia => SearchMode::Table(Dht::Kademlia, quorum),
-            Overlay::Other(name) => SearchMode::Other(name),
-            Overlay::Superpeer => SearchMode::Superpeer { ttl: 0 },
+            OverlayKind::Chord => SearchMode::Table(Dht::Chord, quorum),
+            OverlayKind::Flood => SearchMode::Flood { ttl: 0 },
+            OverlayKind::Index => SearchMode::Index,
+            OverlayKind::KademliaLab => SearchMode::Table(Dht::Kademlia, quorum),
+            OverlayKind::KademliaLibp2p => unreachable!("no scenario can name libp2p's Kademlia"),
+            OverlayKind::Other(name) => SearchMode::Other(name),
+            OverlayKind::Superpeer => SearchMode::Superpeer { ttl: 0 },
         };
         let query = QueryId(number as u64);
         command(net, search.peer, Command::Find { query, mode, question, wanted });
@@ -201,7 +199,8 @@ impl OverlayHost {
     ) {
         let Some(search) = self.searches.all.get_mut(query.0 as usize) else { return };
         let peers = if search.setting.is_some() { Vec::new() } else { peers };
-        let kademlia = routing(net, search.peer).filter(|_| search.mode == Overlay::Kademlia);
+        let kademlia =
+            routing(net, search.peer).filter(|_| search.mode == OverlayKind::KademliaLab);
         let inspection = kademlia.and_then(|it| it.kademlia()?.inspection(search.key));
         let is_alarm = inspection.filter(|it| it.at >= search.at).map(|it| it.is_alarm);
         let took = net.now().since(search.at);

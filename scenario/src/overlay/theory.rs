@@ -6,15 +6,15 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Wiring;
 use synod_dht::overlay::ENTRIES_MAX;
 use synod_dht::search::flood::Strategy;
 
-use super::{Overlay, OverlayPlan, Search};
+use super::{OverlayPlan, Search};
 
 /// The figures of [`SearchResults`](super::SearchResults), as formulas have them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct SearchTheory {
     /// The messages of a search.
     pub messages: f64,
@@ -31,7 +31,7 @@ impl SearchTheory {
     /// The mean over these searches. `links` is the mean degree of the topology.
     pub(super) fn of(
         plan: &OverlayPlan,
-        mode: Overlay,
+        mode: OverlayKind,
         searches: &[&Search],
         links: f64,
     ) -> Option<Self> {
@@ -56,7 +56,7 @@ impl SearchTheory {
 
     fn of_one(
         plan: &OverlayPlan,
-        mode: Overlay,
+        mode: OverlayKind,
         peers: f64,
         holders: f64,
         links: f64,
@@ -67,7 +67,7 @@ impl SearchTheory {
             Some(Self { messages, hops, busiest: messages / over })
         };
         match mode {
-            Overlay::Chord => {
+            OverlayKind::Chord => {
                 // Half of log2 N hops lead to the key's predecessor (Stoica et al. 2003, section
                 // V-C). A successor list of length r saves half of log2 r.
                 let saved = if wiring.shortcut { wiring.successors as f64 } else { 1.0 };
@@ -78,7 +78,7 @@ impl SearchTheory {
                 let reading = 2.0 * f64::from(wiring.replicas);
                 spread_evenly(2.0 * steps + reading + asking, steps + 1.0, peers)
             }
-            Overlay::Flood => {
+            OverlayKind::Flood => {
                 let is_plain = plan.strategy == Strategy::flood(wiring.ttl);
                 let flood = match wiring.flood_degree.filter(|_| is_plain) {
                     Some(degree) => Flooding::to_views(peers, degree as f64, wiring.ttl),
@@ -89,8 +89,8 @@ impl SearchTheory {
                 spread_evenly(messages, flood.hops_to_first(holders), peers)
             }
             // All ask the first server.
-            Overlay::Index => Some(Self { messages: 2.0 + asking, hops: 1.0, busiest: 1.0 }),
-            Overlay::Kademlia => {
+            OverlayKind::Index => Some(Self { messages: 2.0 + asking, hops: 1.0, busiest: 1.0 }),
+            OverlayKind::KademliaLab => {
                 // Each hop gains log2 k bits and one more (Cai and Devroye 2013), with α requests.
                 let k = f64::from(wiring.k);
                 let hops = (libm::log2(peers) / (libm::log2(k) + 1.0)).max(1.0);
@@ -105,8 +105,8 @@ impl SearchTheory {
                 };
                 spread_evenly(2.0 * requests + asking, hops, peers)
             }
-            Overlay::Other(_) => None,
-            Overlay::Superpeer => {
+            OverlayKind::KademliaLibp2p | OverlayKind::Other(_) => None,
+            OverlayKind::Superpeer => {
                 // (N/c)(d − 1) queries among the superpeers (Yang and Garcia-Molina 2003), and one
                 // hit from each that knows a holder, which its superpeer passes to the leaf.
                 let count = superpeers_needed(wiring, peers);

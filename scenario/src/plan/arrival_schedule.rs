@@ -41,11 +41,11 @@ impl ArrivalSchedule {
     /// The schedule of a plan. It is empty unless the plan has an open loop.
     pub fn of(plan: &ScenarioPlan) -> Self {
         Self {
-            pace: plan.workload.pace.clone(),
+            pace: plan.load.pace.clone(),
             arrivals: plan.load.arrivals,
             rate: plan.load.rate,
             from: plan.load.from,
-            bundle: plan.bundle(),
+            bundle: plan.load.bundle,
             used: 0,
         }
     }

@@ -32,7 +32,6 @@ pub struct Roles {
 
 /// What decides the rank of a full node that is online.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Standing {
     /// Its stake.
     pub stake: Amount,

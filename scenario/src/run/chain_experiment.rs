@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use synod_collections::Collect;
 use synod_consensus::{Chain, SafetyViolation, WaitingFor};
+use synod_dht::OverlayKind;
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
 use synod_ledger::{Block, BlockId, IdMap, Tx, TxId};
@@ -39,7 +40,7 @@ use self::schedule::Schedule;
 use self::starts::Starts;
 use crate::history::History;
 use crate::measure::{LoadSamples, SwitchLog, is_sent_per_transaction};
-use crate::overlay::{Overlay, OverlayHost, SearchResults};
+use crate::overlay::{OverlayHost, SearchResults};
 use crate::payer::Payer;
 use crate::plan::by_role::Roles;
 use crate::plan::twins::Twins;
@@ -221,7 +222,6 @@ impl Trial {
 
     /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised,
     /// and takes time for each node, block and transaction.
-    #[doc(hidden)]
     #[inline(never)]
     pub fn discard(world: World<Self>) {
         drop(world);
@@ -242,7 +242,7 @@ impl Trial {
         &mut self,
         net: &mut NetOf<Self>,
         peer: PeerId,
-        overlay: Overlay,
+        overlay: OverlayKind,
         question: Question,
     ) -> Option<QueryId> {
         self.search_until(net, peer, overlay, question, 1)
@@ -265,7 +265,6 @@ impl Trial {
     }
 
     /// The rounds, moves and forks so far.
-    #[doc(hidden)]
     pub fn history(&self) -> History<'_> {
         History {
             rounds: &self.schedule.rounds,
@@ -280,7 +279,6 @@ impl Trial {
     ///
     /// A probabilistic engine may overrule a commit, so its validators report only what ends the
     /// chain. A schedule is an attack on safety, however, and there each fork counts.
-    #[doc(hidden)]
     pub fn conflicting_commits(&self) -> Option<String> {
         let finality = &self.observed.finality;
         let may_overrule =

@@ -11,8 +11,8 @@ use synod_consensus::{
     Chain, Command, Event, GossipItem, Limits, Message, Params, Replica, Solution, pow,
 };
 use synod_ledger::{
-    Address, Amount, Block, BlockId, Engine, Genesis, LedgerParams, PowParams, Retarget, SecretKey,
-    Tx,
+    Address, Amount, Block, BlockId, Engine, Genesis, LedgerParams, PowParams, Retarget,
+    RulesVersion, SecretKey, Tx,
 };
 use synod_machine::{Effect, Host, Input, PeerId, Protocol, Time};
 
@@ -35,13 +35,9 @@ pub(crate) fn chain(name: &str) -> Arc<Chain> {
         declared: true,
     };
     let balances = balances(1, Amount(100 * Amount::COIN));
-    let genesis = Genesis {
-        name: name.into(),
-        time_unix_ms: 0,
-        engine: Engine::Pow(pow),
-        ledger: LEDGER,
-        balances,
-    };
+    let engine = Engine::Pow(pow);
+    let ledger = LEDGER;
+    let genesis = Genesis::new(RulesVersion::FIRST, name.into(), 0, engine, ledger, balances);
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 

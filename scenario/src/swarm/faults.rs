@@ -1,10 +1,11 @@
 //! Generates the faults of a swarm scenario. All faults begin before the network heals.
 
 use synod_machine::PeerId;
+use synod_peer::Behaviour;
 use synod_sim::model::Span;
 
 use super::pow::{Sampler, churn};
-use crate::config::{Action, ChurnConfig, Direction, PeerBehaviour, PeerSelection, Scenario, Tail};
+use crate::config::{Action, ChurnConfig, Direction, PeerSelection, Scenario, Tail};
 use crate::forge::{FORGERIES, Forgery};
 
 /// The parameters for generating faults.
@@ -20,7 +21,7 @@ pub(super) struct FaultConfig {
     /// The drifts that clocks may have, in parts per million.
     pub(super) drifts: &'static [i64],
     /// The behaviours of Byzantine nodes.
-    pub(super) behaviours: &'static [PeerBehaviour],
+    pub(super) behaviours: &'static [Behaviour],
     /// The nodes whose disks may be wiped, or `None` for all nodes.
     pub(super) wipeable: Option<Vec<PeerId>>,
     /// Whether nodes are busy also without transactions, so that a long wait for a clock would take
@@ -99,7 +100,7 @@ fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
         let behaviour = this.sampler.one_of(this.config.behaviours);
         this.actions.push(Action::Turn { at, peers: peers.clone(), behaviour });
         if this.sampler.one_in(2) {
-            this.actions.push(Action::Turn { at: end, peers, behaviour: PeerBehaviour::Honest });
+            this.actions.push(Action::Turn { at: end, peers, behaviour: Behaviour::Honest });
         }
     });
     generator.actions
@@ -147,25 +148,25 @@ const SEVERE_OFFSETS: [Span; 3] =
 const OFFSET_UNITS_MAX: u64 = 200;
 
 /// The Byzantine behaviours that all engines have in common.
-pub(super) const BEHAVIOURS: [PeerBehaviour; 6] = [
-    PeerBehaviour::Corrupt,
-    PeerBehaviour::Deny,
-    PeerBehaviour::Exaggerate,
-    PeerBehaviour::Hoard,
-    PeerBehaviour::Mute,
-    PeerBehaviour::Repeat,
+pub(super) const BEHAVIOURS: [Behaviour; 6] = [
+    Behaviour::Corrupt,
+    Behaviour::Deny,
+    Behaviour::Exaggerate,
+    Behaviour::Hoard,
+    Behaviour::Mute,
+    Behaviour::Repeat,
 ];
 
 /// The Byzantine behaviours with proof of stake.
-pub(super) const STAKE_BEHAVIOURS: [PeerBehaviour; 8] = [
-    PeerBehaviour::Accuse,
-    PeerBehaviour::Corrupt,
-    PeerBehaviour::Deny,
-    PeerBehaviour::Exaggerate,
-    PeerBehaviour::Hoard,
-    PeerBehaviour::MultiMint,
-    PeerBehaviour::Mute,
-    PeerBehaviour::Repeat,
+pub(super) const STAKE_BEHAVIOURS: [Behaviour; 8] = [
+    Behaviour::Accuse,
+    Behaviour::Corrupt,
+    Behaviour::Deny,
+    Behaviour::Exaggerate,
+    Behaviour::Hoard,
+    Behaviour::MultiMint,
+    Behaviour::Mute,
+    Behaviour::Repeat,
 ];
 
 /// A kind of fault.

@@ -1,17 +1,18 @@
 //! Generates the scenario of a seed for an overlay: a small network without a chain, which searches
 //! during crashes, churn, partitions and losses, and then heals.
 
+use synod_dht::OverlayKind;
 use synod_dht::search::flood::TTL_MAX;
 use synod_machine::PeerId;
+use synod_peer::Behaviour;
 use synod_sim::model::{Distribution, Links, Span};
 
 use super::faults::{FaultConfig, FaultKind, FaultPlan, faults};
 use super::pow::{Sampler, bare, topology};
 use crate::config::{
-    Action, Check, Direction, FloodStrategy, OverlaysConfig, PeerBehaviour, PeerSelection,
-    Scenario, SearchesConfig,
+    Action, Check, Direction, FloodStrategy, OverlaysConfig, PeerSelection, Scenario,
+    SearchesConfig,
 };
-use crate::overlay::Overlay;
 
 /// The unit in which the times of faults are chosen.
 const TIME_UNIT: Span = Span::from_millis(5_000);
@@ -20,15 +21,15 @@ const FAULTS: [FaultKind; 4] =
 /// The longest delay of a link, without jitter. No request times out without a fault.
 const DELAY_MS_MAX: u64 = 80;
 
-pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
+pub(crate) fn draw(overlay: OverlayKind, seed: u64) -> Scenario {
     let sampler = &mut Sampler::new(seed, "overlay swarm");
     // Added overlays were promised fewer kinds of faults.
-    let is_added = matches!(overlay, Overlay::Other(_));
+    let is_added = matches!(overlay, OverlayKind::Other(_));
     let peers = sampler.within(4..=30) as u32;
     let heal_after = sampler.within(24..=36);
     let config = FaultConfig {
         kinds: if is_added { &FAULTS[..3] } else { &FAULTS },
-        behaviours: &[PeerBehaviour::Mute, PeerBehaviour::Repeat],
+        behaviours: &[Behaviour::Mute, Behaviour::Repeat],
         ..FaultConfig::for_pow(peers, TIME_UNIT, heal_after)
     };
     let byzantine = &mut Sampler::new(seed, "overlay liars");
@@ -44,7 +45,7 @@ pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
     let healed_at = Span::from_nanos(TIME_UNIT.nanos() * heal_after);
     actions.push(Action::Heal { at: healed_at });
     let mut scenario = Scenario {
-        name: format!("swarm-{overlay}-{seed}"),
+        name: format!("swarm-{}-{seed}", overlay.scenario_name()),
         about: "Generated from a seed of the swarm.".to_owned(),
         seed,
         peers,
@@ -76,7 +77,7 @@ pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
     scenario
 }
 
-fn overlays(sampler: &mut Sampler, overlay: Overlay) -> OverlaysConfig {
+fn overlays(sampler: &mut Sampler, overlay: OverlayKind) -> OverlaysConfig {
     let replicas = sampler.one_of(&[1, 3, 5]);
     let (flood_strategy, ttl) = sampler.one_of(&[
         (FloodStrategy::Flood, TTL_MAX),

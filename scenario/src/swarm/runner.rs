@@ -6,6 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
 use synod_consensus::engine::{self, Makers};
+use synod_dht::OverlayKind;
 use synod_ledger::EngineFields;
 use synod_parallel::ParallelMap;
 use synod_text::escape;
@@ -16,7 +17,6 @@ use super::{Swarm, plan_of, switches, vary};
 use crate::ScenarioError;
 use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
-use crate::overlay::Overlay;
 use crate::run::reason_of;
 
 /// The swarm test of a consensus engine or of an overlay.
@@ -37,7 +37,7 @@ pub struct SwarmTest {
 #[derive(Clone, Copy, Debug)]
 enum Subject {
     Engine(Swarm),
-    Overlay(Overlay),
+    Overlay(OverlayKind),
 }
 
 impl SwarmTest {
@@ -54,7 +54,7 @@ impl SwarmTest {
     }
 
     /// Tests an overlay or a search protocol, in networks without a chain.
-    pub const fn of_overlay(overlay: Overlay) -> Self {
+    pub const fn of_overlay(overlay: OverlayKind) -> Self {
         Self {
             subject: Subject::Overlay(overlay),
             gossip: None,
@@ -110,8 +110,9 @@ impl SwarmTest {
         let switches = self.switches.map(|count| format!(" --switches {count}"));
         let nodes = self.fixed.nodes.map(|count| format!(" --swarm-nodes {count}"));
         let params = self.fixed.params.into_iter().flatten();
-        let params = params
-            .map(|(name, value)| format!(" --param {}", escape::shell(format!("{name}={value}"))));
+        let params = params.map(|(name, value)| {
+            format!(" --param {}={}", escape::shell(name), escape::shell(value.to_string()))
+        });
         gossip.into_iter().chain(twins.or(switches)).chain(nodes).chain(params).collect()
     }
 
@@ -140,7 +141,7 @@ impl SwarmTest {
                 let scenario = vary(engine.draw_with(seed, self.fixed)?, gossip.as_ref());
                 Ok(switches::add(scenario, self.switches, self.fixed))
             }
-            (Subject::Overlay(overlay), _) => Ok(overlay.scenario(seed)),
+            (Subject::Overlay(overlay), _) => Ok(super::overlay::draw(overlay, seed)),
         }
     }
 
@@ -198,14 +199,13 @@ impl fmt::Display for SwarmTest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.subject {
             Subject::Engine(engine) => engine.fmt(f),
-            Subject::Overlay(overlay) => overlay.fmt(f),
+            Subject::Overlay(overlay) => f.write_str(overlay.scenario_name()),
         }
     }
 }
 
 /// The run of one seed.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct SeedRun {
     /// The test that it belongs to.
     pub test: SwarmTest,
@@ -287,7 +287,7 @@ mod tests {
             "FAILED scenario=swarm/pbft seed=7 commit=abc step=0 time=0.000000000s: unsafe \
              (promise): lost\nreplay: synod sim replay --swarm pbft --seed 7 --gossip mesh"
         );
-        let overlay = unsafe_run(SwarmTest::of_overlay(Overlay::Chord));
+        let overlay = unsafe_run(SwarmTest::of_overlay(OverlayKind::Chord));
         assert_eq!(
             overlay.failure("abc"),
             "FAILED scenario=swarm/chord seed=7 commit=abc: unsafe: lost\nreplay: synod swarm \

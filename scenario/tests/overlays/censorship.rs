@@ -1,14 +1,15 @@
 //! Sybils next to an item's key, and the defences of Sridhar et al. 2024.
 
+use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
+use synod_scenario::overlay::SearchResults;
 use synod_scenario::overlay::censorship::{CensorshipConfig, CensorshipResults};
-use synod_scenario::overlay::{Overlay, SearchResults};
 
 /// The sums over several attacks.
 struct Attacks(Vec<SearchResults>);
 
 impl Attacks {
-    fn run(seeds: u64, overlay: Overlay, set: impl Fn(&mut CensorshipConfig)) -> Self {
+    fn run(seeds: u64, overlay: OverlayKind, set: impl Fn(&mut CensorshipConfig)) -> Self {
         let run = |seed| {
             let mut config = CensorshipConfig::new("notes.txt", overlay);
             config.seed = seed;
@@ -31,7 +32,7 @@ impl Attacks {
 /// Attacks Kademlia with 20 Sybils, without defences and with each of them.
 fn check_kademlia(honest: u32, searches: u32, seeds: u64) {
     let run = |detection, regions| {
-        Attacks::run(seeds, Overlay::Kademlia, |config| {
+        Attacks::run(seeds, OverlayKind::KademliaLab, |config| {
             config.honest = honest;
             config.searches = searches;
             config.defences.detection = detection;
@@ -73,12 +74,12 @@ fn twenty_sybils_censor_an_item_among_200_nodes_and_the_defences_detect_and_undo
 #[test]
 fn a_dht_loses_an_item_to_as_many_sybils_as_it_has_replicas_and_other_overlays_do_not() {
     for (overlay, sybils, is_found) in [
-        (Overlay::Chord, 4, true),
-        (Overlay::Chord, 5, false),
-        (Overlay::Kademlia, 4, true),
-        (Overlay::Kademlia, 5, false),
-        (Overlay::Flood, 5, true),
-        (Overlay::Superpeer, 5, true),
+        (OverlayKind::Chord, 4, true),
+        (OverlayKind::Chord, 5, false),
+        (OverlayKind::KademliaLab, 4, true),
+        (OverlayKind::KademliaLab, 5, false),
+        (OverlayKind::Flood, 5, true),
+        (OverlayKind::Superpeer, 5, true),
     ] {
         let attack = Attacks::run(1, overlay, |config| {
             config.honest = 40;

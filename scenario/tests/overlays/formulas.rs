@@ -1,18 +1,27 @@
 //! Holds the comparison of searches against the formulas of the overlays.
 
+use synod_dht::OverlayKind;
 use synod_scenario::overlay::SearchResults;
-use synod_scenario::overlay::compare::{ComparisonConfig, ComparisonSettings, Mode, run};
+use synod_scenario::overlay::compare::{ComparisonConfig, ComparisonSettings, run};
 
 /// How far a figure may be from its formula.
 const TOLERANCE: f64 = 0.25;
 /// The figures that may be twice as far off, and why.
-const EXCEPTIONS: [(Mode, &str, &str); 2] = [
-    (Mode::Flood, "busiest", "views are random, so some peers are in more of them than the mean"),
-    (Mode::Kademlia, "busiest", "the copies of a popular key's records all go to the same nodes"),
+const EXCEPTIONS: [(OverlayKind, &str, &str); 2] = [
+    (
+        OverlayKind::Flood,
+        "busiest",
+        "views are random, so some peers are in more of them than the mean",
+    ),
+    (
+        OverlayKind::KademliaLab,
+        "busiest",
+        "the copies of a popular key's records all go to the same nodes",
+    ),
 ];
 
 /// The settings of `synod compare search`.
-fn results(mode: Mode, peers: u32, popularity: f64) -> SearchResults {
+fn results(mode: OverlayKind, peers: u32, popularity: f64) -> SearchResults {
     let mut settings = ComparisonSettings::default();
     settings.redundancy = Some(1);
     settings.ttl = 32;
@@ -23,7 +32,7 @@ fn results(mode: Mode, peers: u32, popularity: f64) -> SearchResults {
 #[test]
 fn every_overlay_is_near_its_formulas() {
     let mut wrong = Vec::new();
-    for mode in Mode::ALL {
+    for mode in OverlayKind::SIMULATED {
         let results = results(mode, 400, 1.0);
         assert_eq!((results.asked, results.found), (500, 500), "{mode}");
         let theory = results.theory.expect("the overlay has formulas");
@@ -45,7 +54,7 @@ fn every_overlay_is_near_its_formulas() {
 
 #[test]
 fn superpeers_need_a_fifth_of_the_messages_of_a_flood_on_four_links() {
-    let results = results(Mode::Superpeer, 1_000, 1.0);
+    let results = results(OverlayKind::Superpeer, 1_000, 1.0);
     let superpeers = results.superpeers.expect("the overlay has superpeers");
     assert!(f64::from(superpeers.count) < (1.0 + TOLERANCE) * superpeers.needed, "{superpeers:?}");
     assert_eq!(results.found, results.asked);

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use synod_dht::OverlayKind;
 use synod_scenario::oracle::{Verdict, run_with_oracles};
-use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{SwarmTest, run_scenario};
 use synod_sim::model::{Distribution, Span};
 
@@ -13,7 +13,7 @@ const SEEDS: u64 = 40;
 
 #[test]
 fn small_networks_recover_from_faults() {
-    for overlay in Overlay::ALL {
+    for overlay in OverlayKind::SIMULATED {
         let mut runs_with: BTreeMap<&str, u64> = BTreeMap::new();
         for seed in 0..SEEDS {
             let run = SwarmTest::of_overlay(overlay).run_seed(seed);
@@ -30,8 +30,8 @@ fn small_networks_recover_from_faults() {
 
 #[test]
 fn a_seed_determines_its_run() {
-    for overlay in Overlay::ALL {
-        let digest = |seed| run_scenario(&overlay.scenario(seed), seed).digest;
+    for overlay in OverlayKind::SIMULATED {
+        let digest = |seed| run_scenario(&scenario(overlay, seed), seed).digest;
         assert_eq!(digest(5), digest(5), "{overlay}");
         assert_ne!(digest(5), digest(6), "{overlay}");
     }
@@ -40,9 +40,11 @@ fn a_seed_determines_its_run() {
 /// A round trip takes longer than the timeout of a request.
 #[test]
 fn the_oracles_notice_an_overlay_that_cannot_work() {
-    for overlay in [Overlay::Chord, Overlay::Index, Overlay::Kademlia, Overlay::Superpeer] {
+    for overlay in
+        [OverlayKind::Chord, OverlayKind::Index, OverlayKind::KademliaLab, OverlayKind::Superpeer]
+    {
         let is_noticed = |seed| {
-            let mut scenario = overlay.scenario(seed);
+            let mut scenario = scenario(overlay, seed);
             scenario.links.delay = Some(Distribution::constant(Span::from_millis(1_500)));
             let verdict = run_scenario(&scenario, seed).verdict;
             matches!(
@@ -70,4 +72,8 @@ fn a_chain_its_light_peers_and_its_searches_share_one_run() {
     ));
     assert_eq!(report.verdict, Verdict::Pass);
     assert!(report.height > 5 && report.met["hits after healing"] > 12, "{report:?}");
+}
+
+fn scenario(overlay: OverlayKind, seed: u64) -> synod_scenario::Scenario {
+    SwarmTest::of_overlay(overlay).scenario(seed)
 }

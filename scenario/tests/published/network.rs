@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_dht::overlay::{Cost, QueryId};
 use synod_dht::search::Question;
 use synod_dht::{ContentRouting, Id, Node};
 use synod_machine::{PeerId, Rng, Time};
-use synod_scenario::overlay::Overlay;
 use synod_scenario::{Scenario, Trial, advance};
 use synod_sim::{NetOf, UnsyncedWrites, World};
 
@@ -112,7 +112,7 @@ impl Network {
     pub(crate) fn flood(&mut self, peer: PeerId, wanted: u16) -> QueryId {
         let question = Question::words("item0").expect("the question is valid");
         let (trial, net) = self.world.parts_mut();
-        let query = trial.search_until(net, peer, Overlay::Flood, question, wanted);
+        let query = trial.search_until(net, peer, OverlayKind::Flood, question, wanted);
         query.expect("the node is up, and runs floods")
     }
 

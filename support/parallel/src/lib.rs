@@ -6,8 +6,6 @@
 //!
 //! Threads and channels see only the numbers of the items. So they are compiled once, and not for
 //! each caller.
-//!
-//! This crate is a part of synod, and its names may change.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::iter::Enumerate;

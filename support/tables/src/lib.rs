@@ -6,8 +6,7 @@
 //! ways is an error that says how to choose.
 //! `docs/reference/tables.md` has the rules.
 //!
-//! The texts come from `synod_machine::text::decode`, which settles encodings. This crate is a part
-//! of synod, and its names may change.
+//! The texts come from `synod_machine::text::decode`, which settles encodings.
 
 pub mod arrivals;
 mod choices;

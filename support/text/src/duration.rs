@@ -9,7 +9,6 @@ use crate::number;
 
 /// How a duration is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum DurationForm {
     /// As one word of a command line, with all digits: `2s`, `1500ms`, `0.25ms`.
     Argument,

@@ -142,28 +142,11 @@ pub fn dot(text: &str) -> String {
 
 /// Quotes an argument where a shell would change or split it.
 pub fn shell(argument: impl AsRef<OsStr>) -> String {
-    shell_word(argument.as_ref())
-}
-
-fn shell_word(argument: &OsStr) -> String {
-    let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:=,+@%".contains(letter);
-    match argument.to_str() {
-        Some(text) if !text.is_empty() && text.chars().all(is_plain) => text.to_owned(),
-        Some(text) if !text.contains(is_control) => format!("'{}'", text.replace('\'', r"'\''")),
-        Some(_) | None => {
-            let bytes: String = argument.as_bytes().iter().copied().map(shell_byte).collect();
-            format!("$'{bytes}'")
-        }
-    }
-}
-
-/// Writes a byte as between `$'` and `'`, which bash, zsh and POSIX 2024 read.
-fn shell_byte(byte: u8) -> String {
-    match byte {
-        b'\'' | b'\\' => format!("\\{}", char::from(byte)),
-        b' '..=b'~' => char::from(byte).to_string(),
-        // Three octal digits, because more than two hexadecimal ones could follow each other.
-        _ => format!("\\{byte:03o}"),
+    let argument = argument.as_ref();
+    match argument.to_str().filter(|text| !text.contains(is_control)) {
+        Some(text) => shlex::try_quote(text).expect("NUL is a control character").into_owned(),
+        // Within ordinary quotes, these bytes would reach the terminal. bash and zsh read this form.
+        None => format!("$'{}'", argument.as_bytes().escape_ascii()),
     }
 }
 

@@ -82,7 +82,7 @@ pub fn rules() -> Rules {
 
 /// Returns the state after the genesis.
 pub fn state() -> State {
-    State::genesis(genesis())
+    State::genesis(&genesis())
 }
 
 /// Returns the state after the genesis of a chain with proof of stake.
@@ -97,9 +97,9 @@ fn staking_state() -> State {
         slasher: true,
         finder_share: 64,
     });
-    let mut genesis = Genesis { engine, ..genesis() };
+    let mut genesis = genesis().with_engine(engine);
     genesis.balances[0].stake = Amount(1_000);
-    State::genesis(genesis)
+    State::genesis(&genesis)
 }
 
 /// Returns a payment that spends two coins.

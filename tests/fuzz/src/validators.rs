@@ -7,8 +7,8 @@ use std::time::Duration;
 use synod_consensus::engine::{self, EngineType};
 use synod_consensus::{Chain, Command, Event, GossipItem, Limits, Params, Record, Replica};
 use synod_ledger::{
-    Amount, Block, Engine, EngineFields, Genesis, PaymentBuilder, SecretKey, Tx, Validator,
-    VersionedGenesis,
+    Amount, Block, Engine, EngineFields, Genesis, PaymentBuilder, RulesVersion, SecretKey, Tx,
+    Validator,
 };
 use synod_machine::{Effect, Host, Input, Key, PeerId, Protocol as _, Time};
 
@@ -41,9 +41,10 @@ impl SampleChain {
         let validator = |index| Validator { name: format!("v{index}"), key: key(index).public() };
         let params = engine.complete(&EngineFields::new()).expect("the defaults are valid");
         let params = engine.genesis(params, (0..COUNT).map(validator).collect(), BLOCK_TIME_MS);
+        let Genesis { name, ledger, balances, .. } = samples::genesis();
         let genesis =
-            Genesis { engine: Engine::Other(params), time_unix_ms: 0, ..samples::genesis() };
-        let chain = Chain::simulated(VersionedGenesis::newest(genesis)).expect("a valid genesis");
+            Genesis::new(RulesVersion::NEWEST, name, 0, Engine::Other(params), ledger, balances);
+        let chain = Chain::simulated(genesis).expect("a valid genesis");
         let payer = samples::secret().simulated();
         let mut txs = Vec::new();
         for (outpoint, coin) in chain.state().coins_of(&payer.address()) {

@@ -31,7 +31,7 @@ fn the_first_block_of_work_has_the_initial_target_and_is_later_than_the_era_bloc
 #[test]
 fn the_first_block_of_stake_has_the_initial_difficulty() {
     let (node, branch) = after_fast_blocks(&chain_with(|genesis| {
-        *genesis = (**stake().genesis()).clone();
+        *genesis = stake().genesis().clone();
         let Engine::Pos(params) = &mut genesis.engine else { unreachable!() };
         params.retarget = Retarget::Lwma { window: 10 };
     }));

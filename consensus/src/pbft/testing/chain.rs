@@ -65,7 +65,12 @@ pub(crate) fn secret(validator: usize) -> SecretKey {
 pub(crate) fn rules(count: usize) -> VotingRules {
     let keys: Vec<_> = (0..count).map(|validator| secret(validator).public()).collect();
     let validators = Validators::new(&keys).expect("a valid number of validators");
-    VotingRules { chain: ChainId(Bytes([7; 8])), genesis: GENESIS, validators }
+    VotingRules {
+        chain: ChainId(Bytes([7; 8])),
+        genesis: GENESIS,
+        first_height: Height::GENESIS,
+        validators,
+    }
 }
 
 pub(crate) fn settings() -> Settings {

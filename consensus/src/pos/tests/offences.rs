@@ -37,7 +37,10 @@ struct RandomTree {
 
 impl RandomTree {
     fn new(seed: u64) -> Self {
-        let pos = PosRule::new(PosParams { difficulty: 1, ..params(Retarget::Off) });
+        let pos = PosRule::new(
+            PosParams { difficulty: 1, ..params(Retarget::Off) },
+            synod_ledger::RulesVersion::FIRST,
+        );
         let tree = BlockTree::new(genesis().block().header().clone(), U256::ZERO);
         Self { pos, tree, rng: Rng::new(seed, 0, "offences"), signed: BTreeMap::new() }
     }

@@ -17,7 +17,7 @@ use crate::{Chain, Command as ReplicaCommand, Params, Timer, TxStatus};
 
 /// The same chain, as a devnet.
 fn for_play(chain: &Chain) -> Arc<Chain> {
-    Chain::real(chain.genesis().clone().for_play()).expect("a valid genesis")
+    Chain::real(chain.genesis().clone().on_demand()).expect("a valid genesis")
 }
 
 /// A proof-of-work chain with real nonces.

@@ -12,7 +12,6 @@ use crate::search::flood::TTL_MAX;
 use crate::search::superpeer;
 
 /// A parameter whose value is not allowed.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutOfRange {
     /// The parameter.
@@ -25,7 +24,6 @@ pub struct OutOfRange {
 
 impl Wiring {
     /// The overlays that would read a parameter, if none of them runs.
-    #[doc(hidden)]
     pub fn missing_reader(&self, name: &str) -> Option<&'static str> {
         let (runs, readers) = match name {
             "alpha" | "detection" | "k" | "regions" => (self.kademlia, "kademlia-lab"),
@@ -41,7 +39,6 @@ impl Wiring {
     }
 
     /// Checks the counts among the parameters of the overlays that run.
-    #[doc(hidden)]
     pub fn check(&self) -> Result<(), OutOfRange> {
         let replicas = usize::from(self.replicas);
         let replicas_max = usize::from(Quorum::REPLICAS_MAX);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use synod_consensus::engine::{Description, Height, PeerId, Time};
 use synod_consensus::{Chain, Command, Event, Limits, Message, Params, Replica, Timer};
-use synod_ledger::{Amount, Engine, EraEntry, Genesis, PaymentBuilder, SecretKey};
+use synod_ledger::{Amount, Engine, EraEntry, PaymentBuilder, SecretKey};
 use synod_machine::{Bytes, Effect, Input, Out, Protocol, Wire};
 use synod_scenario::Scenario;
 
@@ -77,7 +77,7 @@ fn eras(name: &str) -> (Arc<Chain>, Arc<Chain>) {
         {block_time}"
     );
     let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, Path::new(".")));
-    let mut genesis = Genesis::clone(plan.expect("the scenario is valid").chain.genesis());
+    let mut genesis = plan.expect("the scenario is valid").chain.genesis().clone();
     let validators = match &mut genesis.engine {
         Engine::Other(params) => &mut params.validators,
         Engine::Pbft(params) => &mut params.validators,
@@ -87,7 +87,7 @@ fn eras(name: &str) -> (Arc<Chain>, Arc<Chain>) {
         validator.key = key(PeerId(index)).public();
     }
     genesis.balances[0].address = key(PeerId(0)).address();
-    let old = Chain::simulated(&genesis).expect("the genesis is valid");
+    let old = Chain::simulated(genesis.clone()).expect("the genesis is valid");
     let entry = EraEntry::new(old.id(), Height::GENESIS, 0, genesis.engine);
     let new = old.genesis().clone().with_era(entry).expect("the era is valid");
     (old, Chain::simulated(new).expect("the genesis is valid"))

@@ -24,8 +24,7 @@ fn the_encoding_of_a_set_does_not_change() {
     for (ids, expected) in table {
         let set = set_of(ids);
         let bytes = wire::encode(&set);
-        let hex = Vec::from_iter(bytes.iter().map(|byte| format!("{byte:02x}"))).concat();
-        assert_eq!(hex, expected);
+        assert_eq!(const_hex::encode(&bytes), expected);
         assert_eq!(wire::decode_value(&wire::encode(&(set, set, 7_u8))), Ok((set, set, 7_u8)));
         assert!(wire::decode_value::<ValidatorSet>(&bytes[..bytes.len() - 1]).is_err());
     }

@@ -32,7 +32,6 @@ const NUMBER_MAX: usize = 1_000_000_000;
 
 /// What a node reports to the judge: it follows the node with this number.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Leader(pub usize);
 
 impl Leader {

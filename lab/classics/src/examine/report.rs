@@ -66,7 +66,6 @@ pub enum Verdict {
 
 /// The result for the safety of a claim, or for its liveness.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Part {
     /// What it says.
     pub claim: &'static str,
@@ -82,7 +81,6 @@ pub struct Part {
 
 /// The result of a [`Part`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub enum PartVerdict {
     /// It fails in some run.
     #[serde(rename = "fails")]

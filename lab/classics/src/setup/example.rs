@@ -59,7 +59,6 @@ enum Form {
 
 /// Why an [`Example`] gives no run.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ExampleError {
     /// A line of the file is wrong.
     #[error("line {line}: {reason}")]

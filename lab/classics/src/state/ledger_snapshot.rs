@@ -11,7 +11,8 @@ use std::fmt;
 use synod_collections::Collect;
 use synod_ledger::{
     Amount, Balance, Coin, CompactTarget, Engine, Genesis, Height, LedgerParams, Mempool,
-    MempoolLimits, OutPoint, PaymentBuilder, PowParams, Retarget, SecretKey, State, Tx,
+    MempoolLimits, OutPoint, PaymentBuilder, PowParams, Retarget, RulesVersion, SecretKey, State,
+    Tx,
 };
 
 use super::snapshot::{self, Bank, Money};
@@ -146,13 +147,8 @@ fn genesis(wallets: usize) -> Genesis {
         fee_min: Amount(1),
     };
     let balances = (0..wallets).map(balance).collect();
-    Genesis {
-        name: "snapshot".into(),
-        time_unix_ms: 0,
-        engine: Engine::Pow(work),
-        ledger,
-        balances,
-    }
+    let engine = Engine::Pow(work);
+    Genesis::new(RulesVersion::FIRST, "snapshot".into(), 0, engine, ledger, balances)
 }
 
 impl fmt::Debug for Wallet {

@@ -48,7 +48,7 @@ impl RunDefinition {
 
 /// The SHA-256 of a text, in hexadecimal.
 pub fn digest(text: &str) -> String {
-    hexadecimal(&Sha256::digest(text))
+    const_hex::encode(Sha256::digest(text))
 }
 
 /// The SHA-256 of a file, in hexadecimal.
@@ -59,9 +59,5 @@ pub fn file_digest(path: &Path) -> io::Result<String> {
         hash.update(file.buffer());
         file.consume(file.buffer().len());
     }
-    Ok(hexadecimal(&hash.finalize()))
-}
-
-fn hexadecimal(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    Ok(const_hex::encode(hash.finalize()))
 }

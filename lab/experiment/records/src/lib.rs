@@ -2,7 +2,7 @@
 //! stores them.
 //!
 //! Records list every transaction, so this crate is built for speed, unlike those that plan runs
-//! and report on them. Its names may change.
+//! and report on them.
 
 mod definition;
 mod nodes;

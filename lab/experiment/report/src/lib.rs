@@ -1,7 +1,5 @@
 //! The files that present the results of an experiment: tables, figures, a web page and a notebook.
 //! [`write_results`] writes them all. The crate `synod-plots` draws the figures.
-//!
-//! This crate is a part of synod, and its names may change.
 
 #[cfg(feature = "parquet")]
 mod columns;

@@ -24,7 +24,6 @@ use crate::words;
 
 /// How the traffic of a node follows the load, in the reference setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Costs {
     /// The lines that fit, by the label on the compared axis, which is empty without one.
     pub lines: BTreeMap<String, CostLine>,
@@ -40,7 +39,6 @@ pub struct Costs {
 
 /// A load above which one value of the compared axis sends less than another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Crossover {
     /// The label that sends less above this load.
     pub cheaper: String,

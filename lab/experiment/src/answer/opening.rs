@@ -22,7 +22,6 @@ use crate::words::{self, title};
 
 /// The answer in short.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Opening {
     /// One or two sentences that answer the question.
     pub sentences: Vec<String>,
@@ -52,7 +51,6 @@ pub struct Opening {
 
 /// The order of the competing values in one metric.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Ranking {
     /// The name of the metric.
     pub metric: String,

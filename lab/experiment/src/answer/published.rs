@@ -16,7 +16,6 @@ use crate::summary::{CellSummary, Summary};
 
 /// How the results compare with the points of one [`Published`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Reproduction {
     /// See [`Published::source`].
     pub source: String,
@@ -39,7 +38,6 @@ pub struct Reproduction {
 
 /// A published point beside our result.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ComparedPoint {
     /// The label of its cell on each axis. For a saturation, this is the first cell of the curve.
     pub cell: Vec<String>,
@@ -62,7 +60,6 @@ pub struct ComparedPoint {
 /// Whether a result meets a published point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum PointVerdict {
     /// It is within the tolerance, or within the published range.
     Met,

@@ -10,7 +10,6 @@ use crate::ExperimentError;
 /// What is known of a real chain, and cannot be simulated.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RealChain {
     /// The name of the case of the first axis that stands for it.
     pub case: String,
@@ -27,7 +26,6 @@ pub struct RealChain {
 /// The electricity that a whole network uses.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PublishedEnergy {
     /// Gigawatt hours in a year.
     pub gwh_per_year: f64,

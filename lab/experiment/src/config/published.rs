@@ -15,7 +15,6 @@ use crate::summary::number_with_unit;
 /// Measured values of one metric, from one source.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Published {
     /// Who has measured them, and where they can be found.
     pub source: String,
@@ -48,7 +47,6 @@ pub struct Published {
 /// A measured value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct PublishedPoint {
     /// Its cell: the names of axes, and their values. It holds for all values of the other axes.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

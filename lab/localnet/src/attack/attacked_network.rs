@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use synod_collections::Collect;
-use synod_ledger::{Address, BlockId, U256, VersionedGenesis};
+use synod_ledger::{Address, BlockId, Genesis, U256};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
 use synod_node::config::load_genesis;
@@ -65,7 +65,7 @@ pub struct AttackedNetwork {
     /// The description from before `corrupt` was called; `None` while no node is corrupted.
     honest: Option<Description>,
     roles: Roles,
-    genesis: VersionedGenesis,
+    genesis: Genesis,
 }
 
 impl AttackedNetwork {
@@ -251,7 +251,7 @@ impl AttackedNetwork {
     }
 
     /// The chain's genesis.
-    pub const fn genesis(&self) -> &VersionedGenesis {
+    pub const fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 

@@ -15,9 +15,10 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Dht, search_key};
 use synod_dht::search::{Name, Question};
-use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, NewItem};
+use synod_node::api::types::{FindAnswer, FindQuestion, FindRequest, ItemInfo, NewItem};
 use synod_node::config::OverlaysConfig;
 use synod_node::net::public_key_of;
 use synod_scenario::attack::script::TimelineEntry;
@@ -309,14 +310,17 @@ impl<'a> Censorship<'a> {
     async fn search(&mut self, control: &Name) -> Result<(), LocalnetError> {
         let control = FindQuestion::Name(control.as_str().to_owned());
         for mode in self.modes() {
-            let what = format!("searching in {}", mode.name());
+            let what = format!("searching in {}", mode.node_name());
             let both = async {
                 let item = self.search_for(mode, &self.question).await?;
                 Ok(CensoredOverlay::new(mode, &item, &self.search_for(mode, &control).await?))
             };
             let result = within(self.options.timeout, &what, both).await?;
             let CensoredOverlay { found, searches, .. } = result;
-            self.tell(format!("{}: {found} of {searches} searches find the item", mode.name()));
+            self.tell(format!(
+                "{}: {found} of {searches} searches find the item",
+                mode.node_name()
+            ));
             match self.report.overlays.iter_mut().find(|earlier| earlier.overlay == mode) {
                 Some(earlier) => *earlier = result,
                 None => self.report.overlays.push(result),
@@ -328,7 +332,7 @@ impl<'a> Censorship<'a> {
     /// Searches from each searcher in turn. A search asks all replicas, and one answer is enough.
     async fn search_for(
         &self,
-        mode: FindMode,
+        mode: OverlayKind,
         question: &FindQuestion,
     ) -> Result<Vec<FindAnswer>, LocalnetError> {
         let request = FindRequest {
@@ -384,20 +388,18 @@ impl<'a> Censorship<'a> {
     }
 
     fn tables(&self) -> Vec<Dht> {
-        let modes = self.modes();
-        let all = [(FindMode::Chord, Dht::Chord), (FindMode::KademliaLab, Dht::Kademlia)];
-        all.into_iter().filter(|(mode, _)| modes.contains(mode)).map(|(_, table)| table).collect()
+        self.modes().into_iter().filter_map(OverlayKind::table).collect()
     }
 
-    fn modes(&self) -> Vec<FindMode> {
-        let dhts = self.overlays.dht.iter().map(|kind| kind.name());
-        let names: Vec<&str> =
-            dhts.chain(self.overlays.search.iter().map(|it| it.name())).collect();
-        FindMode::ALL.into_iter().filter(|mode| names.contains(&mode.name())).collect()
+    fn modes(&self) -> Vec<OverlayKind> {
+        let is_joined = |kind: &OverlayKind| {
+            self.overlays.dht.contains(kind) || self.overlays.search.contains(kind)
+        };
+        OverlayKind::BUILT_IN.into_iter().filter(is_joined).collect()
     }
 
     fn mode_names(&self) -> String {
-        Vec::from_iter(self.modes().into_iter().map(FindMode::name)).join(", ")
+        Vec::from_iter(self.modes().into_iter().map(OverlayKind::node_name)).join(", ")
     }
 }
 

@@ -239,7 +239,6 @@ impl<'a> Host<'a> {
             }
             Request::Turn(behaviour) => self.turn(behaviour).await?,
             Request::Wait => tokio::time::sleep(POLL / 2).await,
-            request => unreachable!("both backends must know {request:?}"),
         }
         Ok(Answer::Done)
     }

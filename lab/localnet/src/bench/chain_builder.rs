@@ -7,8 +7,8 @@ use std::time::Duration;
 use synod_consensus::{Chain, PowRule};
 use synod_ledger::{
     Address, Amount, Balance, Block, BlockTree, Coin, Coinbase, CompactTarget, Engine, Genesis,
-    Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey,
-    State, Tx, U256, VersionedGenesis,
+    Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget, RulesVersion,
+    Seal, SecretKey, State, Tx, U256,
 };
 
 /// The time between two blocks' timestamps.
@@ -112,32 +112,36 @@ pub(super) fn state_after(chain: &Chain, blocks: &[Block]) -> State {
     state
 }
 
-fn genesis(owner: Address, coins: u32, age: Duration) -> VersionedGenesis {
+fn genesis(owner: Address, coins: u32, age: Duration) -> Genesis {
     let now =
         std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let started_at = now.saturating_sub(age);
-    VersionedGenesis::newest(Genesis {
-        name: "bench".into(),
-        time_unix_ms: u64::try_from(started_at.as_millis()).unwrap_or(u64::MAX),
-        engine: Engine::Pow(PowParams {
-            target: CompactTarget::MAX,
-            block_time_ms: u64::try_from(BLOCK_TIME.as_millis()).unwrap_or(u64::MAX),
-            retarget: Retarget::Off,
-            declared: false,
-        }),
-        ledger: LedgerParams {
-            subsidy: Amount(100_000_000),
-            halving_interval: 200_000,
-            maturity: 10,
-            block_bytes_max: 1 << 20,
-            fee_min: FEE,
-        },
-        balances: vec![Balance {
-            name: "owner".into(),
-            address: owner,
-            amount: Amount(1_000_000 * 100_000_000),
-            coins,
-            stake: Amount::ZERO,
-        }],
-    })
+    let engine = Engine::Pow(PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: u64::try_from(BLOCK_TIME.as_millis()).unwrap_or(u64::MAX),
+        retarget: Retarget::Off,
+        declared: false,
+    });
+    let ledger = LedgerParams {
+        subsidy: Amount(100_000_000),
+        halving_interval: 200_000,
+        maturity: 10,
+        block_bytes_max: 1 << 20,
+        fee_min: FEE,
+    };
+    let balances = vec![Balance {
+        name: "owner".into(),
+        address: owner,
+        amount: Amount(1_000_000 * 100_000_000),
+        coins,
+        stake: Amount::ZERO,
+    }];
+    Genesis::new(
+        RulesVersion::NEWEST,
+        "bench".into(),
+        u64::try_from(started_at.as_millis()).unwrap_or(u64::MAX),
+        engine,
+        ledger,
+        balances,
+    )
 }

@@ -45,7 +45,7 @@ pub fn connect() -> BenchReport {
     BenchReport {
         name: "connect",
         value,
-        unit: "payments/s per core",
+        unit: "tx/s per core",
         reference,
         reference_name: "zebra batches of 1,024 signatures",
         ratio: value / reference,

@@ -3,11 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_load::scenario::Clock;
 use synod_machine::Time;
-use synod_node::api::types::FindMode;
-use synod_node::config::DhtKind;
-use synod_scenario::overlay::{Overlay, OverlayCounts};
+use synod_scenario::overlay::OverlayCounts;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::bench::{BenchReport, Figure, with_network};
@@ -31,17 +30,24 @@ const RATE_MIN: f64 = 200.0;
 const P99_MS_MAX: f64 = 1_000.0;
 /// The maximum time until every shared item is found.
 const TIMEOUT: Duration = Duration::from_secs(60);
+/// Each DHT, with the names of its two reports.
+const DHTS: [(OverlayKind, [&str; 2]); 3] = [
+    (OverlayKind::Chord, ["find-chord", "find-chord-p99"]),
+    (OverlayKind::KademliaLibp2p, ["find-kademlia", "find-kademlia-p99"]),
+    (OverlayKind::KademliaLab, ["find-kademlia-lab", "find-kademlia-lab-p99"]),
+];
 
 /// The rate and the 99th percentile latency of searches in each kind of hash table. Each kind is
 /// measured for `duration`.
 pub async fn find(duration: Duration, program: &Path) -> Result<Vec<BenchReport>, LocalnetError> {
     let plan = plan(duration)?;
     let mut reports = Vec::new();
-    for table in DhtKind::ALL {
+    for (table, names) in DHTS {
         let settings =
             Settings { nodes: PEERS, hash_rate: 0, dht: vec![table], ..Settings::default() };
-        let measured =
-            with_network(&settings, program, async |network| measure(network, &plan, table).await);
+        let measured = with_network(&settings, program, async |network| {
+            measure(network, &plan, table, names).await
+        });
         reports.extend(measured.await?);
     }
     Ok(reports)
@@ -78,15 +84,9 @@ fn plan(duration: Duration) -> Result<ScenarioPlan, LocalnetError> {
 async fn measure(
     network: &Network,
     plan: &ScenarioPlan,
-    table: DhtKind,
+    table: OverlayKind,
+    [rate_name, p99_name]: [&'static str; 2],
 ) -> Result<[BenchReport; 2], LocalnetError> {
-    let (mode, [rate_name, p99_name]) = match table {
-        DhtKind::Chord => (FindMode::Chord, ["find-chord", "find-chord-p99"]),
-        DhtKind::Kademlia => (FindMode::Kademlia, ["find-kademlia", "find-kademlia-p99"]),
-        DhtKind::KademliaLab => {
-            (FindMode::KademliaLab, ["find-kademlia-lab", "find-kademlia-lab-p99"])
-        }
-    };
     let not_found = || LocalnetError::Check {
         what: format!("{} does not find the shared items", table.label()),
     };
@@ -99,10 +99,10 @@ async fn measure(
         return Err(not_found());
     }
     let clock = Clock::new(Time::ZERO);
-    searcher.search(clock, Some(mode));
+    searcher.search(clock, Some(table));
     searcher.finish().await?;
     let elapsed = clock.now().max(plan.stop.time).since(Time::ZERO);
-    let results = searcher.log().results(&Overlay::ALL, &OverlayCounts::default());
+    let results = searcher.log().results(&OverlayKind::SIMULATED, &OverlayCounts::default());
     let latency = searcher.log().latency_of_all().ok_or_else(not_found)?;
     let missed = results.asked - results.found;
     let rate = Figure {

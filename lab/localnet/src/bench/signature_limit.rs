@@ -42,7 +42,7 @@ impl SignatureLimit {
         BenchReport {
             name,
             value,
-            unit: "payments/s",
+            unit: "tx/s",
             reference: self.one_key,
             reference_name: "each of four validators checking each transaction once, in batches \
                              of 1,024, on up to four cores",

@@ -108,7 +108,7 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
     Ok(BenchReport {
         name: "sync",
         value,
-        unit: "payments/s",
+        unit: "tx/s",
         reference,
         reference_name: "connecting the same blocks in memory, one core",
         ratio: value / reference,

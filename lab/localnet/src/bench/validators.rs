@@ -87,7 +87,7 @@ fn compared_with_honest(
     BenchReport {
         name,
         value,
-        unit: "payments/s",
+        unit: "tx/s",
         reference: honest,
         reference_name: "four honest validators",
         ratio: value / honest,

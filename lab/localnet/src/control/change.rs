@@ -245,8 +245,7 @@ fn sync_dir(network: &Network) -> Result<(), LocalnetError> {
 fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
     let genesis = staging.join(GENESIS);
     if genesis.exists() {
-        Chain::real(load_genesis(&genesis)?)
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        Chain::real(load_genesis(&genesis)?)?;
     }
     // The file is hidden, so it is not moved with the staged files.
     let manifest = staging.join(format!(".{MANIFEST}"));

@@ -17,7 +17,6 @@ use crate::process::machines::{
 
 /// The nodes whose stores and logs a machine has not returned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Uncollected {
     /// The machine's name.
     pub machine: String,

@@ -29,8 +29,7 @@ impl Mempool {
         let mut entries = Vec::new();
         let mut sizes = BTreeSet::new();
         loop {
-            // Nodes of earlier releases refuse the field.
-            let skip = (!entries.is_empty()).then_some(entries.len() as u32);
+            let skip = Some(entries.len() as u32);
             let query = MempoolPage { limit: Some(u32::MAX), skip, ..MempoolPage::default() };
             let page = peer.client.mempool_page(query).await.map_err(|error| peer.error(error))?;
             sizes.insert(page.payments);

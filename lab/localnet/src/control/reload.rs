@@ -53,9 +53,6 @@ async fn reload_node(network: &Network, index: NodeId) -> Option<StaleNode> {
                 "it still has its earlier miner".to_owned()
             }
             Ok(_) => return None,
-            Err(ClientError::Api(error)) if error.status == NOT_FOUND => {
-                "it runs an earlier release".to_owned()
-            }
             Err(ClientError::Api(error)) if error.status != UNAVAILABLE => error.to_string(),
             Err(error) if poll.is_overdue() => error.to_string(),
             // Retry: the node is stopping, or it is starting and may have read the old files.
@@ -80,5 +77,4 @@ async fn until_paused(network: &Network, index: NodeId) {
 const RELOAD_TIME_MAX: Duration = Duration::from_secs(60);
 /// The interval for checking whether a node that does not answer has been paused.
 const PAUSE_POLL: Duration = Duration::from_secs(1);
-const NOT_FOUND: u16 = 404;
 const UNAVAILABLE: u16 = 503;

@@ -3,44 +3,44 @@
 //! verb instead, such as `grind`.
 
 use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
-use synod_scenario::config::PeerBehaviour;
+use synod_peer::Behaviour;
 
 /// The name that the command line shows.
-pub const fn name(behaviour: PeerBehaviour) -> &'static str {
+pub const fn name(behaviour: Behaviour) -> &'static str {
     match behaviour {
-        PeerBehaviour::Accuse => "accuse",
-        PeerBehaviour::Corrupt => "corrupt",
-        PeerBehaviour::Deny => "deny",
-        PeerBehaviour::Exaggerate => "exaggerate",
-        PeerBehaviour::Grind => GRINDER,
-        PeerBehaviour::Hoard => "hoard",
-        PeerBehaviour::Honest => "honest",
-        PeerBehaviour::MultiMint => MULTI_MINTER,
-        PeerBehaviour::Mute => "silent",
-        PeerBehaviour::Repeat => "repeat",
-        PeerBehaviour::Sabotage => SABOTEUR,
-        PeerBehaviour::Selfish => SELFISH_MINER,
+        Behaviour::Accuse => "accuse",
+        Behaviour::Corrupt => "corrupt",
+        Behaviour::Deny => "deny",
+        Behaviour::Exaggerate => "exaggerate",
+        Behaviour::Grind => GRINDER,
+        Behaviour::Hoard => "hoard",
+        Behaviour::Honest => "honest",
+        Behaviour::MultiMint => MULTI_MINTER,
+        Behaviour::Mute => "silent",
+        Behaviour::Repeat => "repeat",
+        Behaviour::Sabotage => SABOTEUR,
+        Behaviour::Selfish => SELFISH_MINER,
     }
 }
 
 /// The behaviour with this name, on the command line or in scenarios.
-pub fn named(text: &str) -> Option<PeerBehaviour> {
+pub fn named(text: &str) -> Option<Behaviour> {
     let shown = ALL.into_iter().find(|behaviour| name(*behaviour) == text);
     shown.or_else(|| serde_json::from_value(text.into()).ok())
 }
 
 /// All behaviours, in the order of their names.
-pub const ALL: [PeerBehaviour; 12] = [
-    PeerBehaviour::Accuse,
-    PeerBehaviour::Corrupt,
-    PeerBehaviour::Deny,
-    PeerBehaviour::Exaggerate,
-    PeerBehaviour::Grind,
-    PeerBehaviour::Hoard,
-    PeerBehaviour::Honest,
-    PeerBehaviour::MultiMint,
-    PeerBehaviour::Repeat,
-    PeerBehaviour::Sabotage,
-    PeerBehaviour::Selfish,
-    PeerBehaviour::Mute,
+pub const ALL: [Behaviour; 12] = [
+    Behaviour::Accuse,
+    Behaviour::Corrupt,
+    Behaviour::Deny,
+    Behaviour::Exaggerate,
+    Behaviour::Grind,
+    Behaviour::Hoard,
+    Behaviour::Honest,
+    Behaviour::MultiMint,
+    Behaviour::Repeat,
+    Behaviour::Sabotage,
+    Behaviour::Selfish,
+    Behaviour::Mute,
 ];

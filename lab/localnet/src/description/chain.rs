@@ -6,7 +6,7 @@ use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::EngineError;
 use synod_experiment::protocols::Fingerprint;
-use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
+use synod_ledger::{Amount, EngineFields, Genesis, Lottery, VALIDATORS_MAX};
 use synod_scenario::config::staked_coins;
 
 use crate::description::pace::Pace;
@@ -67,7 +67,7 @@ impl ChainDescription {
 
     /// Under proof of stake, corrects `stake` and drops the parameter `stakes` if they disagree
     /// with the stakes in the genesis.
-    pub(crate) fn follow_stakes(&mut self, genesis: &VersionedGenesis) {
+    pub(crate) fn follow_stakes(&mut self, genesis: &Genesis) {
         let stakes = genesis.balances.iter().map(|balance| balance.stake);
         let stakes = Vec::from_iter(stakes.filter(|stake| *stake > Amount::ZERO));
         if !stakes.contains(&self.stake) {

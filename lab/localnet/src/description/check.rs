@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use synod_collections::SharedSort;
 use synod_consensus::engine::Makers;
+use synod_dht::OverlayKind;
 use synod_dht::overlay::Quorum;
 use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
-use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
 use crate::description::pace::Feature;
 use crate::description::settings::{Consensus, NODES_MAX, Replacing, Transport};
@@ -59,7 +60,8 @@ impl Description {
                 "it applies to chord and kademlia-lab; add one of them with `--dht`",
             );
         }
-        if !self.overlays.defences.is_empty() && !self.overlays.dht.contains(&DhtKind::KademliaLab)
+        if !self.overlays.defences.is_empty()
+            && !self.overlays.dht.contains(&OverlayKind::KademliaLab)
         {
             return setting(
                 "defences",
@@ -136,7 +138,7 @@ impl Description {
     /// Checks that the pace and the engine allow what the network has.
     fn check_features(&self) -> Result<(), LocalnetError> {
         for (name, feature, is_used) in [
-            ("consensus", Feature::BlocksOnDemand, self.is_play()),
+            ("consensus", Feature::BlocksOnDemand, self.is_on_demand()),
             ("light", Feature::LightClients, !self.nodes.light().is_empty()),
             ("prune", Feature::Pruning, self.deployment.prune),
             (

@@ -2,7 +2,7 @@
 
 use synod_consensus::engine::Makers;
 use synod_peer::Behaviour;
-use synod_scenario::config::{Action, Direction, PeerBehaviour};
+use synod_scenario::config::{Action, Direction};
 
 use super::settings::Gossip;
 use super::{Description, behaviours};
@@ -14,7 +14,7 @@ pub(crate) fn why_gossipsub_bypasses(action: &Action) -> Option<&'static str> {
         Action::Cut { direction: Direction::In | Direction::Out, notice: None, .. } => {
             Some("gossipsub cannot be cut in one direction only")
         }
-        Action::Turn { behaviour, .. } if Behaviour::from(behaviour).rewrites_gossip() => Some(
+        Action::Turn { behaviour, .. } if behaviour.rewrites_gossip() => Some(
             "gossipsub forwards each message once and unchanged, so it cannot `corrupt` or \
              `repeat`",
         ),
@@ -39,18 +39,18 @@ pub(crate) fn check_gossip(
 /// Refuses a behaviour that would change nothing, because the network lacks what it attacks.
 pub fn check_behaviour(
     description: &Description,
-    behaviour: PeerBehaviour,
+    behaviour: Behaviour,
 ) -> Result<(), LocalnetError> {
     let makers = description.chain.consensus.about().makers();
     let overlays = &description.overlays;
     let need = match behaviour {
-        PeerBehaviour::Selfish if makers != Makers::Miners => {
+        Behaviour::Selfish if makers != Makers::Miners => {
             "proof of work; run `synod switch pow` first"
         }
-        PeerBehaviour::Grind | PeerBehaviour::MultiMint if makers != Makers::Stakers => {
+        Behaviour::Grind | Behaviour::MultiMint if makers != Makers::Stakers => {
             "proof of stake; run `synod switch pos` first"
         }
-        PeerBehaviour::Sabotage if overlays.dht.is_empty() && overlays.search.is_empty() => {
+        Behaviour::Sabotage if overlays.dht.is_empty() && overlays.search.is_empty() => {
             "an overlay to attack; start the network with `--dht` or `--search`"
         }
         _ => return Ok(()),

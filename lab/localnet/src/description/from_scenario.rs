@@ -1,11 +1,11 @@
 //! Describes the network that runs a scenario file.
 
 use synod_consensus::engine::params_of;
+use synod_dht::OverlayKind;
 use synod_ledger::EngineFields;
 use synod_machine::PeerId;
-use synod_node::config::{Defence, DhtKind, SABOTEUR, SearchKind};
+use synod_node::config::{Defence, SABOTEUR};
 use synod_scenario::config::{OverlaysConfig, Retarget};
-use synod_scenario::overlay::Overlay;
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
@@ -48,15 +48,12 @@ impl Description {
 }
 
 impl Overlays {
-    /// Makes all nodes join one of the simulator's overlays. Kademlia maps to `kademlia-lab`.
-    pub(crate) fn join(&mut self, overlay: Overlay) {
-        match overlay {
-            Overlay::Chord => self.dht.push(DhtKind::Chord),
-            Overlay::Flood => self.search.push(SearchKind::Flood),
-            Overlay::Index => self.search.push(SearchKind::Index),
-            Overlay::Kademlia => self.dht.push(DhtKind::KademliaLab),
-            Overlay::Other(name) => self.search.push(SearchKind::Other(name)),
-            Overlay::Superpeer => self.search.push(SearchKind::Superpeer),
+    /// Makes all nodes join an overlay.
+    pub(crate) fn join(&mut self, overlay: OverlayKind) {
+        if OverlayKind::DHTS.contains(&overlay) {
+            self.dht.push(overlay);
+        } else {
+            self.search.push(overlay);
         }
     }
 }
@@ -137,7 +134,7 @@ fn overlays(scenario: &Scenario, plan: &ScenarioPlan, gossip: Gossip) -> Overlay
     overlays.defences.extend(config.detection.then_some(Defence::Detection));
     overlays.defences.extend(config.regions.then_some(Defence::Regions));
     overlays.params = overlays.params_in(config, gossip);
-    let with_index = plan.overlays().filter(|it| it.modes().contains(&Overlay::Index));
+    let with_index = plan.overlays().filter(|it| it.modes().contains(&OverlayKind::Index));
     let servers = with_index.map_or(&[][..], |it| it.servers());
     if !matches!(servers, [] | [PeerId(0)]) {
         overlays.params.insert("servers".to_owned(), servers.iter().map(|it| it.0).collect());

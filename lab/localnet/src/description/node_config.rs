@@ -3,9 +3,8 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use synod_node::config::{
-    Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, SearchKind,
-};
+use synod_dht::OverlayKind;
+use synod_node::config::{Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig};
 
 use crate::description::nodes::listen_addresses;
 use crate::description::{Description, NodeId, Overlays};
@@ -59,7 +58,7 @@ impl Description {
         OverlaysConfig {
             defences: defences.clone(),
             dht: dht.clone(),
-            index: if search.contains(&SearchKind::Index) { index.collect() } else { Vec::new() },
+            index: if search.contains(&OverlayKind::Index) { index.collect() } else { Vec::new() },
             replicas: *replicas,
             round_ms: self.overlay_round_ms(),
             search: search.clone(),

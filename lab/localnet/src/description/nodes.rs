@@ -77,7 +77,6 @@ pub struct Node {
 /// The machine of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Place {
     /// The machine's name.
     pub machine: String,

@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
+use synod_dht::OverlayKind;
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion};
 use synod_machine::Bytes;
+use synod_node::config::Defence;
 pub use synod_node::config::GossipKind as Gossip;
-use synod_node::config::{Defence, DhtKind, SearchKind};
 use synod_scenario::real;
 
 pub(crate) use self::change::first_difference;
@@ -97,7 +98,8 @@ pub struct Settings {
     #[serde(skip_serializing_if = "Replacing::is_none")]
     pub replace_by_fee: Replacing,
     /// The distributed hash tables that all nodes join.
-    pub dht: Vec<DhtKind>,
+    #[serde(deserialize_with = "OverlayKind::dhts")]
+    pub dht: Vec<OverlayKind>,
     /// The number of nodes that store a provider record in `chord` and `kademlia-lab`, from 1 to
     /// 20; 5 by default.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -106,7 +108,8 @@ pub struct Settings {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub defences: Vec<Defence>,
     /// The search protocols that all nodes join.
-    pub search: Vec<SearchKind>,
+    #[serde(deserialize_with = "OverlayKind::searches")]
+    pub search: Vec<OverlayKind>,
     /// The other parameters of the overlays, as in a scenario's `[overlays]`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub overlay: OverlayFields,

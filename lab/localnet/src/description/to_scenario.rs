@@ -3,13 +3,14 @@
 
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
+use synod_dht::OverlayKind;
 use synod_ledger::{EngineFields, Lottery as Draw};
-use synod_node::config::{DhtKind, GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER, SearchKind};
+use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+use synod_peer::Behaviour;
 use synod_scenario::Scenario;
 use synod_scenario::config::{
     Action, AdversaryConfig, ChainConfig, Coins, EngineConfig, GossipConfig, LoadConfig, Lottery,
-    MeshConfig, OtherEngine, OverlaysConfig, PaymentRoute, PeerBehaviour, Retarget,
-    ValidatorBehaviour,
+    MeshConfig, OtherEngine, OverlaysConfig, PaymentRoute, Retarget, ValidatorBehaviour,
 };
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
@@ -78,7 +79,7 @@ impl Description {
     /// The chain's configuration in a scenario.
     pub(crate) fn chain_config(&self) -> Result<ChainConfig, LocalnetError> {
         self.chain.all_params().map_err(LocalnetError::Parameter)?;
-        let has_retarget = !self.is_play() && !self.chain.consensus.has_validators();
+        let has_retarget = !self.is_on_demand() && !self.chain.consensus.has_validators();
         let chain = ChainConfig {
             engine: self.engine(),
             params: self.chain.chosen_params(),
@@ -137,10 +138,10 @@ pub(crate) const fn scenario_lottery(lottery: Draw) -> Lottery {
 fn add_adversary(scenario: &mut Scenario, index: NodeId, adversary: &str) {
     let peers = selection(&[index]);
     let behaviour = match adversary {
-        GRINDER => PeerBehaviour::Grind,
-        MULTI_MINTER => PeerBehaviour::MultiMint,
-        SABOTEUR => PeerBehaviour::Sabotage,
-        SELFISH_MINER => PeerBehaviour::Selfish,
+        GRINDER => Behaviour::Grind,
+        MULTI_MINTER => Behaviour::MultiMint,
+        SABOTEUR => Behaviour::Sabotage,
+        SELFISH_MINER => Behaviour::Selfish,
         _ => {
             if let Ok(behaviour) = ValidatorBehaviour::named(adversary) {
                 scenario.adversaries.push(AdversaryConfig { peers, behaviour });
@@ -154,8 +155,10 @@ fn add_adversary(scenario: &mut Scenario, index: NodeId, adversary: &str) {
 /// The scenario's `[overlays]`. The simulator uses synod's own Kademlia in place of libp2p's.
 fn overlays(description: &Description) -> Option<OverlaysConfig> {
     let real = &description.overlays;
-    let table = |kind: &DhtKind| if *kind == DhtKind::Chord { "chord" } else { "kademlia" };
-    let searches = real.search.iter().copied().map(SearchKind::name);
+    let table = |kind: &OverlayKind| {
+        kind.table().map_or(OverlayKind::KademliaLab, OverlayKind::from).scenario_name()
+    };
+    let searches = real.search.iter().copied().map(OverlayKind::node_name);
     let mut overlays = description.overlay_section();
     overlays.kinds = real.dht.iter().map(table).chain(searches).map(str::to_owned).collect();
     overlays.kinds.dedup();

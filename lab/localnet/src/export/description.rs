@@ -2,7 +2,7 @@
 
 use synod_consensus::Chain;
 use synod_consensus::engine::params_of;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_scenario::config::{ChainConfig, EngineConfig, PeerSelection};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::Topology;
@@ -50,7 +50,7 @@ pub(super) fn of(
 
 /// Returns a caveat if the chain has an earlier release's leader schedule, which no scenario can
 /// express.
-pub(super) fn schedule_caveat(genesis: &VersionedGenesis) -> Option<String> {
+pub(super) fn schedule_caveat(genesis: &Genesis) -> Option<String> {
     let caveat = "the leaders have taken the consecutive turns of an earlier release; the scenario \
                   interleaves them";
     Chain::real(genesis.clone()).ok()?.stakes().has_consecutive_turns().then(|| caveat.to_owned())
@@ -64,7 +64,7 @@ fn stored_in_era(
     eras: &[EraState],
 ) -> Result<Scenario, LocalnetError> {
     let stored = scenario::stored(network.dir())?;
-    let essence = |genesis: &VersionedGenesis| {
+    let essence = |genesis: &Genesis| {
         let engine = &genesis.engine;
         let name = engine.as_str().to_owned();
         (name, engine.block_time_ms(), engine.validators().len(), params_of(genesis))
@@ -146,9 +146,11 @@ fn with_added_nodes(
 
 #[cfg(test)]
 mod tests {
+    use synod_dht::OverlayKind;
+
     use synod_consensus::engine;
     use synod_ledger::Lottery;
-    use synod_node::config::{Defence, DhtKind, SearchKind};
+    use synod_node::config::Defence;
 
     use super::*;
     use crate::description::settings::{Consensus, Gossip, Settings};
@@ -180,10 +182,10 @@ mod tests {
             let settings = Settings {
                 consensus: Consensus::named(about.name).expect("the engine exists"),
                 regions: vec!["us-east-1".to_owned(), "eu-west-1".to_owned()],
-                dht: vec![DhtKind::Chord, DhtKind::KademliaLab],
+                dht: vec![OverlayKind::Chord, OverlayKind::KademliaLab],
                 replicas: Some(20),
                 defences: Defence::ALL.to_vec(),
-                search: vec![SearchKind::Flood],
+                search: vec![OverlayKind::Flood],
                 gossip: Gossip::Plumtree,
                 ..Settings::default()
             };

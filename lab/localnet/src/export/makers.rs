@@ -33,7 +33,7 @@ pub(super) fn set_hash_rates(
     // A `rest` action would also stop a node from making blocks under other engines.
     let may_rest = work.iter().all(Option::is_some);
     // Blocks on demand have the easiest target, whatever the hash rates are.
-    let mut timed = eras.iter().filter(|era| !era.genesis.is_play());
+    let mut timed = eras.iter().filter(|era| !era.genesis.is_on_demand());
     let Some(pow) = timed.find_map(|era| era.genesis.engine.pow()) else {
         return Ok(Vec::new());
     };

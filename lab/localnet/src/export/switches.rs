@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use synod_collections::Collect;
 use synod_consensus::engine::{self, EngineType, Makers, params_of};
-use synod_ledger::{Address, Amount, FieldValue, VersionedGenesis};
+use synod_ledger::{Address, Amount, FieldValue, Genesis};
 use synod_scenario::config::{Coins, Switch};
 
 use crate::control::journal::{EraNote, EraState};
@@ -33,7 +33,7 @@ impl Eras {
     pub(super) fn new(
         notes: &[(u64, EraNote)],
         present: &Description,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
     ) -> Result<Self, LocalnetError> {
         let mut eras = Self::default();
         let mut last = 0;

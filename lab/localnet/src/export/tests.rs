@@ -172,7 +172,7 @@ async fn without_retargeting_the_hash_rate_is_measured_by_the_genesis() {
 #[tokio::test]
 async fn nodes_keep_their_numbers_and_roles_around_a_gap() {
     let mut script =
-        Script::new(&Settings { light: 1, search: vec![SearchKind::Index], ..three() });
+        Script::new(&Settings { light: 1, search: vec![OverlayKind::Index], ..three() });
     script.add();
     script.remove(NodeId(0));
     let (export, _) = script.export().await;

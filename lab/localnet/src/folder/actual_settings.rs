@@ -10,8 +10,8 @@ use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{
-    Amount, Balance, Engine, EngineFields, LedgerParams, PosParams, PowParams, Retarget,
-    RulesVersion, VersionedGenesis,
+    Amount, Balance, Engine, EngineFields, Genesis, LedgerParams, PosParams, PowParams, Retarget,
+    RulesVersion,
 };
 use synod_node::config::{Config, load_genesis};
 use synod_scenario::config::staked_coins;
@@ -26,7 +26,7 @@ use crate::folder::manifest::{MANIFEST, Manifest};
 impl Manifest {
     /// Overwrites the fixed settings with the values in the genesis. Returns a warning for each
     /// setting that differed.
-    pub(crate) fn follow_genesis(&mut self, genesis: &VersionedGenesis) -> Vec<String> {
+    pub(crate) fn follow_genesis(&mut self, genesis: &Genesis) -> Vec<String> {
         let mut actual = self.settings.clone();
         actual.name.clone_from(&genesis.name);
         actual.nodes = self.founders().count();
@@ -86,7 +86,7 @@ fn has_first_stakes_of(folder: &Folder, chain: &ChainDescription) -> bool {
 
 /// Returns `description` updated to the current era of `genesis`, with the fingerprint of the
 /// engine's code that this process has loaded.
-pub(crate) fn with_genesis(description: &Description, genesis: &VersionedGenesis) -> Description {
+pub(crate) fn with_genesis(description: &Description, genesis: &Genesis) -> Description {
     let validators = genesis.engine.validators();
     let mut settings = description.settings();
     settings.params.clear();
@@ -180,9 +180,9 @@ impl Settings {
 
     /// Copies the engine, its pace and the settings that it uses from the genesis. Other settings
     /// are unchanged.
-    fn follow_engine(&mut self, genesis: &VersionedGenesis) {
+    fn follow_engine(&mut self, genesis: &Genesis) {
         let play = self.play();
-        self.set_play(PlaySettings { mine: play.mine.in_era(genesis.is_play()), ..play });
+        self.set_play(PlaySettings { mine: play.mine.in_era(genesis.is_on_demand()), ..play });
         let engine = &genesis.engine;
         self.consensus = Consensus::named(engine.as_str()).unwrap_or(self.consensus);
         if self.validator_count() != engine.validators().len() {
@@ -191,7 +191,7 @@ impl Settings {
         self.block_time = engine.block_time_ms().map_or(self.block_time, Duration::from_millis);
         if let Engine::Pos(PosParams { retarget, .. }) | Engine::Pow(PowParams { retarget, .. }) =
             engine
-            && !genesis.is_play()
+            && !genesis.is_on_demand()
         {
             self.retarget_window = match retarget {
                 Retarget::Lwma { window } => *window,
@@ -209,7 +209,7 @@ impl Settings {
     /// Returns the parameters that are set in `self`, with their values from the genesis. Unset
     /// parameters are left out, because the release that made the genesis may have had other
     /// defaults.
-    fn params_in(&self, genesis: &VersionedGenesis) -> EngineFields {
+    fn params_in(&self, genesis: &Genesis) -> EngineFields {
         if self.params.is_empty() {
             return EngineFields::new();
         }
@@ -259,11 +259,12 @@ fn transport_of(config: &Config) -> Option<Transport> {
 
 #[cfg(test)]
 mod tests {
+    use synod_dht::OverlayKind;
+
     use std::path::Path;
 
     use synod_consensus::{PaymentRoute, engine};
     use synod_ledger::Lottery;
-    use synod_node::config::{DhtKind, SearchKind};
 
     use super::*;
     use crate::control::up;
@@ -332,18 +333,18 @@ mod tests {
     async fn the_nodes_count_where_another_setting_was_edited() {
         let base = tempfile::tempdir().expect("a directory");
         let settings =
-            Settings { nodes: 2, search: vec![SearchKind::Superpeer], ..Settings::default() };
+            Settings { nodes: 2, search: vec![OverlayKind::Superpeer], ..Settings::default() };
         let network = create(base.path(), &settings);
         let edits: [(&str, Edit); 10] = [
             ("adversaries", |it| it.adversaries.extend([("peer1".into(), "selfish-miner".into())])),
-            ("dht", |it| it.dht.push(DhtKind::Chord)),
+            ("dht", |it| it.dht.push(OverlayKind::Chord)),
             ("gossip", |it| it.gossip = Gossip::Mesh),
             ("hash_rate", |it| it.hash_rate = 7),
             ("light", |it| it.light = 1),
             ("overlay", |it| it.overlay.extend([("ttl".into(), 3.into())])),
             ("payments", |it| it.payments = Some(PaymentRoute::Batches)),
             ("prune", |it| it.prune = true),
-            ("search", |it| it.search.push(SearchKind::Flood)),
+            ("search", |it| it.search.push(OverlayKind::Flood)),
             ("transport", |it| it.transport = Transport::Quic),
         ];
         for (name, edit) in edits {

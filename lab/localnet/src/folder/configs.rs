@@ -73,6 +73,15 @@ pub(crate) fn correct_settings(folder: &mut Folder) -> Result<(), LocalnetError>
     manifest::save(folder.description(), &folder.dir().join(MANIFEST))
 }
 
+/// Completes the configuration of an earlier release, in which no other node makes blocks in place
+/// of the first node. `usual` is what this release would have written.
+fn migrate(config: &mut Config, usual: Config) {
+    if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
+        config.mine = usual.mine;
+        config.mine_after = usual.mine_after;
+    }
+}
+
 /// Makes the nodes use the ports in `net.toml`, which users may have edited. Users' additions to
 /// `node.toml`, such as further addresses, are kept.
 pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
@@ -90,13 +99,7 @@ pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
         replace_port(&mut config.listen, entry.port);
         replace_old(&mut config.bootstrap, &addresses);
         replace_old(&mut config.overlays.index, &addresses);
-        // Upgrade networks of earlier releases, in which no other node makes blocks in place of the
-        // first node.
-        let usual = folder.description().node_config(index);
-        if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
-            config.mine = usual.mine;
-            config.mine_after = usual.mine_after;
-        }
+        migrate(&mut config, folder.description().node_config(index));
         if config != before {
             save_config(&path, &config)?;
         }

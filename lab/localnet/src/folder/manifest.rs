@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 use synod_experiment::protocols::Fingerprint;
-use synod_ledger::{Address, VersionedGenesis};
+use synod_ledger::{Address, Genesis};
 use synod_node::config::load_genesis;
 
 use crate::description::settings::{self, Settings};
@@ -44,7 +44,7 @@ pub(crate) fn load_with_warnings(
 ) -> Result<Option<(Description, Vec<String>)>, LocalnetError> {
     let Some(mut manifest) = Manifest::read(path)? else { return Ok(None) };
     // `check_files` reports a damaged or foreign genesis before a node starts.
-    let is_own = |it: &VersionedGenesis| it.chain_id().to_string() == manifest.chain_id;
+    let is_own = |it: &Genesis| it.chain_id().to_string() == manifest.chain_id;
     let genesis = load_genesis(&path.with_file_name(GENESIS)).ok().filter(is_own);
     let warnings = genesis.as_ref().map(|it| manifest.follow_genesis(it));
     // Do not warn during a change, which replaces the genesis before it replaces the manifest.

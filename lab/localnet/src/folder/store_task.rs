@@ -5,7 +5,7 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_consensus::eras::StoreSummary;
 use synod_ledger::{Address, Amount, BlockId, TxId};
 use synod_machine::wire;
-use synod_node::api::types::{Faults, hex};
+use synod_node::api::types::Faults;
 use synod_node::config::stake_key;
 use synod_node::net::Identity;
 use synod_node::store::{
@@ -121,7 +121,7 @@ pub(super) fn stored_transactions(
     let path = folder.data_path(index).join(STORE);
     let records = wait_unlocked(|| Store::preview(&path, owner))?.hot_of_peer()?;
     let texts = records.iter().filter_map(|(_, record)| match record {
-        Record::Replica(ReplicaRecord::Payment(tx)) => Some(hex::encode(&wire::encode(tx))),
+        Record::Replica(ReplicaRecord::Payment(tx)) => Some(const_hex::encode(wire::encode(tx))),
         _ => None,
     });
     Ok(texts.collect())

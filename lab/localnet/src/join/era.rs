@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use synod_consensus::Chain;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_machine::Bytes;
 use synod_node::config::Config;
 use synod_node::net::public_key_of;
@@ -22,18 +22,15 @@ use crate::folder::names::STORE;
 pub(super) fn prepare(
     dir: &Path,
     config: &Config,
-    old: &VersionedGenesis,
-    new: &VersionedGenesis,
+    old: &Genesis,
+    new: &Genesis,
 ) -> Result<(), LocalnetError> {
     check_order(dir, old, new)?;
     let path = config.data.join(STORE);
     if !path.exists() {
         return Ok(());
     }
-    let chain = |genesis: &VersionedGenesis| {
-        let chain = Chain::real(genesis.clone());
-        chain.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })
-    };
+    let chain = |genesis: &Genesis| Chain::real(genesis.clone());
     let failed = |error: StoreError| LocalnetError::Check {
         what: format!("{}: {error}; {}", path.display(), error.hint()),
     };
@@ -53,12 +50,8 @@ pub(super) fn prepare(
 }
 
 /// Checks that `new` has all eras of the genesis `old`, which is in `dir`.
-pub(super) fn check_order(
-    dir: &Path,
-    old: &VersionedGenesis,
-    new: &VersionedGenesis,
-) -> Result<(), LocalnetError> {
-    let [own, offered] = [old, new].map(VersionedGenesis::era_number);
+pub(super) fn check_order(dir: &Path, old: &Genesis, new: &Genesis) -> Result<(), LocalnetError> {
+    let [own, offered] = [old, new].map(Genesis::era_number);
     let common = own.min(offered);
     let dir = dir.display();
     let message = if old.until_era(common).era_digest() != new.until_era(common).era_digest() {

@@ -25,7 +25,6 @@ use crate::join::{JoinTarget, mistake_in};
 /// The content of an invitation file.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Invitation {
     /// The chain's id, used to detect a modified genesis.
     pub chain_id: String,
@@ -77,8 +76,7 @@ impl Invitation {
             .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
         let text = settings::decode(path, &bytes)?;
         input::check_nesting(&text).map_err(|error| invalid(error.to_string()))?;
-        let unreadable =
-            |error: &str| invalid(format!("{}\n{}", diagnose(&text), error.trim_end()));
+        let unreadable = |error: &str| invalid(format!("{UNREADABLE}\n{}", error.trim_end()));
         let Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays } =
             parse(&text).map_err(|error| unreadable(&error))?;
         if let Some(protocol) = protocol {
@@ -113,6 +111,8 @@ impl Invitation {
     }
 }
 
+const UNREADABLE: &str = "not an output of `synod invite`; have the file sent as an attachment";
+
 /// The fields that a node's configuration requires.
 const LEAST_CONFIG: &str = "name = 'guest'\ngenesis = 'genesis.toml'\n";
 
@@ -138,25 +138,4 @@ fn check_addresses(bootstrap: &[Multiaddr], overlays: &OverlaysConfig) -> Result
         }
     }
     Ok(())
-}
-
-/// Returns the likely reason why an invitation cannot be parsed, and what the user can do.
-fn diagnose(text: &str) -> String {
-    let start = text.trim_start();
-    let cause = if start.is_empty() {
-        "the file is empty"
-    } else if start.starts_with('<') || start.starts_with("{\\rtf") {
-        "it was saved as formatted text, such as HTML"
-    } else if text.contains("=3D") {
-        "it is the source of a mail, in the encoding quoted-printable"
-    } else if text.lines().any(|line| line.starts_with('>')) {
-        "its lines are quoted with `>`, as in a reply"
-    } else if text.contains(['\u{201c}', '\u{201d}', '\u{201e}']) {
-        "its quotation marks were replaced by typographic ones"
-    } else if text.contains('\u{a0}') {
-        "its spaces were replaced by no-break spaces"
-    } else {
-        "text may have been added, wrapped, changed or cut off"
-    };
-    format!("not an output of `synod invite`: {cause}; have the file sent as an attachment")
 }

@@ -76,7 +76,6 @@ pub struct LoadReport {
 
 /// An era's part of a load. Its fields are those of [`EraCounts`].
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct EraLoad {
     /// The era.
     #[serde(flatten)]
@@ -111,7 +110,6 @@ impl From<EraCounts> for EraLoad {
 
 /// A machine's part of a load.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct MachineLoad {
     /// The machine's name.
     pub name: String,

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_node::api::client::Drain;
-use synod_node::config::SearchKind;
 
 use self::awake::Awake;
 pub use self::checks::IdleStake;
@@ -147,7 +147,7 @@ impl Handover<'_> {
         }
         if servers.iter().all(|server| leaving.contains(server)) {
             new.overlays.index_server = None;
-            if new.overlays.search.contains(&SearchKind::Index) {
+            if new.overlays.search.contains(&OverlayKind::Index) {
                 let successor = handover::index_successor(network, servers[0], staying)
                     .await
                     .unwrap_or(staying[0]);

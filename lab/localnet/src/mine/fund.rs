@@ -60,7 +60,7 @@ async fn pay_from_any(
     let wallets = Wallets::of(network.dir());
     let reservations = Reservations::of(network.dir());
     let peer = side.first();
-    if network.description().is_play() && network.validators().is_empty() {
+    if network.description().is_on_demand() && network.validators().is_empty() {
         // Transactions at other nodes may spend the wallets' UTXOs.
         handover::gather(side, peer).await?;
     }

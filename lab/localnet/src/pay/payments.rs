@@ -96,7 +96,6 @@ pub struct PaymentReceipt {
 
 /// A transaction that is signed but not submitted.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct SignedPayment {
     /// The transaction.
     pub tx: Tx,

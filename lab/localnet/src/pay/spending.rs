@@ -222,7 +222,7 @@ impl Spender<'_> {
 
     /// Refuses a transaction whose inputs make it too long for the chain's blocks.
     fn fitting(&self, tx: Tx) -> Result<Tx, LocalnetError> {
-        let bytes_max = self.peer.status.chain.transaction_bytes_max.unwrap_or(u64::MAX);
+        let bytes_max = self.peer.status.chain.transaction_bytes_max;
         let expected = inputs_max(self.peer);
         if tx.len() as u64 > bytes_max && tx.inputs.len() > expected {
             return Err(PaymentError::TooManyInputs { expected, got: tx.inputs.len() }.into());
@@ -327,7 +327,7 @@ pub(crate) async fn submit(
 /// The maximum number of inputs with which a wallet's transaction is sure to fit into a block of
 /// the node's chain.
 pub(crate) fn inputs_max(peer: &ReachablePeer) -> usize {
-    let Some(bytes_max) = peer.status.chain.transaction_bytes_max else { return INPUTS_MAX };
+    let bytes_max = peer.status.chain.transaction_bytes_max;
     let fitting = bytes_max.saturating_sub(OTHER_BYTES_MAX) / INPUT_BYTES_MAX;
     (fitting as usize).clamp(2, INPUTS_MAX)
 }

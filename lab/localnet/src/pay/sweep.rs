@@ -17,7 +17,6 @@ pub enum Quantity {
 
 /// The funds that stay in a wallet after a sweep, split by the reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Remainder {
     /// Block rewards that are too young to be spent.
     pub immature: Amount,

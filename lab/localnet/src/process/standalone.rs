@@ -8,7 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_consensus::PaymentRoute;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_node::config::{
     Config, GossipKind, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile,
 };
@@ -52,7 +52,7 @@ pub(crate) struct NodeOptions {
 /// Writes a node's configuration and genesis into a folder.
 pub(crate) fn write_config(
     folder: &Path,
-    genesis: &VersionedGenesis,
+    genesis: &Genesis,
     options: NodeOptions,
 ) -> Result<PathBuf, LocalnetError> {
     fs::create_dir_all(folder.join("data")).map_err(|error| LocalnetError::io(folder, error))?;

@@ -47,7 +47,7 @@ pub async fn wait_connected(
         |index| partition::linked(network.nodes(), &cuts, index).take(needed(index)).count();
     // Only the next block breaks a tie, and a devnet makes blocks only on demand.
     let description = network.description();
-    let allows_ties = description.is_play() && description.validators.is_empty();
+    let allows_ties = description.is_on_demand() && description.validators.is_empty();
     let is_final = description.chain.consensus.about().is_final();
     let mut first_height = None;
     loop {

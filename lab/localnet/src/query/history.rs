@@ -12,7 +12,6 @@ use crate::query::reach::ReachablePeer;
 
 /// The history of an address at one tip.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct History {
     /// The confirmed balance.
     pub balance: Amount,
@@ -26,7 +25,6 @@ pub struct History {
 
 /// A change of the balance, or a transaction that would be one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Entry {
     /// The transaction. Slashed stake and pruned blocks have none.
     pub id: Option<TxId>,

@@ -159,7 +159,7 @@ impl fmt::Display for Stall {
 /// a devnet, every full node can make a block on demand.
 pub(crate) fn miners(description: &Description, configs: &BTreeMap<NodeId, Config>) -> Vec<NodeId> {
     let mut miners = description.nodes.full();
-    if !description.is_play() {
+    if !description.is_on_demand() {
         miners.retain(|index| match configs.get(index) {
             Some(config) => config.mining.as_ref().is_some_and(|mining| mining.hash_rate > 0),
             None => description.hash_rate(*index) > 0,
@@ -250,7 +250,7 @@ async fn minters(
     for index in network.nodes().full() {
         // A running node names an address only if it has the key.
         let address = match statuses.get(&index) {
-            Some(status) if !network.description().is_play() => status.mints_for,
+            Some(status) if !network.description().is_on_demand() => status.mints_for,
             Some(_) | None => Some(network.nodes()[index].miner),
         };
         let Some(address) = address else { continue };

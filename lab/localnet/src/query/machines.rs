@@ -22,7 +22,6 @@ pub fn clock_ahead_ms(network: &Network, index: NodeId) -> f64 {
 
 /// The state of a machine.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct MachineStatus {
     /// Its name.
     pub name: String,

@@ -25,7 +25,6 @@ pub enum Level {
 
 /// A line of a node's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct LogLine {
     /// The node's name.
     pub peer: String,

@@ -139,7 +139,6 @@ pub(crate) fn usage_of(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId
 
 /// A node's log that is read while it grows.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FollowedLog {
     unread: Vec<String>,
     source: Source,
@@ -179,5 +178,5 @@ pub fn awaits_restart(network: &Network) -> bool {
             && create::run_file(&network.data_path(index)).is_some()
     };
     system::scenario_player(network).is_some()
-        || network.description().is_play() && network.indices().into_iter().any(was_killed)
+        || network.description().is_on_demand() && network.indices().into_iter().any(was_killed)
 }

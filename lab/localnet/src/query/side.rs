@@ -47,7 +47,7 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
     if sides.is_empty() {
         return Err(LocalnetError::NoPeerAnswers { last: "only light clients run".to_owned() });
     }
-    if !network.description().is_play() {
+    if !network.description().is_on_demand() {
         sides.shared_sort_by_key(|side| Reverse(side.peers.len()));
     }
     let with_quorum = sides.iter().position(|side| side.check_quorum(network).is_ok());
@@ -85,7 +85,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
     }));
     let faults: BTreeMap<NodeId, Faults> = faults.await?.collect_map();
     let chain = &network.description().chain;
-    let limit = match network.description().is_play() {
+    let limit = match network.description().is_on_demand() {
         true => FOLLOW_TIME_MAX,
         false => FOLLOW_TIME_MAX.max(chain.block_time.saturating_mul(BLOCK_TIMES_MAX)),
     };

@@ -23,7 +23,6 @@ use crate::query::transactions::until_indexed;
 
 /// What the nodes know of a transaction.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct TransactionReport {
     /// The transaction as the node describes it. It counts as reversed if it is conflicted there,
     /// and another node has reversed it.
@@ -39,7 +38,6 @@ pub struct TransactionReport {
 
 /// A transaction as another node sees it.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Sighting {
     /// The node's name.
     pub peer: String,

@@ -35,7 +35,6 @@ pub struct ListedTransaction {
 
 /// The result of [`ReachablePeer::transactions`].
 #[derive(Clone, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct TransactionList {
     /// The transactions.
     pub transactions: Vec<ListedTransaction>,

@@ -12,7 +12,6 @@ use crate::query::reach::ReachablePeer;
 
 /// The largest UTXOs of an address.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct UtxoList {
     /// The UTXOs, largest first, including UTXOs that pending transactions create or spend.
     pub utxos: Vec<CoinInfo>,
@@ -30,7 +29,6 @@ pub struct UtxoName {
 /// A text that is not the name of a UTXO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("expected ID:INDEX, such as 3fa1:0; `synod wallet utxos` lists a wallet's UTXOs")]
-#[non_exhaustive]
 pub struct ParseUtxoNameError;
 
 impl ReachablePeer {

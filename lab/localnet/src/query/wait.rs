@@ -38,7 +38,6 @@ pub enum Condition {
 
 /// The nodes at the end of a successful wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Reached {
     /// The names of the nodes that were asked.
     pub peers: Vec<String>,

@@ -60,7 +60,7 @@ pub async fn witness(network: &Network) -> Result<ReachablePeer, LocalnetError> 
 async fn candidates(network: &Network) -> Result<Vec<Candidate>, LocalnetError> {
     let mut indices = network.indices();
     let description = network.description();
-    if description.is_play() && description.validators.is_empty() {
+    if description.is_on_demand() && description.validators.is_empty() {
         // In a devnet without validators, the user decides which side wins. Use the side that
         // `synod mine` extends.
         let side = side::reach_sides(network).await?.swap_remove(0);

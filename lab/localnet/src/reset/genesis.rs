@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_consensus::pow;
-use synod_ledger::{Amount, Balance, Engine, Genesis, VersionedGenesis};
+use synod_ledger::{Amount, Balance, Engine, Genesis};
 use synod_node::config::load_genesis;
 
 use crate::description::{Description, Node, miner_wallet};
@@ -20,13 +20,13 @@ use crate::folder::wallets::Wallets;
 use crate::network::Network;
 
 /// The stored genesis, unless it is missing, damaged or another chain's.
-pub(super) fn intact_genesis(network: &Network) -> Option<VersionedGenesis> {
+pub(super) fn intact_genesis(network: &Network) -> Option<Genesis> {
     let genesis = load_genesis(&network.genesis_path()).ok()?;
     (genesis.chain_id().to_string() == network.description().chain.id).then_some(genesis)
 }
 
 /// The genesis that a new network with the same settings and keys would get.
-pub(super) fn genesis_from_settings(network: &Network) -> Result<VersionedGenesis, LocalnetError> {
+pub(super) fn genesis_from_settings(network: &Network) -> Result<Genesis, LocalnetError> {
     let mut founded = network.description().clone();
     let founders = network.nodes().ever().filter(|(_, node)| !node.is_added);
     founded.nodes = founders.map(|(_, node)| node.clone()).collect();
@@ -60,12 +60,11 @@ pub(super) fn genesis_from_settings(network: &Network) -> Result<VersionedGenesi
 }
 
 /// The genesis that replaces `old`. The description already counts this reset.
-pub(super) fn successor(
-    old: &VersionedGenesis,
-    network: &Description,
-) -> Result<VersionedGenesis, LocalnetError> {
-    let mut genesis = Genesis { engine: old.engine.clone(), ..Genesis::clone(&old.until_era(1)) };
-    genesis.time_unix_ms = if old.is_play() {
+pub(super) fn successor(old: &Genesis, network: &Description) -> Result<Genesis, LocalnetError> {
+    let Genesis { name, time_unix_ms, engine, ledger, balances, .. } = old.clone();
+    let mut genesis = Genesis::new(old.version(), name, time_unix_ms, engine, ledger, balances)
+        .with_lottery(old.lottery());
+    genesis.time_unix_ms = if old.is_on_demand() {
         // Ignore the clock, so that a seed still determines all ids.
         PLAY_START_UNIX_MS + 1_000 * u64::from(network.chain.resets)
     } else {
@@ -79,21 +78,18 @@ pub(super) fn successor(
         genesis.balances.extend(stakes(old, network));
     }
     // With blocks on demand, every attempt makes a block.
-    if !old.is_play() {
+    if !old.is_on_demand() {
         set_difficulty(&mut genesis, network.total_hash_rate());
     }
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
-    let genesis = VersionedGenesis::new(genesis, old.version())
-        .with_lottery(old.lottery())
-        .with_further_params(old.further_params().clone());
-    let genesis = if old.is_play() { genesis.for_play() } else { genesis };
+    let genesis = if old.is_on_demand() { genesis.on_demand() } else { genesis };
     let genesis = if network.has_known_keys() { genesis.private() } else { genesis };
     check_route(&genesis, network.chain.payments).map(|()| genesis)
 }
 
 /// Returns the stakes of the current nodes, each owned by the address for which its node mints. A
 /// node to which a scenario gave no stake gets none, unless no node could then make a block.
-fn stakes(old: &VersionedGenesis, network: &Description) -> Vec<Balance> {
+fn stakes(old: &Genesis, network: &Description) -> Vec<Balance> {
     let first = old.balances.iter().map(|balance| (&balance.name, balance.stake));
     let later = old.eras().iter().flat_map(|era| &era.stakes).map(|it| (&it.name, it.amount));
     let mut old_stakes: BTreeMap<&String, Amount> = BTreeMap::new();
@@ -146,7 +142,7 @@ mod tests {
         (base, network.expect("valid settings"))
     }
 
-    fn undated(genesis: &VersionedGenesis) -> toml::Table {
+    fn undated(genesis: &Genesis) -> toml::Table {
         let mut table = synod_formats::to_toml_table(genesis).expect("a genesis is a table");
         table.remove("time_unix_ms");
         table

@@ -152,8 +152,7 @@ fn users(
     seen: Arc<Mutex<Sightings>>,
     clock: Clock,
 ) -> Result<Users, LocalnetError> {
-    let chain = Chain::real(load_genesis(&network.genesis_path())?)
-        .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let chain = Chain::real(load_genesis(&network.genesis_path())?)?;
     let wallets = Wallets::of(network.dir());
     let mut keys = Vec::new();
     for name in (0..PEOPLE).map(wallet_name) {

@@ -14,7 +14,7 @@ use synod_scenario::overlay::{OverlayCounts, SearchResults, Superpeers};
 use crate::description::NodeId;
 use crate::scenario::metrics_page;
 use crate::scenario::running_scenario::RunningScenario;
-use crate::scenario::searcher::{Searcher, find_mode};
+use crate::scenario::searcher::Searcher;
 
 /// The search figures of one overlay that both backends measure. [`SearchResults`] defines them.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -74,7 +74,7 @@ impl RealSearches {
         counts.degree = ends as f64 / f64::from(peers);
         for &mode in modes {
             let readings = meter.by_process.values();
-            let parts = readings.filter_map(|it| it.searches.get(find_mode(mode).name()));
+            let parts = readings.filter_map(|it| it.searches.get(mode.node_name()));
             counts.add_searches(mode, sum(parts));
         }
         let after = meter.totals(searcher);

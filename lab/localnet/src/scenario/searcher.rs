@@ -8,14 +8,16 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use synod_dht::Node;
+use synod_dht::OverlayKind;
 use synod_dht::search::{Item, Name};
 use synod_load::scenario::{Clock, lock};
 use synod_machine::{PeerId, Time};
 use synod_node::api::client::{Client, ClientError};
-use synod_node::api::types::{FindMode, FindQuestion, FindRequest, LookupRequest, NewItem};
+use synod_node::api::types::{FindQuestion, FindRequest, LookupRequest, NewItem};
+use synod_peer::Behaviour;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::config::{Action, PeerBehaviour};
-use synod_scenario::overlay::{DueSearch, Overlay, Ring, SearchLog};
+use synod_scenario::config::Action;
+use synod_scenario::overlay::{DueSearch, Ring, SearchLog};
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::description::{NodeId, peer_name};
@@ -88,7 +90,7 @@ impl Searcher {
 
     /// Begins to send the searches, each at its time on `clock`. A `mode` overrides the overlay of
     /// every search.
-    pub(crate) fn search(&mut self, clock: Clock, mode: Option<FindMode>) {
+    pub(crate) fn search(&mut self, clock: Clock, mode: Option<OverlayKind>) {
         self.tasks.spawn(Arc::clone(&self.shared).search_all(clock, mode));
     }
 
@@ -119,7 +121,7 @@ impl Searcher {
         let byzantine = &mut lock(&self.shared.nodes).byzantine;
         match action {
             Action::Heal { .. } => byzantine.clear(),
-            Action::Repair { .. } | Action::Turn { behaviour: PeerBehaviour::Honest, .. } => {
+            Action::Repair { .. } | Action::Turn { behaviour: Behaviour::Honest, .. } => {
                 byzantine.retain(|peer| !peers.contains(peer));
             }
             Action::Turn { .. } => byzantine.extend(peers),
@@ -145,18 +147,6 @@ impl Searcher {
     /// The sum of all nodes' online times.
     pub(crate) fn online_time(&self) -> Duration {
         self.online_time + self.clock.now().since(self.counted_until) * self.sharing.len() as u32
-    }
-}
-
-/// The search mode of real nodes that corresponds to a simulated overlay.
-pub(crate) const fn find_mode(overlay: Overlay) -> FindMode {
-    match overlay {
-        Overlay::Chord => FindMode::Chord,
-        Overlay::Flood => FindMode::Flood,
-        Overlay::Index => FindMode::Index,
-        Overlay::Kademlia => FindMode::KademliaLab,
-        Overlay::Other(name) => FindMode::Other(name),
-        Overlay::Superpeer => FindMode::Superpeer,
     }
 }
 
@@ -188,14 +178,14 @@ impl Shared {
         }
     }
 
-    async fn search_all(self: Arc<Self>, clock: Clock, mode: Option<FindMode>) {
+    async fn search_all(self: Arc<Self>, clock: Clock, mode: Option<OverlayKind>) {
         let begun_at = clock.now();
         let mut open = JoinSet::new();
         loop {
             let Some(due_at) = lock(&self.log).next_time() else { break };
             clock.sleep_until(due_at).await;
             if let Some(search) = self.draw(due_at.max(begun_at)) {
-                let mode = mode.unwrap_or(find_mode(search.overlay));
+                let mode = mode.unwrap_or(search.overlay);
                 open.spawn(Arc::clone(&self).search(search, mode, clock));
             }
             while open.try_join_next().is_some() {}
@@ -213,7 +203,7 @@ impl Shared {
         lock(&self.log).draw(now, nodes.up.len() as u32, &is_up, &is_honest)
     }
 
-    async fn search(self: Arc<Self>, search: DueSearch, mode: FindMode, clock: Clock) {
+    async fn search(self: Arc<Self>, search: DueSearch, mode: OverlayKind, clock: Clock) {
         match &search.item {
             Some(name) => self.find(&search, mode, name, clock).await,
             None => {
@@ -225,7 +215,7 @@ impl Shared {
 
     /// Searches for an item by name. The search succeeds if the answer names a node that has the
     /// item.
-    async fn find(&self, search: &DueSearch, mode: FindMode, name: &Name, clock: Clock) {
+    async fn find(&self, search: &DueSearch, mode: OverlayKind, name: &Name, clock: Clock) {
         let question = FindQuestion::Name(name.as_str().to_owned());
         let replicas = Some(lock(&self.log).replicas());
         let request = FindRequest { mode, question, ttl: 0, wanted: None, replicas, read: Some(1) };
@@ -237,7 +227,7 @@ impl Shared {
     }
 
     /// Returns the hops, if the lookup ends at the node that is responsible for the key.
-    async fn look_up(&self, search: &DueSearch, table: FindMode) -> Option<u32> {
+    async fn look_up(&self, search: &DueSearch, table: OverlayKind) -> Option<u32> {
         let request = LookupRequest { table, key: search.key.into() };
         let answer = self.apis[search.peer.0 as usize].lookup(&request).await.ok()?;
         let found = self.peers.get(answer.peers.first()?)?;

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::future::join_all;
 use serde::Serialize;
 use synod_dht::Id;
-use synod_node::api::types::{FindMode, RecordRef, StoredRecords};
+use synod_dht::OverlayKind;
+use synod_node::api::types::{RecordRef, StoredRecords};
 
 use crate::description::NodeId;
 use crate::network::Network;
@@ -15,7 +16,7 @@ use crate::network::Network;
 #[derive(Debug, Default)]
 pub struct Census {
     /// The records of each node that answered, keyed by DHT and then by node index.
-    stores: BTreeMap<FindMode, BTreeMap<NodeId, StoredRecords>>,
+    stores: BTreeMap<OverlayKind, BTreeMap<NodeId, StoredRecords>>,
     /// The index that the next new node gets.
     index_end: usize,
     replicas: usize,
@@ -25,7 +26,7 @@ pub struct Census {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct MovedRecords {
     /// The DHT.
-    pub overlay: FindMode,
+    pub overlay: OverlayKind,
     /// The number of distinct records before the change.
     pub records: usize,
     /// How many of those records are now on a node that lacked them before.
@@ -80,7 +81,7 @@ impl Census {
         let distance = |store: &StoredRecords| Id::from(store.id).xor(record.key.into());
         let closer =
             self.stores[&store.overlay].values().filter(|it| distance(it) < distance(store));
-        store.overlay == FindMode::KademliaLab && closer.count() >= self.replicas
+        store.overlay == OverlayKind::KademliaLab && closer.count() >= self.replicas
     }
 }
 
@@ -91,7 +92,7 @@ mod tests {
     use super::*;
 
     /// A census of nodes, each given as its index and its keys. A node's id is made from its index.
-    fn census(overlay: FindMode, nodes: &[(u8, &[u8])]) -> Census {
+    fn census(overlay: OverlayKind, nodes: &[(u8, &[u8])]) -> Census {
         let record = |key: &u8| RecordRef { key: Bytes([*key; 32]), publisher: Bytes::ZERO };
         let stores = nodes.iter().map(|&(index, keys)| {
             let records = keys.iter().map(record).collect();
@@ -102,7 +103,7 @@ mod tests {
 
     #[test]
     fn new_records_cached_copies_and_nodes_that_were_silent_do_not_count() {
-        for (overlay, moved) in [(FindMode::Chord, 2), (FindMode::KademliaLab, 1)] {
+        for (overlay, moved) in [(OverlayKind::Chord, 2), (OverlayKind::KademliaLab, 1)] {
             let before = census(overlay, &[(0, &[0, 2]), (1, &[1, 3])]);
             let after = census(overlay, &[(0, &[0, 2]), (1, &[1]), (2, &[2]), (3, &[0, 3, 7])]);
             assert_eq!(after.moved_since(&before), [MovedRecords { overlay, records: 4, moved }]);

@@ -4,12 +4,13 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::search::{Item, Question};
 use synod_machine::Bytes;
 use synod_node::api::client::ClientError;
 use synod_node::api::types::{
-    CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, ItemInfo,
-    NewItem, OverlaysInfo, TrafficInfo,
+    CostInfo, FetchRequest, FindAnswer, FindQuestion, FindRequest, HitInfo, ItemInfo, NewItem,
+    OverlaysInfo, TrafficInfo,
 };
 
 use crate::error::LocalnetError;
@@ -20,7 +21,7 @@ use crate::search::overlays::search_message_kinds;
 #[derive(Clone, Debug, Serialize)]
 pub struct SearchResult {
     /// The overlay or search method that was used.
-    pub mode: FindMode,
+    pub mode: OverlayKind,
     /// Whether the search succeeded.
     pub found: bool,
     /// Why the search failed.
@@ -114,17 +115,17 @@ pub async fn unshare(
 }
 
 /// The overlays and search methods that a node takes part in.
-pub fn search_modes(overlays: &OverlaysInfo) -> Vec<FindMode> {
-    let has = |mode: &FindMode| match mode {
-        FindMode::Chord => overlays.chord.is_some(),
-        FindMode::Flood => overlays.flood.is_some(),
-        FindMode::Index => overlays.index.is_some(),
-        FindMode::Kademlia => overlays.kademlia,
-        FindMode::KademliaLab => overlays.kademlia_lab.is_some(),
-        FindMode::Other(name) => overlays.added.iter().any(|added| added == name),
-        FindMode::Superpeer => overlays.superpeer.is_some(),
+pub fn search_modes(overlays: &OverlaysInfo) -> Vec<OverlayKind> {
+    let has = |mode: &OverlayKind| match mode {
+        OverlayKind::Chord => overlays.chord.is_some(),
+        OverlayKind::Flood => overlays.flood.is_some(),
+        OverlayKind::Index => overlays.index.is_some(),
+        OverlayKind::KademliaLibp2p => overlays.kademlia,
+        OverlayKind::KademliaLab => overlays.kademlia_lab.is_some(),
+        OverlayKind::Other(name) => overlays.added.iter().any(|added| added == name),
+        OverlayKind::Superpeer => overlays.superpeer.is_some(),
     };
-    FindMode::all().into_iter().filter(has).collect()
+    OverlayKind::all().into_iter().filter(has).collect()
 }
 
 /// Searches from `peer`, and measures what `all` nodes of the network send for this search. If
@@ -154,7 +155,7 @@ pub async fn search(
     let after = settled_traffic(mode, all).await;
     let FindAnswer { hits, failure, alarm, cost, latency_us } = answer;
     // libp2p's Kademlia reports neither hops nor bytes.
-    let is_libp2p = mode == FindMode::Kademlia;
+    let is_libp2p = mode == OverlayKind::KademliaLibp2p;
     let is_counted = !is_libp2p && !all.is_empty();
     let messages = if all.is_empty() {
         cost.messages.into()
@@ -228,16 +229,16 @@ pub async fn fetch(
 }
 
 /// The messages that all nodes together have sent so far for searches of this mode.
-pub(super) async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
+pub(super) async fn search_traffic(mode: OverlayKind, all: &[ReachablePeer]) -> TrafficInfo {
     let overlays = join_all(all.iter().map(|peer| peer.client.overlays())).await;
     let mut sum = TrafficInfo::default();
     for overlays in overlays.iter().flatten() {
-        if let Some(sent) = overlays.search_traffic.get(mode.name()) {
+        if let Some(sent) = overlays.search_traffic.get(mode.node_name()) {
             sum.messages += sent.messages;
             sum.bytes += sent.bytes;
             continue;
         }
-        let steps = (mode == FindMode::Chord).then_some(&overlays.chord_search_steps);
+        let steps = (mode == OverlayKind::Chord).then_some(&overlays.chord_search_steps);
         for sent in search_message_kinds(mode)
             .iter()
             .filter_map(|kind| overlays.traffic.get(*kind))
@@ -252,7 +253,7 @@ pub(super) async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> Tra
 
 /// Waits until [`search_traffic`] has stopped growing, and returns it. A flood continues after its
 /// first hit.
-async fn settled_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
+async fn settled_traffic(mode: OverlayKind, all: &[ReachablePeer]) -> TrafficInfo {
     let mut last = search_traffic(mode, all).await;
     for _ in 0..POLLS_MAX {
         tokio::time::sleep(POLL).await;

@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use serde::Serialize;
 use synod_collections::SharedSort;
-use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
+use synod_dht::OverlayKind;
+use synod_node::api::types::{NodeRef, OverlaysInfo};
 use synod_node::config::SABOTEUR;
 
 pub use self::forming::{wait_formed, wait_rejoined};
@@ -59,19 +60,19 @@ const POLL_MAX: Duration = Duration::from_secs(2);
 
 /// The message kinds that only searches send. Chord searches also send routing steps, which nodes
 /// count separately as [`OverlaysInfo::chord_search_steps`].
-pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
+pub fn search_message_kinds(mode: OverlayKind) -> Vec<&'static str> {
     let own: &[&str] = match mode {
-        FindMode::Chord => &["chord_fetch", "chord_fetched"],
-        FindMode::Flood => {
+        OverlayKind::Chord => &["chord_fetch", "chord_fetched"],
+        OverlayKind::Flood => {
             return vec!["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"];
         }
-        FindMode::Index => &["index_ask", "index_answer"],
-        FindMode::Kademlia => &[],
-        FindMode::KademliaLab => &["kad_find_value", "kad_values"],
-        FindMode::Other(name) => {
+        OverlayKind::Index => &["index_ask", "index_answer"],
+        OverlayKind::KademliaLibp2p => &[],
+        OverlayKind::KademliaLab => &["kad_find_value", "kad_values"],
+        OverlayKind::Other(name) => {
             synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages)
         }
-        FindMode::Superpeer => &["super_query", "super_hit"],
+        OverlayKind::Superpeer => &["super_query", "super_hit"],
     };
     // Every search except a flood ends by asking the holders.
     [own, &["content_ask", "content_have"]].concat()
@@ -84,7 +85,7 @@ const POLL: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct OverlayEdge {
     /// The overlay.
-    pub overlay: FindMode,
+    pub overlay: OverlayKind,
     /// What the entry is: `predecessor`, `successor`, `finger`, `bucket`, `neighbour`, `superpeer`
     /// or `leaf`.
     pub role: &'static str,
@@ -98,7 +99,7 @@ pub struct OverlayEdge {
 #[derive(Clone, Copy, Debug)]
 pub struct TableEntry<'a> {
     /// The overlay that has the table.
-    pub overlay: FindMode,
+    pub overlay: OverlayKind,
     /// The entry's role, such as `finger` or `successor`.
     pub role: &'static str,
     /// The node that the entry refers to.
@@ -112,22 +113,22 @@ pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
         entries.extend(nodes.iter().map(|node| TableEntry { overlay, role, node }));
     };
     if let Some(chord) = &overlays.chord {
-        add(FindMode::Chord, "predecessor", chord.predecessor.as_slice());
-        add(FindMode::Chord, "successor", &chord.successors);
-        add(FindMode::Chord, "finger", &chord.fingers);
+        add(OverlayKind::Chord, "predecessor", chord.predecessor.as_slice());
+        add(OverlayKind::Chord, "successor", &chord.successors);
+        add(OverlayKind::Chord, "finger", &chord.fingers);
     }
     for bucket in overlays.kademlia_lab.iter().flat_map(|kademlia| &kademlia.buckets) {
-        add(FindMode::KademliaLab, "bucket", &bucket.nodes);
+        add(OverlayKind::KademliaLab, "bucket", &bucket.nodes);
     }
     if let Some(neighbours) = &overlays.flood {
-        add(FindMode::Flood, "neighbour", neighbours);
+        add(OverlayKind::Flood, "neighbour", neighbours);
     }
     if let Some(superpeer) = &overlays.superpeer {
-        add(FindMode::Superpeer, "superpeer", &superpeer.superpeers);
-        add(FindMode::Superpeer, "leaf", &superpeer.leaves);
+        add(OverlayKind::Superpeer, "superpeer", &superpeer.superpeers);
+        add(OverlayKind::Superpeer, "leaf", &superpeer.leaves);
     }
-    for mode in FindMode::all() {
-        let table = overlays.added_tables.get(mode.name());
+    for mode in OverlayKind::all() {
+        let table = overlays.added_tables.get(mode.node_name());
         table.into_iter().for_each(|nodes| add(mode, "neighbour", nodes));
     }
     entries
@@ -139,7 +140,7 @@ pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
 pub fn edges(
     peers: &BTreeMap<String, OverlaysInfo>,
     names: &BTreeMap<String, String>,
-    mode: Option<FindMode>,
+    mode: Option<OverlayKind>,
 ) -> Vec<OverlayEdge> {
     let mut edges = Vec::new();
     for (from, overlays) in peers {

@@ -142,15 +142,7 @@ impl Watch {
         searcher: &ReachablePeer,
         others: &[&ReachablePeer],
     ) -> Result<Self, LocalnetError> {
-        let own = observe(searcher).await.map_err(|error| match error {
-            ClientError::Api(error) if error.status == 400 => LocalnetError::InvalidRequest {
-                message: format!(
-                    "{} runs an earlier release, which cannot trace a search; restart it",
-                    searcher.name
-                ),
-            },
-            error => searcher.error(error),
-        })?;
+        let own = observe(searcher).await.map_err(|error| searcher.error(error))?;
         let peer_ids = BTreeSet::from([searcher.status.peer_id.clone()]);
         let mut watch = Self { streams: stream::select_all([own]), peer_ids };
         let streams = join_all(others.iter().copied().map(observe)).await;

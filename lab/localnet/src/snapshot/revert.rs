@@ -54,7 +54,6 @@ pub struct Returned {
 
 /// An era that a revert has restored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct ReturnedEra {
     /// Its number.
     pub number: u32,
@@ -132,7 +131,7 @@ pub async fn revert(
     }
     start_again(network, &running, &paused, limit).await?;
     // Timed blocks go on at once, so only blocks on demand have a tip to ask for.
-    if running.is_empty() || !network.description().is_play() {
+    if running.is_empty() || !network.description().is_on_demand() {
         return Ok(returned);
     }
     // Ask a node for the tip. Earlier releases did not save partitions in snapshots, so the nodes

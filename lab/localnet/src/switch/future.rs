@@ -46,7 +46,7 @@ impl Objection {
         terminal: &Terminal,
         names: &Nodes,
     ) -> Option<String> {
-        if plan.new.is_play() {
+        if plan.new.is_on_demand() {
             return None;
         }
         let new = if plan.chain.about().is_final() { None } else { plan.chain.rule().early_max() };
@@ -63,7 +63,7 @@ impl Objection {
         stores: &[StoreSummary],
         terminal: &Terminal,
     ) -> Option<Self> {
-        if plan.old.genesis().is_play() {
+        if plan.old.genesis().is_on_demand() {
             return None; // Blocks on demand have no rule against the future.
         }
         let mut going_on = 0;

@@ -6,7 +6,7 @@ use std::mem;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use synod_ledger::{Height, VersionedGenesis};
+use synod_ledger::{Genesis, Height};
 
 use crate::control::reload::StaleNode;
 use crate::control::{change, faults, restart, up};
@@ -71,7 +71,7 @@ impl<'a> Pause<'a> {
         &mut self,
         lock: &ChangeLock,
         plan: &Plan,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
     ) -> Result<Vec<StaleNode>, LocalnetError> {
         self.check_stopped()?;
         save_genesis(&lock.staging()?, genesis)?;

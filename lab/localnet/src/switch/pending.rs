@@ -16,7 +16,6 @@ use synod_ledger::{Tx, TxId};
 use synod_machine::wire;
 use synod_node::api::client::{ApiError, ErrorCode};
 use synod_node::api::submit::decode;
-use synod_node::api::types::hex;
 use synod_text::counted;
 
 use crate::control::handover::{self, Mempool, submit};
@@ -131,7 +130,7 @@ fn write_unstored(
     let mut text = String::new();
     for (index, txs) in unstored {
         text.extend(
-            txs.iter().map(|tx| format!("{} {}\n", index.0, hex::encode(&wire::encode(tx)))),
+            txs.iter().map(|tx| format!("{} {}\n", index.0, const_hex::encode(wire::encode(tx)))),
         );
     }
     if text.is_empty() {

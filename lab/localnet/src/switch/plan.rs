@@ -7,7 +7,7 @@ use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, params_of};
 use synod_consensus::eras::Terminal;
-use synod_ledger::{Address, Amount, BlockId, EngineFields, Height, VersionedGenesis};
+use synod_ledger::{Address, Amount, BlockId, EngineFields, Genesis, Height};
 use synod_machine::Time;
 use synod_node::config::Config;
 use synod_scenario::config::{
@@ -80,7 +80,8 @@ impl Plan {
             set_hash_rate(&mut base, rate);
         }
         base.chain.pace = request.pace.unwrap_or(base.chain.pace);
-        let dropped_param = if base.is_play() { end_empty_blocks(&old, &mut action) } else { None };
+        let dropped_param =
+            if base.is_on_demand() { end_empty_blocks(&old, &mut action) } else { None };
         base.chain.payments = request.payments.or(base.chain.payments);
         base.chain.lottery = request.lottery.unwrap_or(base.chain.lottery);
         let is_scheduled = base.has_scenario && request.action.is_some();
@@ -93,8 +94,7 @@ impl Plan {
         action.params.extend(request.stakes_in(network, &try_out(&action)?)?);
         let genesis = try_out(&action)?;
         let new = actual_settings::with_genesis(&base, &genesis);
-        let chain = Chain::real(genesis.clone())
-            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        let chain = Chain::real(genesis.clone())?;
         check_route(&genesis, new.chain.payments)
             .map_err(|error| invalid(format!("{error}; add `--payments batches`")))?;
 
@@ -124,7 +124,7 @@ impl Plan {
         plan.set_minters()?;
         plan.new.check()?;
         plan.configs = configs::configs_after(network, &plan.new)?;
-        if plan.new.is_play() {
+        if plan.new.is_on_demand() {
             configs::check_loopback(&plan.configs)?;
         }
         plan.warnings.extend(
@@ -178,11 +178,11 @@ impl Plan {
     }
 
     /// The genesis with the new era.
-    pub(super) fn genesis_after(&self, last: &Terminal) -> Result<VersionedGenesis, LocalnetError> {
+    pub(super) fn genesis_after(&self, last: &Terminal) -> Result<Genesis, LocalnetError> {
         let genesis = self.old.genesis();
         let mut context = self.context.clone();
         let now_ms = now_unix_ms();
-        let time = match (genesis.is_play(), self.new.is_play()) {
+        let time = match (genesis.is_on_demand(), self.new.is_on_demand()) {
             // Blocks on demand ignore the clock, so that a seed determines all ids.
             (_, true) => last.time,
             (false, false) => last.time.max(genesis.time_at(now_ms)),
@@ -337,7 +337,7 @@ fn context(
         founders.nodes.push(founder(node));
     }
     founders.stake_prefix = MINER_PREFIX;
-    founders.is_devnet = base.is_play();
+    founders.is_devnet = base.is_on_demand();
     founders.hash_rate =
         Some(if is_scheduled { base.scenario_hash_rate() } else { base.total_hash_rate() });
     let chain = ChainDescription { consensus, params: EngineFields::new(), ..base.chain.clone() };
@@ -368,7 +368,7 @@ fn next_genesis(
     terminal: BlockId,
     height: Height,
     time: Time,
-) -> Result<VersionedGenesis, LocalnetError> {
+) -> Result<Genesis, LocalnetError> {
     match action.next_era(old.genesis(), context, terminal, height, time) {
         Ok(next) => Ok(next.genesis),
         Err(ScenarioError::Field { field, expected, got, .. }) => Err(match field.as_str() {

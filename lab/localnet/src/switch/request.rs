@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{EngineType, Makers, params_of};
-use synod_ledger::{Amount, EngineFields, Lottery, VALIDATORS_MAX, VersionedGenesis};
+use synod_ledger::{Amount, EngineFields, Genesis, Lottery, VALIDATORS_MAX};
 use synod_scenario::config::{Coins, Switch};
 use synod_sim::model::Span;
 use synod_text::counted;
@@ -176,7 +176,7 @@ impl SwitchRequest {
     pub(super) fn stakes_in(
         &self,
         network: &Network,
-        next: &VersionedGenesis,
+        next: &Genesis,
     ) -> Result<EngineFields, LocalnetError> {
         let mut params = EngineFields::new();
         if let ValidatorChange::Add { stake: Some(stake), .. } = self.validators {
@@ -320,7 +320,7 @@ impl ValidatorChange {
 }
 
 /// The validators of the current era, with their stakes as the user has written them.
-pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
+pub(super) fn validators_of(genesis: &Genesis) -> Vec<EraValidator> {
     let is_weighed = weighs_stakes(genesis);
     let stakes = params_of(genesis).remove(STAKES).filter(|_| is_weighed).unwrap_or_default();
     let validators = genesis.engine.validators().iter().enumerate();
@@ -331,7 +331,7 @@ pub(super) fn validators_of(genesis: &VersionedGenesis) -> Vec<EraValidator> {
     with_stakes.collect()
 }
 
-fn weighs_stakes(genesis: &VersionedGenesis) -> bool {
+fn weighs_stakes(genesis: &Genesis) -> bool {
     EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes)
 }
 

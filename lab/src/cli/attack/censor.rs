@@ -8,10 +8,10 @@ use clap::Args;
 use comfy_table::Table;
 use indicatif::ProgressBar;
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::overlay::{PROVIDER_LIFETIME, Quorum};
 use synod_dht::search::Name;
 use synod_localnet::attack::{self, CensorOptions, CensorReport, CensoredOverlay};
-use synod_node::api::types::FindMode;
 use synod_node::config::Defence;
 use synod_scenario::attack::script::TimelineEntry;
 use synod_text::counted;
@@ -107,7 +107,7 @@ pub(super) async fn run(context: &Context, args: CensorArgs) -> Result<Exit, Com
         false => format!("\n{}\n\n{conclusion}", render(&table)),
     });
     let found =
-        |it: &CensoredOverlay| found(it.overlay.name(), it.found as f64, it.searches as f64);
+        |it: &CensoredOverlay| found(it.overlay.node_name(), it.found as f64, it.searches as f64);
     let values = report.overlays.iter().map(found).collect();
     page.write(&page_of(options.item.as_str(), conclusion, values, table), &output)?;
     Ok(exit(report.is_complete))
@@ -125,7 +125,7 @@ fn table(shell: Shell, overlays: &[CensoredOverlay]) -> Table {
     let mut table = shell.table(&["OVERLAY", "#SEARCHES", "#FOUND", "#CONTROL FOUND", "#ALARMS"]);
     for row in overlays {
         table.add_row([
-            row.overlay.name().to_owned(),
+            row.overlay.node_name().to_owned(),
             row.searches.to_string(),
             row.found.to_string(),
             row.control_found.to_string(),
@@ -152,7 +152,7 @@ fn found(overlay: &str, found: f64, searches: f64) -> Shown {
 
 fn conclusion(report: &CensorReport, id_work: Duration) -> String {
     let hidden = report.overlays.iter().filter(|row| row.found == 0);
-    let hidden = Vec::from_iter(hidden.map(|row| row.overlay.name()));
+    let hidden = Vec::from_iter(hidden.map(|row| row.overlay.node_name()));
     let attackers = format!("{} among {} nodes", counted(report.sybils, "Sybil"), report.nodes);
     let outcome = match hidden.as_slice() {
         [] if report.overlays.is_empty() => "No search was made.".to_owned(),
@@ -165,7 +165,7 @@ fn conclusion(report: &CensorReport, id_work: Duration) -> String {
     if report
         .overlays
         .iter()
-        .any(|row| [FindMode::Flood, FindMode::Superpeer].contains(&row.overlay))
+        .any(|row| [OverlayKind::Flood, OverlayKind::Superpeer].contains(&row.overlay))
     {
         lines.push(WITHOUT_KEYS.to_owned());
     }
@@ -179,9 +179,9 @@ fn conclusion(report: &CensorReport, id_work: Duration) -> String {
 
 /// Why a DHT has found the item, or what would make it do so.
 fn explanation(report: &CensorReport, row: &CensoredOverlay) -> Option<String> {
-    let is_kademlia = row.overlay == FindMode::KademliaLab;
+    let is_kademlia = row.overlay == OverlayKind::KademliaLab;
     let has_regions = is_kademlia && report.defences.contains(&Defence::Regions);
-    let reason = if !is_kademlia && row.overlay != FindMode::Chord {
+    let reason = if !is_kademlia && row.overlay != OverlayKind::Chord {
         return None;
     } else if row.found == 0 {
         let cure = "`synod up --defences regions` stores and asks beyond the Sybils";
@@ -199,7 +199,7 @@ fn explanation(report: &CensorReport, row: &CensoredOverlay) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("{}: {reason}.", row.overlay.name()))
+    Some(format!("{}: {reason}.", row.overlay.node_name()))
 }
 
 fn alarms(row: &CensoredOverlay) -> Option<String> {
@@ -211,7 +211,7 @@ fn alarms(row: &CensoredOverlay) -> Option<String> {
             row.searches, row.control_alarms
         ),
     };
-    Some(format!("{}: {text}.", row.overlay.name()))
+    Some(format!("{}: {text}.", row.overlay.node_name()))
 }
 
 const WITHOUT_KEYS: &str =

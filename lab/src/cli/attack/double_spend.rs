@@ -195,7 +195,7 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
     let options = args.options()?;
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
-    if context.network()?.description().is_play() && attack.target.validators() == 0 {
+    if context.network()?.description().is_on_demand() && attack.target.validators() == 0 {
         warn_once(["with blocks on demand, attacks cannot mine, and may wait for `synod mine`"]);
     }
     let attacked = async {

@@ -1,6 +1,7 @@
 //! Protocols that users look for among the classics, but that run in whole networks.
 
 use synod_consensus::engine;
+use synod_dht::OverlayKind;
 use synod_dht::added;
 
 /// Other names that courses use, and ours.
@@ -28,7 +29,7 @@ const SYNONYMS: [(&str, &str); 18] = [
 /// What a protocol is and the commands that run it, if this program has it.
 pub(super) fn hint(name: &str) -> Option<String> {
     let name = SYNONYMS.iter().find(|(other, _)| *other == name).map_or(name, |(_, ours)| ours);
-    let name = synod_scenario::overlay::Overlay::label_of(name);
+    let name = OverlayKind::label_of(name);
     let search = format!("compare search --only mode={name}");
     let (kind, real, simulated) = match name {
         "chord" | "kademlia-lab" => ("an overlay", format!("--dht {name}"), search),

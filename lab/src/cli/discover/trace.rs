@@ -2,8 +2,8 @@
 
 use synod_collections::{Collect as _, SharedSort as _};
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_localnet::search::trace::{ChordEntry, Hop, Outcome, Reason, Trace, ring_share};
-use synod_node::api::types::FindMode;
 use synod_text::{counted, list};
 
 use crate::cli::layout;
@@ -14,10 +14,10 @@ use crate::shell::{Shell, render};
 const NAMED_MAX: usize = 3;
 
 /// Formats a trace: a sentence, the hops, and what could not be seen.
-pub(super) fn text(shell: Shell, mode: FindMode, trace: &Trace) -> String {
+pub(super) fn text(shell: Shell, mode: OverlayKind, trace: &Trace) -> String {
     let mut parts =
         vec![layout::wrap(shell, &format!("{}: {}", mode.label(), opening(mode, trace)))];
-    let is_wave = |hop: &&Hop| mode == FindMode::Flood && hop.reason == Reason::Neighbour;
+    let is_wave = |hop: &&Hop| mode == OverlayKind::Flood && hop.reason == Reason::Neighbour;
     let (waves, others): (Vec<&Hop>, Vec<&Hop>) = trace.hops.iter().partition(is_wave);
     if !waves.is_empty() {
         parts.push(waves_table(shell, waves));
@@ -32,7 +32,7 @@ pub(super) fn text(shell: Shell, mode: FindMode, trace: &Trace) -> String {
     parts.join("\n\n")
 }
 
-fn opening(mode: FindMode, trace: &Trace) -> String {
+fn opening(mode: OverlayKind, trace: &Trace) -> String {
     let searcher = &trace.searcher;
     let queries = || {
         trace.hops.iter().filter(|hop| matches!(hop.reason, Reason::Neighbour | Reason::Superpeer))
@@ -49,28 +49,28 @@ fn opening(mode: FindMode, trace: &Trace) -> String {
     };
     let has = |reason| trace.hops.iter().any(|hop| hop.reason == reason);
     match mode {
-        FindMode::Kademlia => format!(
+        OverlayKind::KademliaLibp2p => format!(
             "libp2p hides the messages of its lookup, so only those to holders are shown. `--mode \
              {}` shows a whole lookup.",
-            FindMode::KademliaLab.label()
+            OverlayKind::KademliaLab.label()
         ),
         _ if trace.hops.is_empty() => format!("{searcher} sends no message."),
-        FindMode::Chord => format!(
+        OverlayKind::Chord => format!(
             "{searcher} looks up the key {}, which is {} of the ring ahead.",
             leading_digits(trace.key),
             ring_percent(ring_share(trace.searcher_id, trace.key))
         ),
-        FindMode::Flood if has(Reason::Walk) => format!("{searcher} sends random walkers."),
-        FindMode::Flood => spread("node"),
-        FindMode::Index if has(Reason::Index) => format!("{searcher} asks the index."),
-        FindMode::Index => format!("{searcher} has the index itself."),
-        FindMode::KademliaLab => format!(
+        OverlayKind::Flood if has(Reason::Walk) => format!("{searcher} sends random walkers."),
+        OverlayKind::Flood => spread("node"),
+        OverlayKind::Index if has(Reason::Index) => format!("{searcher} asks the index."),
+        OverlayKind::Index => format!("{searcher} has the index itself."),
+        OverlayKind::KademliaLab => format!(
             "{searcher} looks up the key {}, with a common prefix of {}.",
             leading_bits(trace.key),
             counted(trace.searcher_id.shared_prefix(trace.key), "bit")
         ),
-        FindMode::Other(_) => format!("{searcher} searches with the plugin's own messages."),
-        FindMode::Superpeer => spread("superpeer"),
+        OverlayKind::Other(_) => format!("{searcher} searches with the plugin's own messages."),
+        OverlayKind::Superpeer => spread("superpeer"),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use synod_consensus::Chain;
 use synod_consensus::engine::Makers;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_localnet::LocalnetError;
 use synod_localnet::control::miner::Miner;
 use synod_localnet::join::NewMining;
@@ -17,7 +17,7 @@ pub(super) fn choose(
     context: &Context,
     text: &str,
     passphrase: &PassphraseArg,
-    genesis: &VersionedGenesis,
+    genesis: &Genesis,
 ) -> Result<Miner, CommandError> {
     let makers = makers(genesis)?;
     if makers == Makers::Validators {
@@ -46,18 +46,14 @@ pub(super) fn choose(
     Ok(miner)
 }
 
-/// What `--miner` and `--hash-rate` mean for a guest. Among validators they only get a warning.
+/// What `--miner` and `--hash-rate` mean for a guest.
 pub(super) fn for_external_node(
     context: &Context,
     text: &str,
     passphrase: &PassphraseArg,
     hash_rate: Option<u64>,
-    genesis: &VersionedGenesis,
-) -> Result<Option<NewMining>, CommandError> {
-    if makers(genesis)? == Makers::Validators {
-        write_remark("warning", &no_effect(genesis));
-        return Ok(None);
-    }
+    genesis: &Genesis,
+) -> Result<NewMining, CommandError> {
     if makers(genesis)? == Makers::Stakers && hash_rate.is_some() {
         return Err(CommandError::usage(
             "`--hash-rate` has no effect under proof of stake; leave it out, and the node mints \
@@ -71,16 +67,15 @@ pub(super) fn for_external_node(
         let missing = "under proof of work `--miner` needs a hash rate, such as `--hash-rate 2k`";
         hash_rate.ok_or_else(|| CommandError::usage(missing))?
     };
-    Ok(Some(NewMining { miner, hash_rate }))
+    Ok(NewMining { miner, hash_rate })
 }
 
-fn makers(genesis: &VersionedGenesis) -> Result<Makers, LocalnetError> {
-    let chain = Chain::real(genesis.clone());
-    let chain = chain.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+fn makers(genesis: &Genesis) -> Result<Makers, LocalnetError> {
+    let chain = Chain::real(genesis.clone())?;
     Ok(chain.about().makers())
 }
 
-fn no_effect(genesis: &VersionedGenesis) -> String {
+fn no_effect(genesis: &Genesis) -> String {
     let engine = genesis.engine.as_str();
     format!(
         "`--miner` has no effect under {engine}, whose validators make the blocks; leave it out"

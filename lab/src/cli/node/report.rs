@@ -52,7 +52,7 @@ impl NodeReport {
             (None, _) if self.light => "is a light client".to_owned(),
             (None, _) => "follows the validators".to_owned(),
             (Some(miner), None) => format!("mints with any stake that {miner} locks"),
-            (Some(miner), Some(_)) if network.description().is_play() => {
+            (Some(miner), Some(_)) if network.description().is_on_demand() => {
                 format!("mines on demand for {miner}")
             }
             (Some(_), Some(0)) => "does not mine".to_owned(),

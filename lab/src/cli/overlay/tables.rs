@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use synod_collections::SharedSort as _;
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_localnet::search::content::search_modes;
 use synod_localnet::search::trace::ring_share;
-use synod_node::api::types::{ChordInfo, FindMode, NodeRef, OverlaysInfo};
+use synod_node::api::types::{ChordInfo, NodeRef, OverlaysInfo};
 use synod_text::{counted, list};
 
 use super::peer_name;
@@ -24,8 +25,8 @@ pub(super) struct Tables<'a> {
 
 impl Tables<'_> {
     /// Formats one overlay, or all that run.
-    pub(super) fn text(&self, only: Option<FindMode>) -> String {
-        let mut modes = FindMode::all();
+    pub(super) fn text(&self, only: Option<OverlayKind>) -> String {
+        let mut modes = OverlayKind::all();
         modes.retain(|mode| self.nodes.iter().any(|node| search_modes(node).contains(mode)));
         match only {
             Some(mode) if modes.contains(&mode) => self.section(mode),
@@ -40,15 +41,15 @@ impl Tables<'_> {
         nodes.filter_map(|node| Some((&node.own, node.chord.as_ref()?))).collect()
     }
 
-    fn section(&self, mode: FindMode) -> String {
+    fn section(&self, mode: OverlayKind) -> String {
         let Section { summary, header, rows } = match mode {
-            FindMode::Chord => self.chord(),
-            FindMode::Flood => self.neighbours(&|node| node.flood.as_ref()),
-            FindMode::Index => self.index(),
-            FindMode::Kademlia => Section::hidden(),
-            FindMode::KademliaLab => self.kademlia(),
-            FindMode::Other(name) => self.neighbours(&|node| node.added_tables.get(name)),
-            FindMode::Superpeer => self.superpeers(),
+            OverlayKind::Chord => self.chord(),
+            OverlayKind::Flood => self.neighbours(&|node| node.flood.as_ref()),
+            OverlayKind::Index => self.index(),
+            OverlayKind::KademliaLibp2p => Section::hidden(),
+            OverlayKind::KademliaLab => self.kademlia(),
+            OverlayKind::Other(name) => self.neighbours(&|node| node.added_tables.get(name)),
+            OverlayKind::Superpeer => self.superpeers(),
         };
         let summary = layout::wrap(self.shell, &format!("{}: {summary}", mode.label()));
         if rows.is_empty() {
@@ -73,7 +74,7 @@ impl Tables<'_> {
                 self.name(node),
                 chord.successors.first().map_or("-".to_owned(), |node| self.name(node)),
                 self.names(&chord.fingers),
-                chord.records.map_or("-".to_owned(), |records| records.to_string()),
+                chord.records.to_string(),
             ]);
         }
         let nodes = counted(ring.len(), "node");

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_collections::SharedSort;
+use synod_dht::OverlayKind;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_machine::text;
 use synod_scenario::config::PlanDraft;
-use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
@@ -65,7 +65,7 @@ pub(super) struct SeededScenario {
     /// Use the scenario that `synod swarm` generates from the seed for this overlay
     #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
     #[arg(help_heading = SWARM_HEADING)]
-    overlay: Option<Overlay>,
+    overlay: Option<OverlayKind>,
     /// The seed of the run
     #[arg(long, value_name = "N")]
     pub(super) seed: u64,
@@ -80,7 +80,11 @@ impl SeededScenario {
             return ScenarioFile::read(path, &self.overrides);
         }
         let (name, options, scenario) = if let Some(overlay) = self.overlay {
-            (overlay.name(), format!("--overlay {overlay}"), overlay.scenario(self.seed))
+            (
+                overlay.scenario_name(),
+                format!("--overlay {overlay}"),
+                synod_scenario::swarm::SwarmTest::of_overlay(overlay).scenario(self.seed),
+            )
         } else {
             let swarm = self.swarm.unwrap_or(Swarm::Pow);
             let options = EngineOptions {

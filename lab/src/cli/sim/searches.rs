@@ -1,8 +1,9 @@
 //! Formats the results of the searches of scenarios.
 
+use synod_dht::OverlayKind;
 use synod_localnet::scenario::search_meter::MeasuredSearches;
+use synod_scenario::overlay::SearchResults;
 use synod_scenario::overlay::censorship::CensorshipResults;
-use synod_scenario::overlay::{Overlay, SearchResults};
 
 use crate::shell::{Shell, render};
 
@@ -25,7 +26,7 @@ pub(super) fn table<'a>(
     ];
     for (seed, results) in all {
         let theory = results.theory;
-        let overlay = Overlay::label_of(results.overlay);
+        let overlay = OverlayKind::label_of(results.overlay);
         let row = [
             seed.to_string(),
             overlay.to_owned(),
@@ -64,7 +65,7 @@ pub(super) fn of_backends(
     for (simulated, real) in simulated.iter().zip(real) {
         for (backend, results) in [("simulated", simulated), ("real", real)] {
             table.add_row([
-                results.overlay.parse().map_or(results.overlay, Overlay::label).to_owned(),
+                OverlayKind::label_of(results.overlay).to_owned(),
                 backend.to_owned(),
                 format!("{} of {}", results.found, results.asked),
                 beside(results.hops, None, 2),

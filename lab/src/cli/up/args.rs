@@ -7,13 +7,14 @@ use clap::Args;
 use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
+use synod_dht::OverlayKind;
 use synod_dht::overlay::Quorum;
 use synod_localnet::description::pace::{Feature, Pace};
 use synod_localnet::description::settings::{
     Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, SettingsFile, Transport,
 };
 use synod_localnet::description::{Description, Nodes};
-use synod_node::config::{Defence, DhtKind, SearchKind};
+use synod_node::config::Defence;
 
 use super::overlay_param::{self, OverlayParam};
 use crate::cli::choices;
@@ -109,7 +110,7 @@ pub(in crate::cli) struct UpArgs {
     /// kademlia-libp2p, or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
     #[arg(help_heading = "Networking and overlays")]
-    dht: Option<KindList<DhtKind>>,
+    dht: Option<KindList<OverlayKind>>,
     /// The number of nodes that store a provider record in chord and kademlia-lab, from 1 to 20
     /// [default: 5]
     #[arg(long, value_name = "N")]
@@ -125,7 +126,7 @@ pub(in crate::cli) struct UpArgs {
     /// or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
     #[arg(help_heading = "Networking and overlays")]
-    search: Option<KindList<SearchKind>>,
+    search: Option<KindList<OverlayKind>>,
     /// Set a parameter of the overlays by its name in a scenario, such as successors=2; can be
     /// repeated, and --help lists them
     #[arg(long, value_name = "NAME=VALUE", value_parser = OverlayParam::parse)]
@@ -328,20 +329,24 @@ fn regions_twice(setting: &str) -> CommandError {
 #[derive(Clone, Debug)]
 struct KindList<T>(Vec<T>);
 
-fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
-    let label =
-        |word| DhtKind::ALL.iter().find(|it| it.name() == word).map_or(word, |it| it.label());
+fn dht(text: &str) -> Result<KindList<OverlayKind>, String> {
+    let label = |word| OverlayKind::on_nodes(word).map_or(word, |kind| kind.label());
     let labels = Vec::from_iter(text.split(',').map(label)).join(",");
-    parse_kinds(&labels, &DhtKind::ALL, &DhtKind::ALL, DhtKind::label)
+    parse_kinds(&labels, &OverlayKind::DHTS, &OverlayKind::DHTS, OverlayKind::label)
 }
 
 fn defences(text: &str) -> Result<KindList<Defence>, String> {
     parse_kinds(text, &Defence::ALL, &Defence::ALL, Defence::name)
 }
 
-fn search(text: &str) -> Result<KindList<SearchKind>, String> {
+fn search(text: &str) -> Result<KindList<OverlayKind>, String> {
     // What `all` starts must not change when a program adds an overlay.
-    parse_kinds(text, &SearchKind::all(), &SearchKind::ALL, SearchKind::name)
+    parse_kinds(
+        text,
+        &OverlayKind::with_plugins(&OverlayKind::SEARCHES),
+        &OverlayKind::SEARCHES,
+        OverlayKind::node_name,
+    )
 }
 
 /// Parses a list of `known` kinds, in which the word `all` stands for `all`.

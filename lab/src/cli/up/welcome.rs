@@ -65,7 +65,7 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
     if let Some(payer) = wallets.first() {
         let payee = wallets.get(1).map_or_else(|| first.wallet(), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
-        if description.is_play() {
+        if description.is_on_demand() {
             text += &format!("  synod fund {payee} {amount}\n");
             // Validators make no empty blocks.
             if !description.chain.consensus.has_validators() {
@@ -87,7 +87,7 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
         }
     }
     if let [one, other, _, ..] = network.names()[..]
-        && !description.is_play()
+        && !description.is_on_demand()
     {
         let side = [one, other].join(",");
         text +=
@@ -100,7 +100,7 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
 fn describe_consensus(network: &Network) -> String {
     let description = network.description();
     let pace = pace(description);
-    if description.is_play() {
+    if description.is_on_demand() {
         return pace;
     }
     let makers = if description.chain.consensus.has_validators() {

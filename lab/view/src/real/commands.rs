@@ -9,12 +9,12 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use synod_dht::OverlayKind;
 use synod_dht::search::Question;
 use synod_experiment::protocols;
 use synod_localnet::description::{NodeId, behaviours};
 use synod_localnet::export;
 use synod_machine::Bytes;
-use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::Strategy;
 use synod_sim::model::Span;
@@ -142,7 +142,7 @@ impl RealNetwork {
     /// Searches by one mode after the other, and watches the messages of each.
     async fn search(&self, node: usize, words: &str, arguments: &[OsString]) -> Result<(), String> {
         let question = Question::words(words).map_err(|error| error.to_string())?;
-        let modes: Vec<FindMode> = modes(&self.network()).collect();
+        let modes: Vec<OverlayKind> = modes(&self.network()).collect();
         if modes.is_empty() {
             return Err(
                 "this network has no overlays; start one with `synod up --dht all --search all`"
@@ -156,7 +156,7 @@ impl RealNetwork {
             *lock(&self.path) = Some((self.now_ms(), path));
             self.note(&Note::Searching { node, words: words.to_owned(), mode: mode.label() });
             let mut arguments = arguments.to_vec();
-            arguments.insert(1, format!("--mode={}", mode.name()).into());
+            arguments.insert(1, format!("--mode={}", mode.node_name()).into());
             let answer = self.run(&arguments).await;
             let ended_ms = self.now_ms() + SEARCH_TAIL_MS;
             let mut merged = self.merged.subscribe();

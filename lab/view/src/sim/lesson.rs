@@ -28,7 +28,6 @@ pub struct Lesson {
 
 /// What a lesson does that a scenario cannot say.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Cue {
     /// A double spend by the engine's usual strategy.
     DoubleSpend {

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_dht::content_routing::{Command, Dht, Event, Message, SearchMode, search_key};
+use synod_dht::OverlayKind;
+use synod_dht::content_routing::{Command, Event, Message, search_key};
 use synod_dht::overlay::QueryId;
 use synod_dht::search::{Hit, Question, flood, index as central, superpeer};
 use synod_dht::{content, kademlia};
 use synod_machine::{Effect, Input, PeerId, Time};
-use synod_node::api::types::FindMode;
 use synod_peer::Peer;
 use synod_peer::observation::MessageFacts;
-use synod_scenario::overlay::Overlay;
 use synod_sim::NetEvent;
 
 use super::{index, millis};
@@ -37,7 +36,7 @@ pub(super) struct SearchWatch {
 struct Watched {
     query: QueryId,
     peer: PeerId,
-    mode: FindMode,
+    mode: OverlayKind,
     question: Question,
     words: String,
     began_at: Time,
@@ -46,18 +45,6 @@ struct Watched {
     /// The numbers of its questions to holders.
     asks: Vec<u32>,
     result: Option<(Time, Event)>,
-}
-
-/// The name under which real nodes know an overlay.
-pub(super) const fn find_mode(overlay: Overlay) -> FindMode {
-    match overlay {
-        Overlay::Chord => FindMode::Chord,
-        Overlay::Flood => FindMode::Flood,
-        Overlay::Index => FindMode::Index,
-        Overlay::Kademlia => FindMode::KademliaLab,
-        Overlay::Other(name) => FindMode::Other(name),
-        Overlay::Superpeer => FindMode::Superpeer,
-    }
 }
 
 impl SearchWatch {
@@ -119,14 +106,7 @@ impl SearchWatch {
             Command::Providers { query, .. } => return Some(*query),
             _ => return None,
         };
-        let mode = match mode {
-            SearchMode::Flood { .. } => FindMode::Flood,
-            SearchMode::Index => FindMode::Index,
-            SearchMode::Other(name) => FindMode::Other(name),
-            SearchMode::Superpeer { .. } => FindMode::Superpeer,
-            SearchMode::Table(Dht::Chord, _) => FindMode::Chord,
-            SearchMode::Table(Dht::Kademlia, _) => FindMode::KademliaLab,
-        };
+        let mode = OverlayKind::from(mode);
         let words = match (self.preferred.remove(&query), &question) {
             (Some(words), _) => words,
             (None, Question::Name(name)) if self.watched.iter().all(|it| it.mode != mode) => {
@@ -135,8 +115,11 @@ impl SearchWatch {
             (None, _) => return None,
         };
         self.watched.retain(|watched| watched.mode != mode);
-        self.begun =
-            Some(Note::Searching { node: index(peer), words: words.clone(), mode: mode.name() });
+        self.begun = Some(Note::Searching {
+            node: index(peer),
+            words: words.clone(),
+            mode: mode.node_name(),
+        });
         self.watched.push(Watched {
             query,
             peer,
@@ -205,7 +188,7 @@ impl Watched {
         Some(Search {
             node: index(self.peer),
             words: self.words,
-            mode: self.mode.name(),
+            mode: self.mode.node_name(),
             key: self.path.key,
             holders: result.iter().flatten().map(|hit| index(hit.holder.peer)).collect(),
             failure: result.err().map(|failure| failure.to_string()),

@@ -3,11 +3,11 @@
 use alloc::{format, vec};
 
 use super::*;
-use crate::testing::{address, genesis, key, stake_genesis};
-use crate::{BLOCK_BYTES_MAX, OtherParams, PosParams, Validator};
+use crate::testing::{address, genesis, key, newest, stake_genesis};
+use crate::{BLOCK_BYTES_MAX, EngineFields, OtherParams, PosParams, Validator};
 
-fn first() -> VersionedGenesis {
-    VersionedGenesis::newest(genesis())
+fn first() -> Genesis {
+    newest(genesis())
 }
 
 fn work(height: u64) -> EraEntry {
@@ -19,26 +19,25 @@ fn stake(height: u64) -> EraEntry {
     EraEntry { engine: stake_genesis().engine, stakes, ..work(height) }
 }
 
-fn chain(entries: impl IntoIterator<Item = EraEntry>) -> VersionedGenesis {
-    entries.into_iter().try_fold(first(), VersionedGenesis::with_era).expect("the eras are valid")
+fn chain(entries: impl IntoIterator<Item = EraEntry>) -> Genesis {
+    entries.into_iter().try_fold(first(), Genesis::with_era).expect("the eras are valid")
 }
 
-fn error_of(genesis: &VersionedGenesis, entry: EraEntry) -> EraError {
+fn error_of(genesis: &Genesis, entry: EraEntry) -> EraError {
     genesis.clone().with_era(entry).expect_err("the era is not valid")
 }
 
 #[test]
 fn an_era_changes_the_engine_and_keeps_the_chain() {
-    let params = EngineFields::from([("a".into(), 1.into())]);
     let lottery = Some(Lottery::Parent);
-    let second = chain([EraEntry { lottery, params: params.clone(), ..stake(5) }]);
+    let second = chain([EraEntry { lottery, ..stake(5) }]);
     assert_eq!((second.era_number(), second.engine.as_str()), (2, "pos"));
-    assert_eq!((second.lottery(), second.further_params()), (Lottery::Parent, &params));
+    assert_eq!(second.lottery(), Lottery::Parent);
     assert_eq!((second.digest(), second.block()), (first().digest(), first().block()));
     assert_eq!((second.rules().chain, second.check()), (first().chain_id(), Ok(())));
 
     let third = second.clone().with_era(work(8)).expect("the era is valid");
-    assert_eq!((third.lottery(), third.further_params().len()), (Lottery::Epoch, 0));
+    assert_eq!(third.lottery(), Lottery::Epoch);
     assert_eq!(third.rules(), second.rules(), "the rules of stake must stay");
     let ids = [first().era_id(), second.era_id(), third.era_id()];
     assert_eq!(ids.map(|id| third.era_number_of(id)), [1, 2, 3]);
@@ -59,10 +58,9 @@ fn the_id_of_an_era_depends_on_each_field_and_on_all_earlier_eras() {
         chain([EraEntry { terminal: BlockId::default(), ..stake(5) }]),
         chain([EraEntry { time_ms: 1, ..stake(5) }]),
         chain([EraEntry { lottery: Some(Lottery::Parent), ..stake(5) }]),
-        chain([EraEntry { params: [("a".into(), 1.into())].into(), ..stake(5) }]),
         chain([with_stakes(1, 401)]),
     ];
-    let ids: BTreeSet<ChainId> = chains.iter().map(VersionedGenesis::era_id).collect();
+    let ids: BTreeSet<ChainId> = chains.iter().map(Genesis::era_id).collect();
     assert_eq!(ids.len(), chains.len());
     assert_eq!(chain([EraEntry { lottery: Some(Lottery::Epoch), ..stake(5) }]), chains[0]);
 }
@@ -138,10 +136,10 @@ fn an_era_must_fit_the_ledger_and_the_version_of_the_rules() {
         validators: vec![Validator { name: "one".into(), key: key(1).public() }],
         params: EngineFields::new(),
     });
-    let error = error_of(&large.into(), EraEntry { engine, ..work(5) });
+    let error = error_of(&large, EraEntry { engine, ..work(5) });
     assert!(matches!(error, EraError::Genesis(GenesisError::CertificateBytes { .. })), "{error}");
     let epoch = EraEntry { lottery: Some(Lottery::Epoch), ..stake(5) };
-    assert_eq!(error_of(&genesis().into(), epoch), EraError::Lottery);
+    assert_eq!(error_of(&genesis(), epoch), EraError::Lottery);
 }
 
 #[test]

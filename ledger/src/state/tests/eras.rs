@@ -11,14 +11,13 @@ use crate::{EraEntry, EraStake, Evidence, EvidenceError, Genesis, StakeHistory, 
 
 /// A growing chain, with the state after each block.
 struct Chain {
-    genesis: VersionedGenesis,
+    genesis: Genesis,
     blocks: Vec<Block>,
     states: Vec<State>,
 }
 
 impl Chain {
     fn new(genesis: Genesis) -> Self {
-        let genesis = VersionedGenesis::from(genesis);
         Self { blocks: vec![genesis.block()], states: vec![State::genesis(&genesis)], genesis }
     }
 

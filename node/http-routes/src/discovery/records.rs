@@ -2,10 +2,11 @@
 
 use axum::Json;
 use axum::extract::State;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_node::api::Api;
 use synod_node::api::error::Failure;
-use synod_node::api::types::{ErrorBody, FindMode, RecordRef, StoredRecords};
+use synod_node::api::types::{ErrorBody, RecordRef, StoredRecords};
 use synod_node::handle::View;
 
 use super::no_overlay;
@@ -28,7 +29,8 @@ pub(crate) async fn records(State(api): State<Api>) -> Result<Json<Vec<StoredRec
 fn stored(view: &View<'_>) -> Option<Vec<StoredRecords>> {
     let machine = view.overlays.as_ref()?.machine;
     let mut all = Vec::new();
-    for (table, overlay) in [(Dht::Chord, FindMode::Chord), (Dht::Kademlia, FindMode::KademliaLab)]
+    for (table, overlay) in
+        [(Dht::Chord, OverlayKind::Chord), (Dht::Kademlia, OverlayKind::KademliaLab)]
     {
         let Some(records) = machine.stored_records(table) else { continue };
         let records = records

@@ -1,10 +1,11 @@
 //! Converts the overlays' state to the API's JSON types.
 
+use synod_dht::OverlayKind;
 use synod_dht::search::{Index, Superpeer};
 use synod_dht::{Chord, Kademlia, Node};
 use synod_machine::MessageCount;
 use synod_node::api::types::{
-    BucketInfo, ChordInfo, FindMode, IndexInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
+    BucketInfo, ChordInfo, IndexInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
     TrafficInfo,
 };
 pub(crate) use synod_node::api::views::item;
@@ -27,11 +28,11 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
             .map(|(kind, count)| ((*kind).to_owned(), traffic(*count)))
             .collect(),
         chord_search_steps: traffic(overlays.traffic.chord_search_steps),
-        search_traffic: (FindMode::all().into_iter())
-            .filter(|mode| *mode != FindMode::Kademlia)
+        search_traffic: (OverlayKind::all().into_iter())
+            .filter(|mode| *mode != OverlayKind::KademliaLibp2p)
             .map(|mode| {
                 let count = overlays.traffic.searches.get(&mode).copied().unwrap_or_default();
-                (mode.name().to_owned(), traffic(count))
+                (mode.node_name().to_owned(), traffic(count))
             })
             .collect(),
         added: machine.added().map(str::to_owned).collect(),
@@ -75,7 +76,7 @@ fn chord_info(names: &dyn PeerNames, chord: &Chord) -> ChordInfo {
         successors: node_refs(names, chord.successors()),
         fingers: node_refs(names, chord.fingers()),
         keys: chord.keys().count() as u64,
-        records: Some(records.count() as u64),
+        records: records.count() as u64,
     }
 }
 

@@ -5,7 +5,7 @@ use serde_json::json;
 use synod_ledger::{Amount, ChainId, OutPoint, Payment, PaymentBuilder, Tx};
 use synod_machine::Bytes;
 use synod_node::api::types::{
-    AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus, hex,
+    AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus,
 };
 
 use crate::testing::{ALICE, BOB, MINER, Node, address, chain, code, coin, key, pay, submit_body};
@@ -104,8 +104,8 @@ async fn each_refusal_has_its_own_code() {
         (String::new(), 422, "malformed"),
         ("0".to_owned(), 422, "malformed"),
         ("zz".to_owned(), 422, "malformed"),
-        (hex::encode(&bytes) + "00", 422, "malformed"),
-        (hex::encode(&bytes[1..]), 422, "malformed"),
+        (const_hex::encode(&bytes) + "00", 422, "malformed"),
+        (const_hex::encode(&bytes[1..]), 422, "malformed"),
         ("00".repeat(synod_ledger::TX_BYTES_MAX + 1), 413, "oversized"),
     ];
     for (text, status, expected) in texts {

@@ -29,7 +29,7 @@ fn blocks() -> [Block; 3] {
 }
 
 fn batch(blocks: &[Block]) -> BlockBatch {
-    BlockBatch(blocks.iter().map(|block| hex::encode(&wire::encode(block))).collect())
+    BlockBatch(blocks.iter().map(|block| const_hex::encode(wire::encode(block))).collect())
 }
 
 #[test]

@@ -7,7 +7,6 @@ use synod_ledger::{
 
 /// What the attacker pays the merchant, and the fees of its two transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Order {
     /// What the merchant is paid.
     pub amount: Amount,

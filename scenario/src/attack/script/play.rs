@@ -20,7 +20,6 @@ pub struct Play {
 
 /// What a [`Play`] has come to.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Step {
     /// It waits for the answer to this.
     Request(Request),

@@ -6,7 +6,6 @@ use synod_peer::Behaviour;
 
 /// What a backend must do or find out. Each names its [`Answer`], unless that is [`Answer::Done`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Request {
     /// Make two transactions that spend the same UTXOs, and submit neither: [`Answer::Payments`].
     Begin,
@@ -60,7 +59,6 @@ pub enum Request {
 
 /// The result of a [`Request`].
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Answer {
     /// For each submission, whether the node has accepted it.
     Accepted(Vec<bool>),
@@ -90,7 +88,6 @@ pub enum Answer {
 
 /// What a node contributes to making blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Power {
     /// The number of hashes that it has computed since it started.
     Hashes(u64),
@@ -102,7 +99,6 @@ pub enum Power {
 
 /// The blocks of a chain since it has forked from another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Branch {
     /// Their number.
     pub blocks: u64,
@@ -124,7 +120,6 @@ impl Branch {
 
 /// Blocks that are not in the chain, and so pay nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Forfeit {
     /// Their number.
     pub blocks: u64,
@@ -143,7 +138,6 @@ impl Forfeit {
 
 /// The numbers of blocks that were found, on any branch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BlocksFound {
     /// Those of the attacker.
     pub own: u64,
@@ -168,7 +162,6 @@ impl BlocksFound {
 
 /// The attacker's stake, as a node knows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Stake {
     /// The amount that it has locked.
     pub locked: Amount,
@@ -187,7 +180,6 @@ impl Stake {
 
 /// One of the two transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Spend {
     /// The one to the merchant.
     Payment,
@@ -197,7 +189,6 @@ pub enum Spend {
 
 /// Two transactions that spend the same UTXOs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Payments {
     /// The payment to the merchant.
     pub payment: TxId,
@@ -216,7 +207,6 @@ impl Payments {
 
 /// What a node sees at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct NodeState {
     /// The node.
     pub node: usize,
@@ -238,7 +228,6 @@ pub struct NodeState {
 
 /// Where a payment stands at a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Standing {
     /// Its status.
     pub status: PaymentStatus,
@@ -259,7 +248,6 @@ impl Standing {
 /// The status of a payment at a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum PaymentStatus {
     /// In a block of the active chain.
     Confirmed,
@@ -286,7 +274,6 @@ impl PaymentStatus {
 
 /// The votes in a block's certificate.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Votes {
     /// The view, round or term.
     pub round: u64,

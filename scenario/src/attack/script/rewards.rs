@@ -9,7 +9,6 @@ use crate::stats::Interval;
 
 /// What an attacker has earned.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Rewards {
     /// The number of blocks by which the main chain has grown.
     pub blocks: u64,

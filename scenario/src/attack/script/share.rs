@@ -15,7 +15,6 @@ use crate::attack::case::{PARTS, parts};
 
 /// The attacker's share of the hashes, the minting stake or the votes.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Share {
     /// What it should have had.
     pub asked: f64,

@@ -55,7 +55,6 @@ pub fn target(scenario: &Scenario, merchant: usize) -> Result<Target, ScenarioEr
 }
 
 /// The hash rate with which each node of a plan begins, or its stake under proof of stake.
-#[doc(hidden)]
 pub fn planned_power(plan: &ScenarioPlan) -> Vec<u64> {
     if plan.chain.about().makers() != Makers::Stakers {
         return plan.power.clone();
@@ -142,7 +141,6 @@ pub struct SimulatedTry {
 
 /// What has happened in a [`SimulatedTry`].
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum News {
     /// A double spend is over.
     Ended(Result<Ended, Timeout>),
@@ -281,7 +279,7 @@ impl SimulatedTry {
             Request::Turn(behaviour) => {
                 let peers = PeerSelection::of(self.attackers.iter().copied().map(peer));
                 let at = Span::default();
-                trial.execute(net, &Action::Turn { at, peers, behaviour: (*behaviour).into() });
+                trial.execute(net, &Action::Turn { at, peers, behaviour: *behaviour });
             }
             Request::Connect
             | Request::Progress(_)

@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 
 /// The validators on both sides of a partition, and how far each side has got.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Split {
     /// The merchant's side, and the other one.
     pub sides: [Side; 2],
@@ -24,7 +23,6 @@ pub struct Split {
 
 /// One side of a [`Split`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Side {
     /// Its honest validators.
     pub honest: Vec<usize>,

@@ -18,7 +18,6 @@ use crate::attack::Model;
 
 /// An attack, with its script and its models.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Strategy {
     /// Its name in commands and reports.
     pub name: &'static str,
@@ -33,7 +32,6 @@ pub struct Strategy {
 
 /// The strategies that share a subcommand of `synod attack`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Family {
     /// The attacker takes a payment back.
     DoubleSpend,

@@ -1,9 +1,8 @@
 //! Converts the values within actions to and from the types of the simulator and the nodes.
 
-use synod_peer::Behaviour;
 use synod_sim::UnsyncedWrites;
 
-use super::{Direction, PeerBehaviour, Tail};
+use super::{Direction, Tail};
 
 impl From<Tail> for UnsyncedWrites {
     fn from(tail: Tail) -> Self {
@@ -19,44 +18,6 @@ impl From<UnsyncedWrites> for Tail {
         match tail {
             UnsyncedWrites::Kept => Self::Kept,
             UnsyncedWrites::Lost => Self::Lost,
-        }
-    }
-}
-
-impl From<PeerBehaviour> for Behaviour {
-    fn from(behaviour: PeerBehaviour) -> Self {
-        match behaviour {
-            PeerBehaviour::Accuse => Self::Accuse,
-            PeerBehaviour::Corrupt => Self::Corrupt,
-            PeerBehaviour::Deny => Self::Deny,
-            PeerBehaviour::Exaggerate => Self::Exaggerate,
-            PeerBehaviour::Grind => Self::Grind,
-            PeerBehaviour::Hoard => Self::Hoard,
-            PeerBehaviour::Honest => Self::Honest,
-            PeerBehaviour::MultiMint => Self::MultiMint,
-            PeerBehaviour::Mute => Self::Mute,
-            PeerBehaviour::Repeat => Self::Repeat,
-            PeerBehaviour::Sabotage => Self::Sabotage,
-            PeerBehaviour::Selfish => Self::Selfish,
-        }
-    }
-}
-
-impl From<Behaviour> for PeerBehaviour {
-    fn from(behaviour: Behaviour) -> Self {
-        match behaviour {
-            Behaviour::Accuse => Self::Accuse,
-            Behaviour::Corrupt => Self::Corrupt,
-            Behaviour::Deny => Self::Deny,
-            Behaviour::Exaggerate => Self::Exaggerate,
-            Behaviour::Grind => Self::Grind,
-            Behaviour::Hoard => Self::Hoard,
-            Behaviour::Honest => Self::Honest,
-            Behaviour::MultiMint => Self::MultiMint,
-            Behaviour::Mute => Self::Mute,
-            Behaviour::Repeat => Self::Repeat,
-            Behaviour::Sabotage => Self::Sabotage,
-            Behaviour::Selfish => Self::Selfish,
         }
     }
 }

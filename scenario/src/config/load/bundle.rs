@@ -8,7 +8,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// The number of transactions that one simulated transaction stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Bundle {
     /// As many as keep the simulated transactions at or below 1,000 a second.
     Auto,

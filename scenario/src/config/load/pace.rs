@@ -16,7 +16,6 @@ use crate::{Load, ScenarioError};
 /// A change of the rate of an open loop.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-#[non_exhaustive]
 pub struct RateChange {
     /// The time of the change, counted from the start of the run.
     pub at: Span,

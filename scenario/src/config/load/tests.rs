@@ -60,7 +60,7 @@ fn an_automatic_bundle_follows_the_highest_rate() {
     let payments = |secs: u64| load.payments_until(Span::from_millis(secs * 1_000)).round() as u64;
     assert_eq!([1, 3, 5, 12].map(payments), [0, 167, 1_000, 1_667]);
     let plan = plan(text, "").expect("a valid load");
-    assert_eq!((plan.bundle(), plan.load.rate.round() as u64), (3, 500));
+    assert_eq!((plan.load.bundle, plan.load.rate.round() as u64), (3, 500));
 }
 
 #[test]
@@ -94,7 +94,7 @@ fn a_table_of_rates_gives_the_same_load_as_changes() {
     let times = |load: &str| {
         let plan = plan(&format!("bundle = 'auto'\n{load}"), "time,tps\n0,2k\n1,115\n4,0\n");
         let plan = plan.expect(load);
-        assert_eq!((plan.bundle(), plan.payments_until(Time(u64::MAX))), (2, 1_172.5));
+        assert_eq!((plan.load.bundle, plan.payments_until(Time(u64::MAX))), (2, 1_172.5));
         let mut schedule = ArrivalSchedule::of(&plan);
         let mut rng = Rng::new(1, 0, "test");
         let first = schedule.first(&mut rng);

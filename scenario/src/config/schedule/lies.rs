@@ -12,7 +12,6 @@ use crate::config::ScenarioError;
 /// How a lie changes a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Mutation {
     /// Raises a number.
     HigherNumber,

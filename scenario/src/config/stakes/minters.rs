@@ -38,7 +38,6 @@ const FIELD: &str = "params.stakes";
 
 impl ChainConfig {
     /// The nodes that have a stake in the genesis, with their coins.
-    #[doc(hidden)]
     pub fn minter_stakes(&self) -> Result<Vec<(u32, Amount)>, ScenarioError> {
         let EngineConfig::Pos { minters, stake, shares, .. } = &self.engine else {
             return Ok(Vec::new());

@@ -2,8 +2,8 @@
 
 use synod_consensus::engine::{self, About, EngineType, Makers, params_of};
 use synod_ledger::{
-    Amount, Engine, EngineFields, Era, FieldValue, PosParams, PowParams, STAKE_BLOCK_TIME_MIN_MS,
-    VALIDATORS_MAX, VALIDATORS_MIN, VersionedGenesis,
+    Amount, Engine, EngineFields, Era, FieldValue, Genesis, PosParams, PowParams,
+    STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN,
 };
 use synod_machine::PeerId;
 use synod_sim::model::Span;
@@ -18,7 +18,7 @@ impl Switch {
     /// The next engine, and the request with all fields that it has.
     pub(super) fn complete(
         &self,
-        genesis: &VersionedGenesis,
+        genesis: &Genesis,
         context: &SwitchContext,
     ) -> Result<(&'static About, Self), ScenarioError> {
         let about = find_engine(self.engine.as_deref().unwrap_or(genesis.engine.as_str()))?;
@@ -159,9 +159,9 @@ impl Switch {
 
 /// The eras so far, from which a switch takes what it leaves out.
 struct Past<'a> {
-    genesis: &'a VersionedGenesis,
+    genesis: &'a Genesis,
     /// The genesis without later eras.
-    first: VersionedGenesis,
+    first: Genesis,
     context: &'a SwitchContext,
 }
 
@@ -181,7 +181,7 @@ impl Past<'_> {
             return Retarget::Off;
         }
         let later = self.genesis.eras().iter().rev().map(Era::is_on_demand);
-        let eras = self.engines().zip(later.chain([self.first.is_play()]));
+        let eras = self.engines().zip(later.chain([self.first.is_on_demand()]));
         let mut timed = eras.filter(|(_, is_on_demand)| !is_on_demand);
         let last = timed.find_map(|(engine, _)| match *engine {
             Engine::Other(_) | Engine::Pbft(_) => None,
@@ -197,7 +197,7 @@ impl Past<'_> {
     }
 
     /// The genesis as it was in the last era with proof of stake.
-    fn last_with_stake(&self) -> Option<VersionedGenesis> {
+    fn last_with_stake(&self) -> Option<Genesis> {
         let age = self.engines().position(|engine| engine.stake_rules().is_some())?;
         Some(self.genesis.until_era(self.genesis.era_number() - age as u32))
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use synod_collections::{Collect, SharedSort};
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_dht::search::flood::Strategy;
@@ -17,7 +18,7 @@ use super::OracleRun;
 use super::network::clocks_agree_at;
 use crate::Trial;
 use crate::oracle::{CheckResult, Verdict};
-use crate::overlay::{Overlay, OverlayHost, OverlayPlan, Search, routing};
+use crate::overlay::{OverlayHost, OverlayPlan, Search, routing};
 
 /// Overlays must recover within this many rounds, and added ones within this time.
 const RECOVERY_ROUNDS: u32 = 150;
@@ -103,7 +104,12 @@ impl OracleRun<'_> {
         }
     }
 
-    fn check_search(&mut self, plan: &OverlayPlan, mode: Overlay, rng: &mut Rng) -> CheckResult {
+    fn check_search(
+        &mut self,
+        plan: &OverlayPlan,
+        mode: OverlayKind,
+        rng: &mut Rng,
+    ) -> CheckResult {
         let Some(catalogue) = plan.catalogue() else { return Ok(()) };
         let Some((peer, rank)) = catalogue.draw_search(rng, |_| true) else { return Ok(()) };
         let item = &catalogue.content.things[rank];
@@ -219,14 +225,17 @@ fn must_reach(
 ) -> BTreeSet<PeerId> {
     let ttl = host.plan.wiring.ttl;
     let is_exhaustive = match search.mode {
-        Overlay::Chord | Overlay::Index | Overlay::Kademlia => true,
-        Overlay::Flood if host.plan.strategy == Strategy::flood(ttl) => {
+        OverlayKind::Chord
+        | OverlayKind::Index
+        | OverlayKind::KademliaLab
+        | OverlayKind::KademliaLibp2p => true,
+        OverlayKind::Flood if host.plan.strategy == Strategy::flood(ttl) => {
             let hops = if usize::from(ttl) >= net.len() { usize::MAX } else { 1 };
             return within(hops, search.peer, flood_neighbours);
         }
-        Overlay::Flood => false,
-        Overlay::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
-        Overlay::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
+        OverlayKind::Flood => false,
+        OverlayKind::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
+        OverlayKind::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
     };
     net.peers().filter(|_| is_exhaustive).collect_set()
 }

@@ -15,7 +15,6 @@ pub struct Target {
 
 /// The result of grinding one id.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Ground<T> {
     /// What has this id, such as a key pair.
     pub value: T,

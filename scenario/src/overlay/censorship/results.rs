@@ -1,16 +1,16 @@
 //! What the ids of a run's Sybils have cost, and what the honest nodes have noticed.
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_dht::{Id, Kademlia};
 use synod_machine::PeerId;
 use synod_sim::NetOf;
 
 use crate::Trial;
-use crate::overlay::{Overlay, OverlayHost, OverlayPlan, Search, routing};
+use crate::overlay::{OverlayHost, OverlayPlan, Search, routing};
 
 /// The figures of a censorship in one overlay. Those of alarms are 0 without Kademlia's detection.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[non_exhaustive]
 pub struct CensorshipResults {
     /// The number of Sybils.
     pub sybils: u32,
@@ -53,14 +53,14 @@ impl OverlayHost {
     pub(in crate::overlay) fn censorship_results(
         &self,
         net: &NetOf<Trial>,
-        modes: &[Overlay],
+        modes: &[OverlayKind],
         logged: CensorshipResults,
     ) -> Option<CensorshipResults> {
         let sybils = &self.plan.censorship()?.sybils;
         let key = self.plan.censored_key()?;
         let has_table = modes.iter().any(|mode| mode.table().is_some());
         let ground = || self.sybils.ground.values().filter(|_| has_table);
-        let honest = (0..sybils.start).filter(|_| modes.contains(&Overlay::Kademlia));
+        let honest = (0..sybils.start).filter(|_| modes.contains(&OverlayKind::KademliaLab));
         let nodes = Vec::from_iter(honest.filter_map(|it| routing(net, PeerId(it))?.kademlia()));
         let clean: Vec<bool> = (nodes.iter().flat_map(|node| node.inspections()))
             .filter(|inspection| inspection.key != key && self.is_clean(inspection.key))

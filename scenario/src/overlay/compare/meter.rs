@@ -73,7 +73,6 @@ impl SearchMeter {
 impl Comparison {
     /// The results of either backend. From the first search on, all nodes together have `sent`
     /// these messages, each has `received` so many, and together they were online for this time.
-    #[doc(hidden)]
     pub fn new(
         searches: SearchResults,
         sent: MessageCount,

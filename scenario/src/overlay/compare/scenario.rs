@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Churn, Span};
 
-use super::{ComparisonConfig, ComparisonSettings, Mode, SPAN};
+use super::{ComparisonConfig, ComparisonSettings, SPAN};
 use crate::config::{FOREVER, OverlaysConfig, PeerSelection, SearchesConfig};
 use crate::{ChurnSchedule, Scenario, ScenarioPlan};
 
@@ -33,23 +34,23 @@ const DEPARTURE_TIME: Duration = Duration::from_secs(900);
 const RESPONSE_TIME: Duration = Duration::from_secs(60);
 
 /// The round that gives an overlay the intervals of its paper, and the rounds in which it forms.
-const fn pace(mode: Mode) -> (Duration, u32) {
+const fn pace(mode: OverlayKind) -> (Duration, u32) {
     match mode {
         // One finger every half minute (Stoica et al. 2003), of at most 32.
-        Mode::Chord => (Duration::from_secs(30), 32),
-        Mode::Kademlia => (Duration::from_secs(30), 2),
+        OverlayKind::Chord => (Duration::from_secs(30), 32),
+        OverlayKind::KademliaLab | OverlayKind::KademliaLibp2p => (Duration::from_secs(30), 2),
         // A heartbeat every half minute.
-        Mode::Index => (Duration::from_secs(6), 10),
+        OverlayKind::Index => (Duration::from_secs(6), 10),
         // A shuffle every ten seconds (Voulgaris et al. 2005).
-        Mode::Flood => (Duration::from_secs(1), 100),
+        OverlayKind::Flood => (Duration::from_secs(1), 100),
         // A heartbeat every ten seconds. Added overlays set their own pace.
-        Mode::Other(_) | Mode::Superpeer => (Duration::from_secs(5), 60),
+        OverlayKind::Other(_) | OverlayKind::Superpeer => (Duration::from_secs(5), 60),
     }
 }
 
 /// A measured time, lengthened to whole cycles of the overlay's maintenance.
-pub(super) fn in_whole_cycles(mode: Mode, round: Duration, time: Duration) -> Duration {
-    if mode != Mode::Kademlia {
+pub(super) fn in_whole_cycles(mode: OverlayKind, round: Duration, time: Duration) -> Duration {
+    if mode != OverlayKind::KademliaLab {
         return time;
     }
     let cycle = round * super::KADEMLIA_CYCLE_ROUNDS;

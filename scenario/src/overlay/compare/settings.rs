@@ -9,7 +9,6 @@ use synod_sim::model::ModelError;
 
 /// The settings that all overlays of a comparison share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ComparisonSettings {
     /// How long a peer waits for the answer to a request. Floods allow half of it for each hop.
     pub timeout: Duration,

@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
+use synod_dht::OverlayKind;
 use synod_sim::model::Span;
 
 use super::scenario::{in_whole_cycles, plan_with_departure, scenario, span};
-use super::{Comparison, ComparisonConfig, ComparisonSettings, Mode, finish, prepare};
+use super::{Comparison, ComparisonConfig, ComparisonSettings, finish, prepare};
 use crate::{Scenario, ScenarioPlan};
 
 /// The short form of a comparison.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ShortComparison {
     /// Its scenario, without churn.
     pub scenario: Scenario,
@@ -66,13 +66,13 @@ const TIMEOUTS: u32 = 4;
 const TIMEOUTS_WITH_CHURN: u32 = 10;
 
 /// The rounds in which nodes that start together form an overlay.
-const fn forming_rounds(mode: Mode) -> u32 {
+const fn forming_rounds(mode: OverlayKind) -> u32 {
     match mode {
-        Mode::Index => 2,
-        Mode::Flood | Mode::Kademlia => 10,
-        Mode::Chord => 20,
+        OverlayKind::Index => 2,
+        OverlayKind::Flood | OverlayKind::KademliaLab | OverlayKind::KademliaLibp2p => 10,
+        OverlayKind::Chord => 20,
         // Too many superpeers are elected at first.
-        Mode::Other(_) | Mode::Superpeer => 30,
+        OverlayKind::Other(_) | OverlayKind::Superpeer => 30,
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn real_nodes_take_the_short_form_whose_searches_cost_as_much_as_in_the_long_one() {
         let settings = ComparisonSettings { redundancy: Some(1), ttl: 32, ..Default::default() };
-        for mode in Mode::ALL {
+        for mode in OverlayKind::SIMULATED {
             let config = ComparisonConfig::new(mode, 20, 100, 1);
             let short = ShortComparison::new(&config, settings);
             assert_eq!(refused_fields(&short.scenario, &short.plan), [], "{mode}");

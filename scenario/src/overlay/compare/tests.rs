@@ -4,7 +4,7 @@ use synod_sim::model::{Distribution, Span};
 
 use super::*;
 
-fn figures(mode: Mode, peers: u32, queries: u32) -> ComparisonFigures {
+fn figures(mode: OverlayKind, peers: u32, queries: u32) -> ComparisonFigures {
     measure(&ComparisonConfig::new(mode, peers, queries, 1))
 }
 
@@ -18,7 +18,7 @@ fn with(
 }
 
 /// Peers are offline for half of the time.
-fn with_heavy_churn(mode: Mode, peers: u32) -> ComparisonConfig {
+fn with_heavy_churn(mode: OverlayKind, peers: u32) -> ComparisonConfig {
     let period = Distribution::Exponential { mean: Span::from_millis(600_000) };
     let churn = Some(Churn { sessions: period.clone(), gaps: period });
     ComparisonConfig { churn, ..ComparisonConfig::new(mode, peers, 300, 1) }
@@ -26,7 +26,7 @@ fn with_heavy_churn(mode: Mode, peers: u32) -> ComparisonConfig {
 
 #[test]
 fn the_timeout_bounds_the_wait_for_a_peer_that_has_left_in_every_table_and_index() {
-    for mode in [Mode::Chord, Mode::Index, Mode::Kademlia] {
+    for mode in [OverlayKind::Chord, OverlayKind::Index, OverlayKind::KademliaLab] {
         let slowest = |secs| {
             let figures = with(&with_heavy_churn(mode, 100), |settings| {
                 settings.timeout = Duration::from_secs(secs)
@@ -49,7 +49,7 @@ fn index_servers_fail_like_all_peers_unless_they_are_stable() {
             it.replicas = replicas;
             it.stable_servers = stable_servers;
         };
-        with(&with_heavy_churn(Mode::Index, 100), change).success
+        with(&with_heavy_churn(OverlayKind::Index, 100), change).success
     };
     let one = success(1, false);
     let three = success(3, false);
@@ -59,7 +59,7 @@ fn index_servers_fail_like_all_peers_unless_they_are_stable() {
 
 #[test]
 fn floods_that_replace_lost_neighbours_keep_finding_items() {
-    let config = with_heavy_churn(Mode::Flood, 200);
+    let config = with_heavy_churn(OverlayKind::Flood, 200);
     let replacing = measure(&config);
     let fixed = with(&config, |settings| settings.replace_neighbours = false);
     assert!(replacing.success > 0.97 && fixed.success < 0.9, "{replacing:?} and {fixed:?}");
@@ -69,7 +69,7 @@ fn floods_that_replace_lost_neighbours_keep_finding_items() {
 
 #[test]
 fn a_flood_with_enough_hops_reaches_every_peer() {
-    let config = ComparisonConfig::new(Mode::Flood, 3_000, 20, 1);
+    let config = ComparisonConfig::new(OverlayKind::Flood, 3_000, 20, 1);
     let figures = with(&ComparisonConfig { copies: config.things, ..config }, |settings| {
         settings.ttl = 32;
         settings.replace_neighbours = false;
@@ -83,20 +83,24 @@ fn a_flood_with_enough_hops_reaches_every_peer() {
 
 #[test]
 fn without_churn_almost_all_queries_succeed_in_a_small_network() {
-    for mode in Mode::ALL {
+    for mode in OverlayKind::SIMULATED {
         let figures = figures(mode, 64, 200);
         assert_eq!(figures.asked, 200, "{mode}: {figures:?}");
         let expected_min = match mode {
             // All peers are online, so the index server and the owners of all keys respond.
-            Mode::Chord | Mode::Index | Mode::Kademlia | Mode::Other(_) => 1.0,
+            OverlayKind::Chord
+            | OverlayKind::Index
+            | OverlayKind::KademliaLab
+            | OverlayKind::KademliaLibp2p
+            | OverlayKind::Other(_) => 1.0,
             // Three superpeers with up to 30 leaves each serve all 64 peers. A superpeer may have 8
             // neighbours, so each knows the other two, and a query needs only one of its seven
             // hops.
-            Mode::Superpeer => 1.0,
+            OverlayKind::Superpeer => 1.0,
             // Three hops reach up to 4 + 12 + 36 peers, so five hops reach nearly all. But a peer
             // forwards only the first copy of a query that it receives. If that copy took a detour,
             // its seven hops may end before the most distant peers.
-            Mode::Flood => 0.98,
+            OverlayKind::Flood => 0.98,
         };
         assert!(figures.success >= expected_min, "{mode}: {figures:?}");
         assert_eq!(figures.success, figures.found as f64 / 200.0, "{mode}");
@@ -105,7 +109,7 @@ fn without_churn_almost_all_queries_succeed_in_a_small_network() {
         assert!(latency.p95_ms <= latency.p99_ms, "{mode}: {latency:?}");
         assert_eq!(
             figures.publish_messages_per_copy.is_some(),
-            matches!(mode, Mode::Chord | Mode::Kademlia),
+            matches!(mode, OverlayKind::Chord | OverlayKind::KademliaLab),
             "{mode}"
         );
     }
@@ -113,7 +117,7 @@ fn without_churn_almost_all_queries_succeed_in_a_small_network() {
 
 #[test]
 fn two_runs_have_equal_results_only_if_their_seeds_are_equal() {
-    for mode in Mode::ALL {
+    for mode in OverlayKind::SIMULATED {
         let run = |seed| measure(&ComparisonConfig::new(mode, 64, 50, seed));
         assert_eq!(run(1), run(1), "{mode}");
         let first = run(1);
@@ -129,7 +133,7 @@ fn two_runs_have_equal_results_only_if_their_seeds_are_equal() {
 #[test]
 fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
     for (peers, expected) in [(64, 2.5), (256, 3.5), (1_024, 4.5)] {
-        let figures = figures(Mode::Chord, peers, 1_000);
+        let figures = figures(OverlayKind::Chord, peers, 1_000);
         let hops = figures.hops.expect("some queries succeed");
         assert!((hops - expected).abs() < 0.3, "{hops} hops among {peers} peers");
         // To store an entry at three replicas takes as many messages as to read them.
@@ -147,8 +151,9 @@ fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
 
 #[test]
 fn an_index_takes_one_hop_per_query_and_its_server_receives_nearly_half_of_all_messages() {
-    let figures =
-        with(&ComparisonConfig::new(Mode::Index, 200, 1_000, 1), |settings| settings.replicas = 1);
+    let figures = with(&ComparisonConfig::new(OverlayKind::Index, 200, 1_000, 1), |settings| {
+        settings.replicas = 1
+    });
     assert_eq!((figures.hops, figures.success), (Some(1.0), 1.0));
     // Two messages with the server, and two with each of up to three holders.
     assert!((7.0..=8.0).contains(&figures.messages_per_question), "{figures:?}");
@@ -170,7 +175,7 @@ fn an_index_takes_one_hop_per_query_and_its_server_receives_nearly_half_of_all_m
 /// hit returns on the path of the query.
 #[test]
 fn a_flood_crosses_all_links_and_needs_maintenance_only_to_replace_them() {
-    let config = ComparisonConfig::new(Mode::Flood, 64, 200, 1);
+    let config = ComparisonConfig::new(OverlayKind::Flood, 64, 200, 1);
     let figures = with(&config, |settings| settings.replace_neighbours = false);
     // Each peer forwards the query to all neighbours except its sender: 4 + 63 * 3 messages at
     // most, and the hits of about 20 holders.
@@ -189,7 +194,7 @@ fn a_flood_crosses_all_links_and_needs_maintenance_only_to_replace_them() {
 #[test]
 fn a_flood_does_not_find_items_beyond_its_seven_hops() {
     let with_one_copy_per_item = |peers| {
-        let config = ComparisonConfig::new(Mode::Flood, peers, 100, 1);
+        let config = ComparisonConfig::new(OverlayKind::Flood, peers, 100, 1);
         let config = ComparisonConfig { copies: config.things, ..config };
         with(&config, |settings| settings.replace_neighbours = false)
     };
@@ -204,7 +209,7 @@ fn a_flood_does_not_find_items_beyond_its_seven_hops() {
 
 #[test]
 fn maintenance_traffic_does_not_depend_on_the_number_of_queries() {
-    for mode in [Mode::Chord, Mode::Index, Mode::Superpeer] {
+    for mode in [OverlayKind::Chord, OverlayKind::Index, OverlayKind::Superpeer] {
         let upkeep = |queries| figures(mode, 64, queries).upkeep_messages_per_peer_s;
         let one_query = upkeep(1);
         let many_queries = upkeep(2_000);
@@ -221,14 +226,14 @@ fn under_churn_most_queries_succeed_and_hash_tables_send_more_maintenance() {
     let exponential = |mean_minutes: u64| Distribution::Exponential {
         mean: Span::from_millis(mean_minutes * 60_000),
     };
-    for mode in Mode::ALL {
+    for mode in OverlayKind::SIMULATED {
         let config = ComparisonConfig::new(mode, 100, 300, 1);
         let without_churn = measure(&config);
         let churn = Some(Churn { sessions: exponential(30), gaps: exponential(6) });
         let figures = measure(&ComparisonConfig { churn, ..config });
         assert!(figures.asked > 250, "{mode}: {figures:?}");
         assert!(figures.success > 0.9, "{mode}: {figures:?}");
-        if matches!(mode, Mode::Chord | Mode::Kademlia) {
+        if matches!(mode, OverlayKind::Chord | OverlayKind::KademliaLab) {
             let with = figures.upkeep_messages_per_peer_s;
             let without = without_churn.upkeep_messages_per_peer_s;
             assert!(
@@ -258,7 +263,7 @@ fn latency_percentiles_use_the_nearest_rank_and_loads_include_all_peers() {
 
 #[test]
 fn invalid_parameters_are_reported_with_the_expected_values() {
-    let config = ComparisonConfig::new(Mode::Chord, 64, 10, 1);
+    let config = ComparisonConfig::new(OverlayKind::Chord, 64, 10, 1);
     assert_eq!(config.check(), Ok(()));
     let error = |config: ComparisonConfig| config.check().map_err(|error| error.to_string());
     let says = |text: &str| Err(text.to_owned());

@@ -14,13 +14,11 @@ pub(super) struct ConflictWatch {
 
 impl Trial {
     /// The [conflicting commits](Self::conflicting_commits), with the step that has shown them.
-    #[doc(hidden)]
     pub const fn conflict(&self) -> Option<&Broken> {
         self.conflict_watch.found.as_ref()
     }
 
     /// Lets the run stop at the conflict that an earlier run of its plan has had.
-    #[doc(hidden)]
     pub fn stop_at_conflict(&mut self, conflict: &Broken) {
         self.conflict_watch.awaited = Some(conflict.reason.clone());
     }

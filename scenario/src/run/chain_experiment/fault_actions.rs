@@ -75,7 +75,7 @@ impl Trial {
             Action::Start { .. } => self.start(net, &peers),
             Action::Switch(ref switch) => self.execute_switch(net, switch),
             Action::Turn { behaviour, .. } => {
-                each.for_each(|peer| self.turn(net, peer, behaviour.into()));
+                each.for_each(|peer| self.turn(net, peer, behaviour));
             }
             Action::Wipe { .. } => {
                 self.crash(net, &peers, UnsyncedWrites::Lost);

@@ -9,7 +9,6 @@ use crate::history::Stall;
 impl Trial {
     /// The time for which the next final block has been due, however short. `None` if none is due,
     /// or while a move that does not repeat is in force.
-    #[doc(hidden)]
     pub fn standstill(&self, net: &NetOf<Self>) -> Option<Stall> {
         if !self.chain().has_finality() {
             return None;
@@ -20,21 +19,18 @@ impl Trial {
     }
 
     /// The [standstill](Self::standstill), if it is longer than the scenario's `stall-max`.
-    #[doc(hidden)]
     pub fn deadlock(&self, net: &NetOf<Self>) -> Option<Stall> {
         let length_max = self.plan.stall_max?;
         self.standstill(net).filter(|stall| stall.length() > length_max)
     }
 
     /// The time in the last block that is final at any honest node.
-    #[doc(hidden)]
     pub fn final_anywhere_until(&self) -> Option<Time> {
         let finality = &self.observed.finality;
         finality.made_at(finality.height())
     }
 
     /// The time in the last block that is final at all honest nodes.
-    #[doc(hidden)]
     pub fn final_everywhere_until(&self) -> Option<Time> {
         let finality = &self.observed.finality;
         finality.made_at(finality.common_height())

@@ -141,7 +141,6 @@ impl Trial {
 
     /// Since when no move has begun or ended, apart from those that come and go for ever. `None`
     /// while a move that does not repeat is in force.
-    #[doc(hidden)]
     pub fn calm_since(&self) -> Option<Time> {
         let Schedule { moves, in_force, changes, .. } = &self.schedule;
         if in_force.keys().any(|index| !moves[*index].repeats()) {

@@ -17,7 +17,6 @@ use crate::config::{Action, Boundary, PeerSelection, PlannedEra, Switch};
 
 impl Trial {
     /// Begins a new era now. After an error, the nodes go on in the old one.
-    #[doc(hidden)]
     pub fn switch(&mut self, net: &mut NetOf<Self>, switch: &Switch) -> Result<(), String> {
         let switch = Switch { at: Span::from_nanos(net.now().0), ..switch.clone() };
         let checked = self.plan.next_era(&switch, Boundary::placeholder(self.chain()));
@@ -55,7 +54,6 @@ impl Trial {
     }
 
     /// Why an action could not switch, for the first one that could not.
-    #[doc(hidden)]
     pub fn refused_switch(&self) -> Option<&str> {
         self.refused_switch.as_deref()
     }

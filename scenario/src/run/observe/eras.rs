@@ -1,6 +1,5 @@
 //! The switches of a run.
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use synod_consensus::Chain;
@@ -14,7 +13,6 @@ use crate::{ScenarioPlan, Trial};
 
 /// An era after the first.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ObservedEra {
     /// The time of the switch.
     pub at: Time,
@@ -27,10 +25,6 @@ pub struct ObservedEra {
     /// The number of blocks that the switch dropped from the chains of honest nodes.
     pub dropped: usize,
 }
-
-// `Observed` is promised to keep these traits. All that can change in a chain is a cache.
-impl UnwindSafe for ObservedEra {}
-impl RefUnwindSafe for ObservedEra {}
 
 impl Observed {
     /// The eras after the first. Empty without a switch.

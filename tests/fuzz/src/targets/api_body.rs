@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use synod_ledger::Tx;
 use synod_machine::wire;
-use synod_node_api_types::{SubmitRequest, hex};
+use synod_node_api_types::SubmitRequest;
 
 use crate::{check_text, samples};
 
@@ -17,10 +17,10 @@ pub(super) fn run(data: &[u8]) {
 
 fn parse(text: &str) -> Option<Tx> {
     let request: SubmitRequest = synod_formats::from_json(text).ok()?;
-    wire::decode(&hex::decode(&request.transaction)?).ok()
+    wire::decode(&const_hex::decode(&request.transaction).ok()?).ok()
 }
 
 fn write(tx: &Tx) -> String {
-    let request = SubmitRequest { transaction: hex::encode(&wire::encode(tx)) };
+    let request = SubmitRequest { transaction: const_hex::encode(wire::encode(tx)) };
     synod_formats::to_json(&request).expect("a request can be serialised")
 }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::LazyLock;
 
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_node_config::parse_genesis;
 
 use crate::{check_text, samples};
@@ -20,12 +20,12 @@ pub(super) fn run(data: &[u8]) {
 }
 
 /// Returns the text of the genesis file, after checking the supply.
-fn write(genesis: &VersionedGenesis) -> String {
+fn write(genesis: &Genesis) -> String {
     let coins: u64 = genesis.balances.iter().map(|balance| u64::from(balance.coins)).sum();
     if coins <= COINS_MAX {
         let total: u64 = genesis.balances.iter().map(|balance| balance.amount.0).sum();
         assert_eq!(
-            synod_ledger::State::genesis(genesis).supply().0,
+            synod_ledger::State::genesis(&genesis).supply().0,
             total,
             "the supply must equal the balances"
         );

@@ -9,7 +9,6 @@ use crate::summary::Estimate;
 
 /// The traffic of a node as a fixed part plus a part for each transaction.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CostLine {
     /// The bytes that a node sends each second, whatever the load.
     pub fixed: Estimate,

@@ -8,7 +8,6 @@ use crate::words::{self, title};
 
 /// The points of one [`Reproduction`] as plain text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct PublishedTable {
     /// What is compared, by which rule, and with whose figures.
     pub caption: String,

@@ -46,11 +46,11 @@ impl Users {
         clock: Clock,
     ) -> Self {
         let payer = Payer::with_keys(keys, plan.seed, &chain, &plan.load)
-            .with_replacements(plan.replacements());
+            .with_replacements(plan.load.replacements);
         Self {
             load: plan.load.clone(),
             arrivals: ArrivalSchedule::of(plan),
-            payer: Mutex::new(payer.padded_to(plan.transaction_bytes())),
+            payer: Mutex::new(payer.padded_to(plan.load.transaction_bytes)),
             chain,
             rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
             apis,

@@ -95,7 +95,7 @@ impl AttackedNetwork {
         let has_validators = !self.network.validators().is_empty();
         let occasion = if description.mines_on_demand() && (adds_miner || has_validators) {
             "`synod mine`"
-        } else if description.is_play() && adds_miner {
+        } else if description.is_on_demand() && adds_miner {
             "transactions"
         } else {
             return Ok(());

@@ -3,11 +3,10 @@
 use std::path::PathBuf;
 
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_ledger::SecretKey;
 use synod_node::api::client::Client;
-use synod_node::config::{
-    Config, DhtKind, MineWhen, NetworkConfig, OverlaysConfig, SABOTEUR, SearchKind,
-};
+use synod_node::config::{Config, MineWhen, NetworkConfig, OverlaysConfig, SABOTEUR};
 use synod_node::net::Identity;
 
 use super::placement::Member;
@@ -38,8 +37,8 @@ impl NodeKey {
 /// Kademlia, which IPFS runs.
 pub(super) fn attacked_overlays(description: &Description) -> OverlaysConfig {
     let mut overlays = description.overlays_config().with_table_of(description.deployment.gossip);
-    overlays.dht.retain(|kind| *kind != DhtKind::Kademlia);
-    overlays.search.retain(|kind| [SearchKind::Flood, SearchKind::Superpeer].contains(kind));
+    overlays.dht.retain(|kind| *kind != OverlayKind::KademliaLibp2p);
+    overlays.search.retain(|kind| [OverlayKind::Flood, OverlayKind::Superpeer].contains(kind));
     OverlaysConfig { index: Vec::new(), ledger: false, ..overlays }
 }
 

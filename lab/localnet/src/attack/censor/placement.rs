@@ -4,10 +4,11 @@
 use futures::future::join_all;
 use synod_collections::SharedSort;
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::kademlia::NODES_MAX;
 use synod_node::api::client::Client;
-use synod_node::api::types::{FindMode, LookupRequest, OverlaysInfo};
-use synod_node::config::{DhtKind, OverlaysConfig};
+use synod_node::api::types::{LookupRequest, OverlaysInfo};
+use synod_node::config::OverlaysConfig;
 
 use crate::error::LocalnetError;
 
@@ -44,10 +45,10 @@ pub(super) async fn obstacle(
         }
         sybil_peer_ids.extend(is_sybil.then_some(tables.own.peer_id));
     }
-    if !config.dht.contains(&DhtKind::KademliaLab) {
+    if !config.dht.contains(&OverlayKind::KademliaLab) {
         return Ok(None);
     }
-    let request = LookupRequest { table: FindMode::KademliaLab, key: key.into() };
+    let request = LookupRequest { table: OverlayKind::KademliaLab, key: key.into() };
     let closest = publisher.client.lookup(&request).await;
     let closest = closest.map_err(|error| LocalnetError::api(&publisher.name, error))?.peers;
     let found = closest.iter().take_while(|peer| sybil_peer_ids.contains(peer)).count();

@@ -1,8 +1,9 @@
 //! The report of a censorship attack: its cost and the results of the searches.
 
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_machine::Bytes;
-use synod_node::api::types::{FindAnswer, FindMode, FindQuestion};
+use synod_node::api::types::{FindAnswer, FindQuestion};
 use synod_node::config::Defence;
 use synod_scenario::attack::script::TimelineEntry;
 
@@ -45,7 +46,7 @@ pub struct CensorReport {
 #[derive(Clone, Copy, Debug, Serialize)]
 pub struct CensoredOverlay {
     /// The overlay.
-    pub overlay: FindMode,
+    pub overlay: OverlayKind,
     /// The number of searches for the item. The control item has equally many.
     pub searches: u64,
     /// The number of searches that found the item.
@@ -61,7 +62,7 @@ pub struct CensoredOverlay {
 }
 
 impl CensoredOverlay {
-    pub(super) fn new(overlay: FindMode, item: &[FindAnswer], control: &[FindAnswer]) -> Self {
+    pub(super) fn new(overlay: OverlayKind, item: &[FindAnswer], control: &[FindAnswer]) -> Self {
         let count = |answers: &[FindAnswer], holds: fn(&FindAnswer) -> bool| {
             answers.iter().filter(|answer| holds(answer)).count() as u64
         };

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use synod_collections::Collect;
 use synod_node::api::types::{Faults, Shape};
 use synod_node::fault_files::FaultChange;
-use synod_scenario::config::{Action, PeerBehaviour};
+use synod_peer::Behaviour;
+use synod_scenario::config::Action;
 use synod_sim::model::{Rate, Span};
 
 use crate::description::selection::selection;
@@ -46,7 +47,7 @@ pub(crate) fn actions(peers: &Nodes, index: NodeId, change: &FaultChange) -> Vec
     }
     if before.behaviour != after.behaviour {
         let behaviour = serde_json::from_value(after.behaviour.clone().into());
-        let behaviour = behaviour.unwrap_or(PeerBehaviour::Honest);
+        let behaviour = behaviour.unwrap_or(Behaviour::Honest);
         actions.push(Action::Turn { at, peers: own(), behaviour });
     }
     actions.extend((after.resting && !before.resting).then(|| Action::Rest { at, peers: own() }));

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
-use synod_ledger::{ChainId, VersionedGenesis};
+use synod_ledger::{ChainId, Genesis};
 use synod_node::config::load_genesis;
 
 use super::{Entry, journal_file, read_lines};
@@ -24,7 +24,7 @@ pub(crate) struct EraNote {
 
 /// The network in one of its eras, with all nodes that it ever had.
 pub(crate) struct EraState {
-    pub(crate) genesis: VersionedGenesis,
+    pub(crate) genesis: Genesis,
     pub(crate) description: Description,
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn note_chosen_terminal(
 }
 
 impl EraNote {
-    pub(crate) fn of(description: &Description, genesis: &VersionedGenesis) -> Self {
+    pub(crate) fn of(description: &Description, genesis: &Genesis) -> Self {
         let nodes = description.nodes.iter();
         Self {
             id: genesis.era_id(),
@@ -65,14 +65,14 @@ impl EraNote {
     }
 
     /// The era's number, or `None` if reverting to a snapshot has removed the era from the genesis.
-    pub(crate) fn number_in(&self, genesis: &VersionedGenesis) -> Option<u32> {
+    pub(crate) fn number_in(&self, genesis: &Genesis) -> Option<u32> {
         let is_known = self.id == genesis.era_id() || genesis.is_past(self.id);
         is_known.then(|| genesis.era_number_of(self.id))
     }
 
     /// Reconstructs the network of this era from its `present` description. `genesis` must contain
     /// the era.
-    pub(crate) fn state(&self, present: &Description, genesis: &VersionedGenesis) -> EraState {
+    pub(crate) fn state(&self, present: &Description, genesis: &Genesis) -> EraState {
         let genesis = genesis.until_era(genesis.era_number_of(self.id));
         let mut description = present.clone();
         description.nodes = present.nodes.ever().map(|(_, node)| node.clone()).collect();

@@ -1,4 +1,6 @@
-use synod_node::config::{Config, DhtKind, SearchKind};
+use synod_dht::OverlayKind;
+
+use synod_node::config::Config;
 
 use super::*;
 use crate::description::NodeId;
@@ -7,8 +9,9 @@ use crate::folder::scenario::RealScenario;
 use crate::network::Network;
 
 fn settings(params: &Value) -> Settings {
-    let dht = vec![DhtKind::Chord, DhtKind::KademliaLab];
-    let mut settings = Settings { dht, search: SearchKind::ALL.to_vec(), ..Settings::default() };
+    let dht = vec![OverlayKind::Chord, OverlayKind::KademliaLab];
+    let mut settings =
+        Settings { dht, search: OverlayKind::SEARCHES.to_vec(), ..Settings::default() };
     for (name, value) in params.as_object().expect("a table") {
         settings.set_overlay_param(name, Some(value));
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use synod_consensus::{Chain, PaymentRoute};
-use synod_ledger::{Balance, PublicKey, Validator, VersionedGenesis};
+use synod_ledger::{Balance, Genesis, PublicKey, Validator};
 use synod_machine::Bytes;
 use synod_node::net::public_key_of;
 use synod_scenario::config::{ChainConfig, Founders};
@@ -18,9 +18,9 @@ pub(crate) fn make_genesis(
     description: &Description,
     chain: &ChainConfig,
     wallets: Vec<Balance>,
-) -> Result<VersionedGenesis, LocalnetError> {
+) -> Result<Genesis, LocalnetError> {
     let count = description.nodes.count();
-    let time_unix_ms = if description.is_play() { PLAY_START_UNIX_MS } else { now_unix_ms() };
+    let time_unix_ms = if description.is_on_demand() { PLAY_START_UNIX_MS } else { now_unix_ms() };
     let mut founders = Founders::simulated(chain, time_unix_ms);
     founders.name.clone_from(&description.chain.name);
     founders.hash_rate = Some(if description.has_scenario {
@@ -31,7 +31,7 @@ pub(crate) fn make_genesis(
     founders.wallets = wallets;
     founders.nodes = description.nodes.values().map(founder).collect();
     founders.stake_prefix = MINER_PREFIX;
-    founders.is_devnet = description.is_play();
+    founders.is_devnet = description.is_on_demand();
     let genesis = chain.genesis(count as u32, &founders);
     let genesis = genesis.map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     let genesis = if description.has_known_keys() { genesis.private() } else { genesis };
@@ -41,18 +41,17 @@ pub(crate) fn make_genesis(
 }
 
 /// Writes the genesis file of a folder.
-pub(crate) fn save_genesis(dir: &Path, genesis: &VersionedGenesis) -> Result<(), LocalnetError> {
+pub(crate) fn save_genesis(dir: &Path, genesis: &Genesis) -> Result<(), LocalnetError> {
     let text = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())
 }
 
 /// Checks that the chain of `genesis` supports `route` for disseminating transactions.
 pub(crate) fn check_route(
-    genesis: &VersionedGenesis,
+    genesis: &Genesis,
     route: Option<PaymentRoute>,
 ) -> Result<(), LocalnetError> {
-    let chain = Chain::real(genesis.clone())
-        .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let chain = Chain::real(genesis.clone())?;
     let routed = chain.with_payment_route(route);
     routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }

@@ -1,7 +1,7 @@
 //! Converts between a manifest and the description of its network.
 
 use synod_collections::SharedSort;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 
 use super::{Layout, Manifest, PeerEntry, RemovedEntry, SCHEMA};
 use crate::description::{Description, Node, NodeId, Nodes, Validators};
@@ -11,13 +11,13 @@ impl Manifest {
     /// the validators are chosen from the settings, as for a new network.
     pub(super) fn describe(
         mut self,
-        genesis: Option<&VersionedGenesis>,
+        genesis: Option<&Genesis>,
     ) -> Result<Description, &'static str> {
         self.settings.nodes = self.founders().count();
         let mut description = self.settings.describe_with(self.nodes()?);
         description.chain.id = self.chain_id;
         description.chain.resets = self.resets.unwrap_or_default();
-        description.chain.era = genesis.map(VersionedGenesis::era_number).or(self.era).unwrap_or(1);
+        description.chain.era = genesis.map(Genesis::era_number).or(self.era).unwrap_or(1);
         description.chain.protocol = self.protocol;
         description.overlays.index_server = self.index_server;
         description.overlays.round_ms = self.layout.as_ref().and_then(|layout| layout.round_ms);

@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use synod_consensus::PaymentRoute;
-use synod_ledger::VersionedGenesis;
+use synod_ledger::Genesis;
 use synod_node::config::load_genesis;
 
 use super::About;
@@ -18,7 +18,7 @@ use crate::folder::{actual_settings, configs};
 
 /// A snapshot's era: its genesis, and the description of the current nodes in that era.
 pub(crate) struct SavedEra {
-    pub(crate) genesis: VersionedGenesis,
+    pub(crate) genesis: Genesis,
     pub(crate) description: Description,
 }
 
@@ -41,7 +41,8 @@ pub(super) fn other_era(
         protocol.check_unchanged("the snapshot")?;
     }
     let mut description = actual_settings::with_genesis(folder.description(), &genesis);
-    description.chain.pace = about.mine.unwrap_or(description.chain.pace).in_era(genesis.is_play());
+    description.chain.pace =
+        about.mine.unwrap_or(description.chain.pace).in_era(genesis.is_on_demand());
     if genesis.is_private() {
         configs::check_loopback(&configs::configs(folder)?)?;
     }

@@ -140,12 +140,12 @@ fn a_saved_or_mailed_invitation_is_read_alike_or_refused_with_the_cause() {
         assert_eq!(read(bytes).expect("the form is certain"), expected, "form {number}");
     }
     let refused = [
-        (String::new(), "is empty"),
-        (prefixed("> "), "quoted"),
-        (text.replace('=', "=3D"), "quoted-printable"),
-        (text.replacen('"', "\u{201c}", 1), "typographic"),
-        (text.replace(" = ", "\u{a0}= "), "no-break"),
-        (format!("<html><pre>{text}</pre></html>"), "formatted"),
+        (String::new(), "attachment"),
+        (prefixed("> "), "attachment"),
+        (text.replace('=', "=3D"), "attachment"),
+        (text.replacen('"', "\u{201c}", 1), "attachment"),
+        (text.replace(" = ", "\u{a0}= "), "attachment"),
+        (format!("<html><pre>{text}</pre></html>"), "attachment"),
         (format!("Hello,\n{text}"), "Hello,"),
         (format!("{text}\n-- \nRegards\n"), "attachment"),
         (text[..text.len() / 2].to_owned(), "attachment"),

@@ -118,7 +118,7 @@ async fn idle_stakes(network: &Network, plan: &Plan) -> Result<Vec<IdleStake>, L
 }
 
 fn needs_work(description: &Description) -> bool {
-    description.chain.consensus.about().makers() == Makers::Miners && !description.is_play()
+    description.chain.consensus.about().makers() == Makers::Miners && !description.is_on_demand()
 }
 
 /// Finds two remaining nodes that are connected only through the nodes to remove.

@@ -120,7 +120,7 @@ impl Attempt<'_> {
         let mut refusals = Vec::new();
         let mut txs = Vec::new();
         if !self.is_followed(info.tip).await {
-            let is_on_demand = self.network.description().is_play();
+            let is_on_demand = self.network.description().is_on_demand();
             refusals.push(Refusal::Blocks { node: node(), height: info.height, is_on_demand });
             if !self.is_forced {
                 return Ok(refusals);
@@ -152,12 +152,8 @@ impl Attempt<'_> {
                 continue;
             }
             // The successor answers only once it has stored its tip, and so all blocks below.
-            match successor.client.drain_info(DrainQuery::default()).await {
-                Ok(_) => return true,
-                // A node of an earlier release lacks this endpoint. It has either written the block
-                // or is writing it.
-                Err(ClientError::Api(error)) if error.status == 404 => return true,
-                Err(_) => {}
+            if successor.client.drain_info(DrainQuery::default()).await.is_ok() {
+                return true;
             }
         }
         false

@@ -10,7 +10,6 @@ use crate::error::LocalnetError;
 
 /// The difference between a machine's clock and that of the machine which runs the command.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ClockOffset {
     /// How far the machine's clock is ahead, in milliseconds.
     pub ahead_ms: f64,

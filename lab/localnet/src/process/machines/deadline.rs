@@ -10,7 +10,6 @@ use crate::poll::POLL;
 
 /// How long a command waits for its machines.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Deadline<'a> {
     since: Instant,
     limit: Duration,

@@ -20,7 +20,6 @@ use crate::error::LocalnetError;
 
 /// A machine, as one line of the file describes it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Host {
     /// The machine's name in tables and faults.
     pub name: String,

@@ -20,7 +20,6 @@ use crate::folder::names::PENDING;
 /// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Placement {
     /// On this machine, on loopback.
     #[default]

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_collections::{Collect, SharedSort};
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::QUORUM;
-use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
+use synod_node::api::types::{NodeRef, OverlaysInfo};
 
 use super::records::{Scope, wait_found};
 use super::{members, pause, table_entries};
@@ -52,7 +53,7 @@ pub async fn wait_rejoined(
         let lacking = wait_tables(side, awaited, age, limit).await;
         wait_found(side, Scope::Start, lacking, deadline).await
     });
-    join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
+    join_all(waits).await.into_iter().flatten().map(OverlayKind::label).collect()
 }
 
 /// Which records must be published before the wait ends.
@@ -100,7 +101,7 @@ pub(super) async fn wait_tables(
     awaited: Awaited,
     age: Duration,
     limit: Duration,
-) -> Vec<FindMode> {
+) -> Vec<OverlayKind> {
     let deadline = Instant::now() + limit;
     let tables_due = Instant::now() + FIRST_TABLE_TIME.saturating_sub(age);
     let mut lacking = Vec::new();
@@ -127,8 +128,8 @@ pub(super) async fn wait_tables(
 }
 
 /// The overlays in which a search from one of `members` could miss another member.
-fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
-    let mut modes = FindMode::all();
+fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<OverlayKind> {
+    let mut modes = OverlayKind::all();
     modes.retain(|mode| {
         let in_mode = members.iter().filter(|member| search_modes(member).contains(mode));
         !is_formed(*mode, in_mode.collect(), expects_tables)
@@ -136,9 +137,9 @@ fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<FindMode> {
     modes
 }
 
-fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
+fn is_formed(mode: OverlayKind, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
     match mode {
-        FindMode::Chord => {
+        OverlayKind::Chord => {
             members.shared_sort_by_key(|member| member.own.id);
             let mut pairs = members.iter().zip(members.iter().cycle().skip(1));
             pairs.all(|(member, next)| {
@@ -147,21 +148,21 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
                 })
             })
         }
-        FindMode::Flood | FindMode::Other(_) if members.len() < 2 => true,
-        FindMode::Flood => is_connected(mode, &members),
-        FindMode::Index => {
+        OverlayKind::Flood | OverlayKind::Other(_) if members.len() < 2 => true,
+        OverlayKind::Flood => is_connected(mode, &members),
+        OverlayKind::Index => {
             let indices = || members.iter().filter_map(|member| member.index);
             // Without its server, the index has nothing to wait for.
             !indices().any(|index| index.server)
                 || indices().all(|index| index.server || index.registrations > 0)
         }
         // libp2p's routing table has the nodes that are connected.
-        FindMode::Kademlia => true,
-        FindMode::KademliaLab => {
+        OverlayKind::KademliaLibp2p => true,
+        OverlayKind::KademliaLab => {
             members.iter().filter_map(|it| it.kademlia_lab.as_ref()).all(|it| it.member)
                 && is_connected(mode, &members)
         }
-        FindMode::Other(name) => {
+        OverlayKind::Other(name) => {
             // A plugin overlay need not report its routing table.
             let told = members.iter().filter(|it| it.added_tables.contains_key(name)).count();
             if told == 0 {
@@ -169,7 +170,7 @@ fn is_formed(mode: FindMode, mut members: Vec<&OverlaysInfo>, expects_tables: bo
             }
             told == members.len() && is_connected(mode, &members)
         }
-        FindMode::Superpeer => {
+        OverlayKind::Superpeer => {
             members.iter().all(|member| has_superpeer(member, &members))
                 && is_connected(mode, &members)
         }
@@ -189,9 +190,9 @@ fn has_superpeer(peer: &OverlaysInfo, members: &[&OverlaysInfo]) -> bool {
 }
 
 /// Whether the routing tables of an overlay connect all `members` that forward queries.
-fn is_connected(mode: FindMode, members: &[&OverlaysInfo]) -> bool {
+fn is_connected(mode: OverlayKind, members: &[&OverlaysInfo]) -> bool {
     let is_leaf = |member: &OverlaysInfo| {
-        mode == FindMode::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
+        mode == OverlayKind::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
     };
     let routers = Vec::from_iter(members.iter().filter(|member| !is_leaf(member)));
     let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect_map();
@@ -243,7 +244,7 @@ mod tests {
             serde_json::from_value(member).expect("the answer of a peer")
         };
         let members: Vec<OverlaysInfo> = (1..).zip(states).map(member).collect();
-        unformed(&members, false).into_iter().map(FindMode::name).collect()
+        unformed(&members, false).into_iter().map(OverlayKind::node_name).collect()
     }
 
     #[test]

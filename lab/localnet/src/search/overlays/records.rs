@@ -9,8 +9,9 @@ use std::time::{Duration, Instant};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use synod_dht::OverlayKind;
 use synod_node::api::client::ClientError;
-use synod_node::api::types::{FindMode, FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
+use synod_node::api::types::{FindQuestion, FindRequest, ItemInfo, OverlaysInfo};
 
 use super::{POLL, is_saboteur, members};
 use crate::query::reach::ReachablePeer;
@@ -30,9 +31,9 @@ pub(super) enum Scope {
 pub(super) async fn wait_found(
     peers: &[ReachablePeer],
     scope: Scope,
-    mut unformed: Vec<FindMode>,
+    mut unformed: Vec<OverlayKind>,
     deadline: Instant,
-) -> Vec<FindMode> {
+) -> Vec<OverlayKind> {
     if Instant::now() >= deadline {
         return unformed;
     }
@@ -58,24 +59,24 @@ pub(super) async fn wait_found(
     unformed
 }
 
-fn checked_modes(members: &[OverlaysInfo], scope: Scope) -> Vec<FindMode> {
+fn checked_modes(members: &[OverlaysInfo], scope: Scope) -> Vec<OverlayKind> {
     let has_server = members.iter().any(|member| member.index.is_some_and(|index| index.server));
     let mut modes = members.first().map(search_modes).unwrap_or_default();
     modes.retain(|mode| match scope {
-        Scope::Change => *mode != FindMode::Index || has_server,
+        Scope::Change => *mode != OverlayKind::Index || has_server,
         // `KademliaLab` republishes as its routing table grows. Its searches also cache records,
         // which would change the cost of the user's first search.
-        Scope::Start => is_dht(*mode, members) && *mode != FindMode::KademliaLab,
+        Scope::Start => is_dht(*mode, members) && *mode != OverlayKind::KademliaLab,
     });
     modes
 }
 
 /// Whether an overlay is a DHT. A plugin overlay counts as a DHT if it reports a routing table.
-fn is_dht(mode: FindMode, members: &[OverlaysInfo]) -> bool {
+fn is_dht(mode: OverlayKind, members: &[OverlaysInfo]) -> bool {
     match mode {
-        FindMode::Chord | FindMode::Kademlia | FindMode::KademliaLab => true,
-        FindMode::Flood | FindMode::Index | FindMode::Superpeer => false,
-        FindMode::Other(name) => members.iter().any(|it| it.added_tables.contains_key(name)),
+        OverlayKind::Chord | OverlayKind::KademliaLibp2p | OverlayKind::KademliaLab => true,
+        OverlayKind::Flood | OverlayKind::Index | OverlayKind::Superpeer => false,
+        OverlayKind::Other(name) => members.iter().any(|it| it.added_tables.contains_key(name)),
     }
 }
 
@@ -94,7 +95,7 @@ struct Shared {
 
 /// A search that must have a hit.
 struct Probe<'a> {
-    mode: FindMode,
+    mode: OverlayKind,
     question: FindQuestion,
     asker: &'a ReachablePeer,
     shared: &'a Shared,
@@ -130,7 +131,7 @@ impl Side {
     }
 
     /// The probes that search for each file by its hash, its name and each of its keywords.
-    fn file_probes(&self, modes: &[FindMode]) -> Vec<Probe<'_>> {
+    fn file_probes(&self, modes: &[OverlayKind]) -> Vec<Probe<'_>> {
         let mut probes = Vec::new();
         for shared in &self.files {
             let ItemInfo { hash, name, keywords, .. } = &shared.item;
@@ -139,7 +140,7 @@ impl Side {
             for &mode in modes {
                 // Only searches show whether a plugin overlay leads all nodes to the same records,
                 // so search from several nodes.
-                let is_added = matches!(mode, FindMode::Other(_));
+                let is_added = matches!(mode, OverlayKind::Other(_));
                 let share = ADDED_SEARCHES / (self.files.len() * questions.len());
                 let askers = if is_added { share.max(1) } else { 1 };
                 for asker in self.askers(shared).take(askers) {
@@ -152,7 +153,7 @@ impl Side {
     }
 
     /// The probes that search for each block and transaction by its id, as light clients do.
-    fn ledger_probes(&self, modes: &[FindMode]) -> Vec<Probe<'_>> {
+    fn ledger_probes(&self, modes: &[OverlayKind]) -> Vec<Probe<'_>> {
         let mut probes = Vec::new();
         for shared in &self.ledger {
             let Some(asker) = self.askers(shared).next() else { continue };
@@ -169,7 +170,7 @@ impl Side {
     async fn repeat_until_found(
         &self,
         mut probes: Vec<Probe<'_>>,
-        missing: &mut BTreeSet<FindMode>,
+        missing: &mut BTreeSet<OverlayKind>,
     ) {
         let mut pause = POLL;
         loop {
@@ -206,7 +207,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// Runs the searches, returns those that fail, and adds their overlays to `missing`.
 async fn failures<'a>(
     mut probes: Vec<Probe<'a>>,
-    missing: &mut BTreeSet<FindMode>,
+    missing: &mut BTreeSet<OverlayKind>,
 ) -> Vec<Probe<'a>> {
     let mut failed = Vec::new();
     let mut open = FuturesUnordered::new();

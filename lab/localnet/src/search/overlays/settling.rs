@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_collections::SharedSort;
-use synod_node::api::types::{FindMode, OverlaysInfo};
+use synod_dht::OverlayKind;
+use synod_node::api::types::OverlaysInfo;
 
 use super::forming::{Awaited, wait_tables};
 use super::records::{Scope, wait_found};
@@ -22,13 +23,13 @@ pub async fn settle_overlays(network: &Network, limit: Duration) -> BTreeSet<&'s
     }
     let sides = super::overlay_sides(network, &network.indices()).await;
     let waits = sides.iter().map(|side| settle_side(side, limit.min(LIMIT_MAX)));
-    join_all(waits).await.into_iter().flatten().map(FindMode::label).collect()
+    join_all(waits).await.into_iter().flatten().map(OverlayKind::label).collect()
 }
 
 /// The upper bound on a time limit. A longer limit could overflow the clock.
 const LIMIT_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
-async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<FindMode> {
+async fn settle_side(peers: &[ReachablePeer], limit: Duration) -> Vec<OverlayKind> {
     let started_at = Instant::now();
     let oldest_ms = peers.iter().map(|peer| peer.status.uptime_ms).max().unwrap_or(0);
     // Wait only half the time for routing tables. A slow overlay gets the remaining time after the

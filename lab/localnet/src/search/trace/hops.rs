@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use synod_dht::Id;
-use synod_node::api::types::FindMode;
+use synod_dht::OverlayKind;
 use synod_peer::detail::SearchStep;
 use synod_peer::observation::short_id;
 
@@ -102,7 +102,7 @@ pub fn ring_share(from: Id, to: Id) -> f64 {
 
 /// Turns the messages of a search, sorted by time, into hops.
 pub(super) fn explain(
-    mode: FindMode,
+    mode: OverlayKind,
     directory: &Directory,
     messages: &[TracedMessage],
 ) -> Vec<Hop> {
@@ -128,7 +128,7 @@ pub(super) fn explain(
 
 /// A search, and the hops that are explained so far.
 struct Story<'a> {
-    mode: FindMode,
+    mode: OverlayKind,
     directory: &'a Directory,
     messages: &'a [TracedMessage],
     hops: Vec<Hop>,
@@ -144,7 +144,7 @@ impl Story<'_> {
             SearchStep::Index => (Some(1), Reason::Index),
             SearchStep::Plugin => (None, Reason::Plugin { kind: message.kind.clone() }),
             SearchStep::Query => self.in_flood(message),
-            SearchStep::Read | SearchStep::Route if self.mode == FindMode::Chord => {
+            SearchStep::Read | SearchStep::Route if self.mode == OverlayKind::Chord => {
                 self.in_chord(message)
             }
             SearchStep::Read | SearchStep::Route => self.in_kademlia(message),
@@ -205,7 +205,7 @@ impl Story<'_> {
         let way_back = std::iter::successors(Some(query), |it| self.first_copy(it, &it.from));
         let wave = way_back.take(usize::from(u8::MAX)).count() as u32;
         let role = self.directory.tables(&query.from).and_then(|it| it.superpeer.as_ref());
-        let is_leaf = self.mode == FindMode::Superpeer && role.is_some_and(|it| !it.superpeer);
+        let is_leaf = self.mode == OverlayKind::Superpeer && role.is_some_and(|it| !it.superpeer);
         (Some(wave), if is_leaf { Reason::Superpeer } else { Reason::Neighbour })
     }
 

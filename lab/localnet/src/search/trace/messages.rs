@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use synod_collections::{Collect as _, SharedSort as _};
 use synod_dht::Id;
+use synod_dht::OverlayKind;
 use synod_dht::content_routing::attribution::explores;
-use synod_node::api::types::FindMode;
 use synod_peer::detail::{Detail, Detailed, SearchFacts, SearchStep};
 use synod_peer::observation::Observation;
 
@@ -56,12 +56,12 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub(super) fn new(mode: FindMode, searcher: String, key: Id) -> Self {
+    pub(super) fn new(mode: OverlayKind, searcher: String, key: Id) -> Self {
         let mut kinds = search_message_kinds(mode);
         // Maintenance traffic has these kinds too, but for other keys.
-        if mode == FindMode::Chord {
+        if mode == OverlayKind::Chord {
             kinds.extend(["chord_step", "chord_next", "chord_owner", "chord_helpless"]);
-        } else if mode == FindMode::KademliaLab {
+        } else if mode == OverlayKind::KademliaLab {
             kinds.extend(["kad_find_node", "kad_nodes", "kad_store", "kad_stored"]);
         }
         Self { kinds, searcher, key, links: BTreeMap::new() }

@@ -1,9 +1,10 @@
 //! Traces of made-up observations, with lost and unrelated messages, which are rare in a real run.
 
+use synod_dht::OverlayKind;
+
 use synod_dht::chord;
 use synod_dht::content_routing::Message;
 use synod_dht::search::flood;
-use synod_node::api::types::FindMode;
 use synod_peer::detail::Detail;
 use synod_peer::observation::Observed;
 
@@ -18,7 +19,7 @@ fn song() -> Question {
 }
 
 /// The hops of a search by the node `a`. Each arrival is reported before its sending.
-fn hops_of(mode: FindMode, script: Vec<Line>) -> Vec<Hop> {
+fn hops_of(mode: OverlayKind, script: Vec<Line>) -> Vec<Hop> {
     let directory = Directory::default();
     let mut log = Log::new(mode, "a".to_owned(), search_key(&song()));
     for (from, to, sent_ms, arrived_ms, message) in script {
@@ -46,7 +47,7 @@ fn the_copy_that_arrives_first_sets_the_wave_and_later_ones_are_duplicates() {
         ("c", "a", 4.0, Some(5.0), query(1)),
         ("c", "d", 4.0, None, query(1)),
     ];
-    let hops = hops_of(FindMode::Flood, script);
+    let hops = hops_of(OverlayKind::Flood, script);
     let got = Vec::from_iter(hops.iter().map(|it| (it.hop, it.to.as_str(), it.outcome.clone())));
     let expected = [
         (Some(1), "b", Outcome::Arrived),
@@ -72,7 +73,7 @@ fn an_answer_to_maintenance_is_not_taken_for_that_of_the_search() {
         ("a", "c", 5.0, Some(6.0), step(3, key)),
         ("c", "a", 7.0, Some(8.0), helpless(3)),
     ];
-    let hops = hops_of(FindMode::Chord, script);
+    let hops = hops_of(OverlayKind::Chord, script);
     let got = Vec::from_iter(hops.into_iter().map(|it| (it.at_ms, it.took_ms, it.outcome)));
     let no_way = Outcome::Answered { nodes: Vec::new(), results: 0 };
     assert_eq!(got, [(0.0, None, Outcome::Unanswered), (4.0, Some(3.0), no_way)]);

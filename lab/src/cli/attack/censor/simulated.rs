@@ -2,10 +2,11 @@
 
 use comfy_table::Table;
 use serde::Serialize;
+use synod_dht::OverlayKind;
 use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
+use synod_scenario::overlay::SearchResults;
 use synod_scenario::overlay::censorship::CensorshipConfig;
-use synod_scenario::overlay::{Overlay, SearchResults};
 use synod_text::counted;
 
 use super::super::{exit, marked};
@@ -17,13 +18,13 @@ use crate::exit::Exit;
 use crate::shell::{Shell, render};
 
 /// The overlays, and the defences that each run has.
-const RUNS: [(Overlay, &[Defence]); 6] = [
-    (Overlay::Chord, &[]),
-    (Overlay::Kademlia, &[]),
-    (Overlay::Kademlia, &[Defence::Detection]),
-    (Overlay::Kademlia, &[Defence::Regions]),
-    (Overlay::Flood, &[]),
-    (Overlay::Superpeer, &[]),
+const RUNS: [(OverlayKind, &[Defence]); 6] = [
+    (OverlayKind::Chord, &[]),
+    (OverlayKind::KademliaLab, &[]),
+    (OverlayKind::KademliaLab, &[Defence::Detection]),
+    (OverlayKind::KademliaLab, &[Defence::Regions]),
+    (OverlayKind::Flood, &[]),
+    (OverlayKind::Superpeer, &[]),
 ];
 
 #[derive(Serialize)]
@@ -78,10 +79,11 @@ pub(super) fn run(shell: Shell, args: &CensorArgs) -> Result<Exit, CommandError>
     let cores = || std::thread::available_parallelism().map_or(1, usize::from);
     let jobs = ParallelMap::new(args.jobs.map_or_else(cores, usize::from));
     let bar = shell.bar(RUNS.len() as u64);
-    let simulate = |(config, (_, defences)): (CensorshipConfig, (Overlay, &'static [Defence]))| {
-        let results = config.run(&|| workers::watch() == Watch::Stop);
-        results.map(|results| results.map(|results| Row::new(defences, &results)))
-    };
+    let simulate =
+        |(config, (_, defences)): (CensorshipConfig, (OverlayKind, &'static [Defence]))| {
+            let results = config.run(&|| workers::watch() == Watch::Stop);
+            results.map(|results| results.map(|results| Row::new(defences, &results)))
+        };
     let mut failure = None;
     workers::map(jobs, configs.into_iter().zip(RUNS), simulate, |result| {
         bar.inc(1);
@@ -105,7 +107,7 @@ pub(super) fn run(shell: Shell, args: &CensorArgs) -> Result<Exit, CommandError>
     Ok(exit(report.is_complete))
 }
 
-fn config(args: &CensorArgs, overlay: Overlay, defences: &[Defence]) -> CensorshipConfig {
+fn config(args: &CensorArgs, overlay: OverlayKind, defences: &[Defence]) -> CensorshipConfig {
     let mut config = CensorshipConfig::new(args.item.as_str(), overlay);
     config.honest = args.nodes.unwrap_or(config.honest);
     config.replicas = args.replicas.unwrap_or(config.replicas);
@@ -135,7 +137,7 @@ impl Row {
     }
 
     fn name(&self) -> String {
-        let overlay = Overlay::label_of(self.overlay);
+        let overlay = OverlayKind::label_of(self.overlay);
         match self.defences {
             [] => overlay.to_owned(),
             _ => format!("{overlay} with {}", self.defence_names()),
@@ -160,7 +162,7 @@ fn table(shell: Shell, rows: &[Row]) -> Table {
     let unless = |is_missing, text: String| if is_missing { "-".to_owned() } else { text };
     for row in rows {
         table.add_row([
-            Overlay::label_of(row.overlay).to_owned(),
+            OverlayKind::label_of(row.overlay).to_owned(),
             unless(row.defences.is_empty(), row.defence_names()),
             row.searches.to_string(),
             row.found.to_string(),
@@ -175,7 +177,7 @@ fn table(shell: Shell, rows: &[Row]) -> Table {
 fn conclusion(report: &Report, args: &CensorArgs) -> String {
     let rows = &report.overlays;
     let hidden = rows.iter().filter(|row| row.defences.is_empty() && row.found == 0);
-    let hidden = Vec::from_iter(hidden.map(|row| Overlay::label_of(row.overlay)));
+    let hidden = Vec::from_iter(hidden.map(|row| OverlayKind::label_of(row.overlay)));
     let attackers = format!(
         "With {} of a record, {} among {} nodes",
         counted(report.replicas, "replica"),
@@ -207,7 +209,9 @@ fn conclusion(report: &Report, args: &CensorArgs) -> String {
         lines.push(WITHOUT_KEYS.to_owned());
     }
     // Kademlia's figure, which the paper has too. Chord's differs only by chance.
-    if let Some(row) = rows.iter().find(|row| row.overlay == Overlay::Kademlia.name()) {
+    if let Some(row) =
+        rows.iter().find(|row| row.overlay == OverlayKind::KademliaLab.scenario_name())
+    {
         lines.push(format!("The ids for kademlia-lab cost {} tries.", row.tries));
         lines.push(with_proof_of_work(row.tries, args.id_work));
     }

@@ -21,7 +21,7 @@ pub(super) fn page() -> String {
     page.table(["Adversary", "Engines", "What it does"], plugin_rows());
 
     page.heading(2, "Any node");
-    let rows = words(&schema["$defs"]["Conduct"]).into_iter().map(|(in_files, does)| {
+    let rows = words(&schema["$defs"]["Behaviour"]).into_iter().map(|(in_files, does)| {
         let name = behaviours::name(behaviours::named(in_files).expect("it is a behaviour"));
         [format!("`{name}`"), format!("`{in_files}`"), does]
     });

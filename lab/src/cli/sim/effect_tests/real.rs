@@ -79,7 +79,6 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
             text += &format!("{:?}", (at, log.draw(at, scenario.peers, &|_| true, &|_| true)));
         }
     }
-    let load = (&plan.load, plan.replacements(), plan.transaction_bytes());
-    let played = (first_peers(plan), load, &plan.churn, plan.stop, plan.blocks_above());
+    let played = (first_peers(plan), &plan.load, &plan.churn, plan.stop, plan.blocks_above());
     Some(format!("{text}{played:?}{:?}{:?}", ArrivalSchedule::of(plan), scenario.checks))
 }

@@ -5,13 +5,13 @@ use alloc::sync::Arc;
 
 use synod_machine::{Bytes, Time};
 
-use super::VersionedGenesis;
+use super::Genesis;
 use crate::{
     Address, Amount, Block, BlockId, ChainId, Engine, Era, EraEntry, EraError, Height,
     SharedHeader, StakeRules, U256,
 };
 
-impl VersionedGenesis {
+impl Genesis {
     /// Returns the same chain with a further era, which becomes the current one.
     ///
     /// The caller must know that the terminal block exists, and belongs to the era that ends.
@@ -145,9 +145,8 @@ impl VersionedGenesis {
         if self.first.is_none() {
             self.first = Some(Arc::new(self.clone().with_instance(None)));
         }
-        self.genesis.engine = era.engine.clone();
+        self.engine = era.engine.clone();
         self.lottery = era.lottery.unwrap_or(self.version.lottery());
-        self.further_params = era.params.clone();
         self.is_on_demand = era.is_on_demand();
         self.eras.push(era);
         self
