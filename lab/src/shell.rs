@@ -307,12 +307,12 @@ pub(crate) fn format_number(value: f64) -> String {
 }
 
 fn compact<T: Serialize>(value: &T) -> String {
-    synod_formats::to_json(value).expect("the value can be serialised")
+    serde_json::to_string(value).expect("the value can be serialised")
 }
 
 /// Serialises a value as indented JSON.
 pub(crate) fn pretty<T: Serialize>(value: &T) -> String {
-    synod_formats::to_json_pretty(value).expect("the value can be serialised")
+    serde_json::to_string_pretty(value).expect("the value can be serialised")
 }
 
 #[cfg(test)]

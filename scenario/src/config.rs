@@ -225,7 +225,7 @@ impl Scenario {
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
         input::check_nesting(text)?;
         let scenario: Self =
-            synod_formats::from_toml(text).map_err(|error| ScenarioError::syntax(text, &error))?;
+            toml::from_str(text).map_err(|error| ScenarioError::syntax(text, &error))?;
         scenario.check().map_err(|error| error.located(text))?;
         Ok(scenario)
     }
@@ -236,7 +236,7 @@ impl Scenario {
     pub fn to_toml(&self) -> String {
         let mut named = self.clone();
         named.name_transport(Transport::default());
-        synod_formats::to_toml(&named).expect("a scenario is a table of values and tables")
+        toml::to_string(&named).expect("a scenario is a table of values and tables")
     }
 
     /// Checks everything that depends neither on the seed nor on other files.

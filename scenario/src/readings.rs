@@ -59,12 +59,12 @@ impl Readings {
 
     /// Parses the text of [`FILE`].
     pub fn parse(text: &str) -> io::Result<Self> {
-        synod_formats::from_json(text).map_err(io::Error::other)
+        serde_json::from_str(text).map_err(io::Error::other)
     }
 
     /// The text of [`FILE`].
     pub fn to_json(&self) -> String {
-        synod_formats::to_json_pretty(self).expect("all keys are strings")
+        serde_json::to_string_pretty(self).expect("all keys are strings")
     }
 }
 

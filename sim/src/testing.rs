@@ -185,7 +185,7 @@ impl Experiment for TestExperiment {
 
 /// A setup without disk syncs. `links` has the form of the `links` section of a scenario.
 pub(crate) fn setup(seed: u64, graph: Graph, links: &str) -> Setup {
-    let links: Links = synod_formats::from_toml(links).expect("the links parse");
+    let links: Links = toml::from_str(links).expect("the links parse");
     let links = links.compile(seed, |path| panic!("the links must not name a file: {path}"));
     let links = links.expect("the links are valid");
     Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false }

@@ -245,7 +245,7 @@ impl Experiment {
             place: error.place(),
             message: error.unplaced().to_string(),
         })?;
-        let experiment: Self = synod_formats::from_toml(text).map_err(|error| {
+        let experiment: Self = toml::from_str(text).map_err(|error| {
             let place = error.span().map(|span| TextPosition::of(text, span.start));
             ExperimentError::Syntax { message: error.message().to_owned(), place }
         })?;
@@ -255,7 +255,7 @@ impl Experiment {
 
     /// The text of the experiment, with all defaults. [`Experiment::parse`] reads it back.
     pub fn to_toml(&self) -> String {
-        synod_formats::to_toml(self).expect("an experiment can be written as TOML")
+        toml::to_string(self).expect("an experiment can be written as TOML")
     }
 
     /// The number of runs that every cell has. With a `precision`, a cell can have more.

@@ -80,7 +80,7 @@ pub(crate) fn of_run(
 /// The fields in which a definition differs from a stored one. A field that the release
 /// which stored it did not have counts as its default.
 pub(crate) fn changes(stored: &RunDefinition, current: &RunDefinition) -> Vec<FieldChange> {
-    let completed = synod_formats::from_json_value::<Fields>(&stored.0).map(RunDefinition::from);
+    let completed = serde_json::from_value::<Fields>(stored.0.clone()).map(RunDefinition::from);
     let before = completed.as_ref().unwrap_or(stored).by_path();
     let after = current.by_path();
     let fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect_set();
@@ -124,6 +124,6 @@ impl From<Fields> for RunDefinition {
         if let Some(scenario) = &mut fields.scenario {
             scenario.name_transport(crate::transport::default_of(fields.models));
         }
-        Self(synod_formats::to_json_value(&fields).expect("all keys are strings"))
+        Self(serde_json::to_value(&fields).expect("all keys are strings"))
     }
 }

@@ -349,13 +349,13 @@ fn read(path: &Path) -> Result<String, ExperimentError> {
 }
 
 fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, ExperimentError> {
-    synod_formats::from_json(&read(path)?)
+    serde_json::from_str(&read(path)?)
         .map_err(|error| ExperimentError::file(path, "reading", error))
 }
 
 /// A value as indented JSON.
 pub fn to_json<T: Serialize>(value: &T) -> String {
-    synod_formats::to_json_pretty(value).expect("the value can be written as JSON")
+    serde_json::to_string_pretty(value).expect("the value can be written as JSON")
 }
 
 const RUNS_DIR: &str = "cells";

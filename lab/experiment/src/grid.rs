@@ -268,7 +268,7 @@ fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError
         message: error.message().to_owned(),
         place: None,
     };
-    synod_formats::from_toml_value(value.into()).map_err(syntax)
+    value.into().try_into().map_err(syntax)
 }
 
 pub(crate) fn field_error(field: &str, expected: &str, got: impl ToString) -> ScenarioError {
@@ -346,9 +346,8 @@ fn with_times(experiment: &Experiment, mut table: Table, window: Window) -> Tabl
 
 /// Parses and checks the scenario of a cell.
 fn scenario(experiment: &Experiment, table: &Table) -> Result<Scenario, ScenarioError> {
-    let scenario = Scenario::parse(
-        &synod_formats::to_toml(table).expect("a scenario can be written as TOML"),
-    )?;
+    let scenario =
+        Scenario::parse(&toml::to_string(table).expect("a scenario can be written as TOML"))?;
     let load = scenario.load.as_ref();
     if experiment.knee.is_some() && load.is_some_and(|load| !load.changes.is_empty()) {
         let expected = "none with `[knee]`, because the search sets one rate for each run";

@@ -108,7 +108,7 @@ pub fn pass_to(process: &mut Command) -> &mut Command {
 /// The commands that this process has got through [`pass_to`]. It must then ignore `--protocol`,
 /// because its arguments may come from a file or a web page.
 pub fn inherited() -> Option<Vec<String>> {
-    synod_formats::from_json(&std::env::var(INHERITED).ok()?).ok()
+    serde_json::from_str(&std::env::var(INHERITED).ok()?).ok()
 }
 
 /// Holds a list in JSON, so that no character of a path can begin another command.

@@ -92,7 +92,7 @@ impl SlurmJob {
     /// if [`SlurmCluster::follow`] has seen its end.
     pub fn load(folder: &ExperimentFolder) -> Result<Option<Self>, ExperimentError> {
         match fs::read_to_string(folder.path().join(JOB)) {
-            Ok(text) => synod_formats::from_json(&text)
+            Ok(text) => serde_json::from_str(&text)
                 .map(Some)
                 .map_err(|error| ExperimentError::file(folder.path().join(JOB), "reading", error)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),

@@ -109,5 +109,5 @@ struct Explorer {
 }
 
 fn json(answer: &impl Serialize) -> Value {
-    synod_formats::to_json_value(answer).expect("answers have only strings as keys")
+    serde_json::to_value(answer).expect("answers have only strings as keys")
 }

@@ -266,7 +266,7 @@ pub fn create_peer(
 /// Refuses a configuration with which the node would not start.
 fn check_config(config: &Config, genesis: &Genesis) -> Result<(), LocalnetError> {
     let refusal = |reason| LocalnetError::Toml { path: CONFIG.into(), reason };
-    let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
+    let text = toml::to_string(config).expect("a configuration can be written as TOML");
     if let Some(mistake) = mistake_in(&text) {
         return Err(refusal(format!("not written, because of {mistake}")));
     }

@@ -38,7 +38,7 @@ pub async fn run(
         return started?.share.close(&assignment).await;
     }
     let greeting: Greeting = started.as_ref().map(|it| it.address).map_err(LocalnetError::reason);
-    let greeting = synod_formats::to_json(&greeting).expect("a greeting can be written as JSON");
+    let greeting = serde_json::to_string(&greeting).expect("a greeting can be written as JSON");
     match job {
         Some(dir) => machines::greet(dir, &assignment.machine, &greeting)?,
         None => print(&format!("{MARK}{greeting}")),
@@ -139,7 +139,7 @@ impl Supervisor {
 fn read_assignment() -> Result<Assignment, LocalnetError> {
     let mut line = String::new();
     let read = io::stdin().lock().take(ASSIGNMENT_BYTES_MAX).read_line(&mut line);
-    read.ok().and_then(|_| synod_formats::from_json(&line).ok()).ok_or_else(|| {
+    read.ok().and_then(|_| serde_json::from_str(&line).ok()).ok_or_else(|| {
         let message = "only `synod up` runs this command; see `synod up --help`".to_owned();
         LocalnetError::InvalidRequest { message }
     })

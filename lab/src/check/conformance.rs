@@ -181,7 +181,7 @@ impl Suite<'_> {
             });
             let chain = net.run(&["chain", "--peer", others[0]]);
             let newest: BlockSummary =
-                synod_formats::from_json_value(&chain["blocks"][0]).expect("a block");
+                serde_json::from_value(chain["blocks"][0].clone()).expect("a block");
             let maker = newest.maker.expect("a validator has made the block");
             let is_live = maker != killed && self.validators.contains(&maker.as_str());
             assert!(is_live, "{maker} cannot have made the block");

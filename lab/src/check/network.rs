@@ -35,7 +35,7 @@ impl<'a> Network<'a> {
         let output = self.output(&args);
         let is_refusal = |exit| output.status.code() == Some(i32::from(exit as u8));
         if is_refusal(Exit::Config) || is_refusal(Exit::Usage) {
-            let error: Value = synod_formats::from_json_bytes(&output.stdout).unwrap_or_default();
+            let error: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
             return Err(error["error"]["message"].as_str().expect("a reason").to_owned());
         }
         parse(&args, &output);
@@ -61,8 +61,7 @@ impl<'a> Network<'a> {
 
     /// What a peer knows of a payment.
     pub(super) fn payment(&self, id: &str, peer: &str) -> Option<TransactionInfo> {
-        synod_formats::from_json_bytes(&self.output(&["tx", "show", id, "--peer", peer]).stdout)
-            .ok()
+        serde_json::from_slice(&self.output(&["tx", "show", id, "--peer", peer]).stdout).ok()
     }
 
     pub(super) fn is_confirmed(&self, id: &str, peer: &str) -> bool {
@@ -81,7 +80,7 @@ impl<'a> Network<'a> {
     pub(super) fn status(&self, peer: &str) -> Option<Status> {
         let network = self.run(&["status"]);
         let found = network["peers"].as_array()?.iter().find(|it| it["name"] == peer)?;
-        synod_formats::from_json_value(&found["status"]).ok()
+        serde_json::from_value(found["status"].clone()).ok()
     }
 
     /// Removes the store of a peer that does not run.
@@ -144,5 +143,5 @@ fn parse(args: &[&str], output: &Output) -> Value {
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{args:?} failed: {text}\n{errors}");
-    synod_formats::from_json(&text).unwrap_or_else(|error| panic!("{args:?}: {error}: {text}"))
+    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{args:?}: {error}: {text}"))
 }

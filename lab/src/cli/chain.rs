@@ -177,7 +177,7 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
     let peer = context.reach(&args.peer).await?;
     let query = MempoolQuery { limit: Some(args.limit) };
     let info = peer.client.mempool(query).await.map_err(|error| peer.error(error))?;
-    let mut value = synod_formats::to_json_value(&info).expect("the value can be serialised");
+    let mut value = serde_json::to_value(&info).expect("the value can be serialised");
     value["peer"] = json!(peer.name);
     let reversed = Reversed::at(&peer, None).await;
     reversed.add_to(&mut value);

@@ -306,8 +306,7 @@ mod tests {
             shown_config,
             Config::parse(&minimal, path).expect("the configuration is valid")
         );
-        let written =
-            synod_formats::to_toml(&shown_config).expect("the configuration can be serialised");
+        let written = toml::to_string(&shown_config).expect("the configuration can be serialised");
         for (field, _) in written.lines().filter_map(|line| line.split_once(" = ")) {
             assert!(
                 LONG_HELP.contains(&format!("  {field} = ")),

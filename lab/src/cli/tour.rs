@@ -155,8 +155,7 @@ static TOPICS: LazyLock<[Topic; 9]> = LazyLock::new(|| {
 
 impl Topic {
     fn new(file: &'static str, text: &'static str, run: Run) -> Self {
-        let about =
-            synod_formats::from_toml(file).expect("a lesson has a name, a title and a seed");
+        let about = toml::from_str(file).expect("a lesson has a name, a title and a seed");
         Self { about, file, text, run }
     }
 
@@ -180,8 +179,7 @@ impl Topic {
             }
         };
         if seed == self.about.seed {
-            lesson.text =
-                Some(synod_formats::from_toml(self.text).expect("a lesson has a valid text"));
+            lesson.text = Some(toml::from_str(self.text).expect("a lesson has a valid text"));
         }
         Ok(lesson)
     }
@@ -200,7 +198,7 @@ mod tests {
     fn each_lesson_ends_with_a_command_that_parses() {
         let _ = crate::cli::manual_tests::program::program();
         for topic in &*TOPICS {
-            let text: Narration = synod_formats::from_toml(topic.text).expect("a valid text");
+            let text: Narration = toml::from_str(topic.text).expect("a valid text");
             let words: Vec<OsString> = text.command.split(' ').map(OsString::from).collect();
             assert!(crate::cli::parse(&words).is_ok(), "{}", text.command);
         }

@@ -399,7 +399,7 @@ fn export(
         );
         return Err(CommandError::usage(message));
     }
-    let text = synod_formats::to_json_pretty(&file).expect("a key file can be written as JSON");
+    let text = serde_json::to_string_pretty(&file).expect("a key file can be written as JSON");
     context.shell.print_verbatim(&text);
     Ok(())
 }

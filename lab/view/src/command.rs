@@ -242,9 +242,7 @@ impl Command {
 
 /// Actions as a scenario file has them, if there are any.
 pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
-    synod_formats::to_toml(&[("actions", actions)].collect_map())
-        .ok()
-        .filter(|_| !actions.is_empty())
+    toml::to_string(&[("actions", actions)].collect_map()).ok().filter(|_| !actions.is_empty())
 }
 
 /// The name of a behaviour in scenarios.

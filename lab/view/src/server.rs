@@ -267,7 +267,7 @@ async fn node(State(shared): State<Arc<Shared>>, Path(node): Path<usize>) -> Res
 }
 
 async fn command(State(shared): State<Arc<Shared>>, body: String) -> Response {
-    let command: Command = match synod_formats::from_json(&body) {
+    let command: Command = match serde_json::from_str(&body) {
         Ok(command) => command,
         Err(error) => return refusal(StatusCode::BAD_REQUEST, "bad_request", &error.to_string()),
     };

@@ -37,7 +37,7 @@ pub struct FaultChange {
 /// Reads a file with faults. Without the file, there are none.
 pub fn read(path: &Path) -> io::Result<Faults> {
     match fs::read(path) {
-        Ok(bytes) => Ok(synod_formats::from_json_bytes(&bytes)?),
+        Ok(bytes) => Ok(serde_json::from_slice(&bytes)?),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Faults::default()),
         Err(error) => Err(error),
     }
@@ -62,5 +62,5 @@ pub fn record(data: &Path, faults: &Faults) -> io::Result<()> {
     }
     let time_unix_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64;
     let change = FaultChange { time_unix_ms, before, after: faults.clone() };
-    changes.write_all((synod_formats::to_json(&change)? + "\n").as_bytes())
+    changes.write_all((serde_json::to_string(&change)? + "\n").as_bytes())
 }

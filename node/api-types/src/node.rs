@@ -129,7 +129,7 @@ impl Status {
 
     /// Parses a status. The parser is large, and this keeps it out of crates built for speed.
     pub fn from_json(json: &[u8]) -> serde_json::Result<Self> {
-        synod_formats::from_json_bytes(json)
+        serde_json::from_slice(json)
     }
 }
 

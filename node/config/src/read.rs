@@ -203,7 +203,7 @@ fn read(path: &Path, bytes_max: u64) -> Result<String, ConfigError> {
 }
 
 fn parse<T: DeserializeOwned>(text: &str, path: &Path) -> Result<T, ConfigError> {
-    synod_formats::from_toml(text)
+    toml::from_str(text)
         .map_err(|error| invalid(text, path, error.span(), error.message().to_owned()))
 }
 

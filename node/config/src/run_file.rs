@@ -39,7 +39,7 @@ impl RunFile {
 
     /// Writes the file atomically to the folder `data`.
     pub fn write(&self, data: &Path) -> io::Result<()> {
-        let mut text = synod_formats::to_json_pretty(self)?;
+        let mut text = serde_json::to_string_pretty(self)?;
         text.push('\n');
         synod_files::write(&Self::path(data), text.as_bytes(), DEFAULT_MODE, Durability::File)
     }
@@ -47,7 +47,7 @@ impl RunFile {
     /// Reads the file from the folder `data`, or returns `None` if it does not exist.
     pub fn read(data: &Path) -> io::Result<Option<Self>> {
         match fs::read(Self::path(data)) {
-            Ok(text) => Ok(Some(synod_formats::from_json_bytes(&text)?)),
+            Ok(text) => Ok(Some(serde_json::from_slice(&text)?)),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }

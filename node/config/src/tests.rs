@@ -164,12 +164,12 @@ fn only_name_and_genesis_are_required() {
 
 #[test]
 fn a_written_configuration_is_read_back_unchanged() {
-    let config: Config = synod_formats::from_toml(&full()).expect("valid");
-    let written = synod_formats::to_toml(&config).expect("writable");
-    assert_eq!(synod_formats::from_toml::<Config>(&written).expect("readable"), config);
-    let bare: Config = synod_formats::from_toml("name = \"a\"\ngenesis = \"g\"").expect("valid");
-    let written = synod_formats::to_toml(&bare).expect("writable");
-    assert_eq!(synod_formats::from_toml::<Config>(&written).expect("readable"), bare);
+    let config: Config = toml::from_str(&full()).expect("valid");
+    let written = toml::to_string(&config).expect("writable");
+    assert_eq!(toml::from_str::<Config>(&written).expect("readable"), config);
+    let bare: Config = toml::from_str("name = \"a\"\ngenesis = \"g\"").expect("valid");
+    let written = toml::to_string(&bare).expect("writable");
+    assert_eq!(toml::from_str::<Config>(&written).expect("readable"), bare);
 }
 
 #[test]
@@ -236,7 +236,7 @@ fn missing_keys_and_unexpected_text_are_reported() {
 fn an_obsolete_setting_is_accepted_and_not_written() {
     let config = parse("name = \"a\"\ngenesis = \"g\"\n[network]\nneighbours_max = 12\n")
         .expect("older files have it");
-    let written = synod_formats::to_toml(&config).expect("TOML");
+    let written = toml::to_string(&config).expect("TOML");
     assert!(!written.contains("neighbours_max"), "{written}");
 }
 
@@ -305,7 +305,7 @@ fn the_eras_of_a_genesis_file_are_read_checked_and_written() {
     let read = |text: &str| {
         parse_genesis(&text.replace("ADDRESS", &address().to_string()), Path::new("genesis.toml"))
     };
-    let write = |genesis| synod_formats::to_toml(genesis).expect("it can be written");
+    let write = |genesis| toml::to_string(genesis).expect("it can be written");
     let first = read(GENESIS).expect("valid");
     assert!(!write(&first).contains("eras"));
     let second = read(&[GENESIS, ERA].concat()).expect("valid");

@@ -208,13 +208,13 @@ impl Client {
         query: BlockQuery,
     ) -> BoxFuture<'_, Result<BlockInfo, ClientError>> {
         let url = self.url_with_query(&format!("/v1/blocks/{block}"), &query);
-        Box::pin(self.call_fast(Method::GET, url, Payload::None))
+        Box::pin(self.get(url))
     }
 
     /// `GET /v1/blocks/{block}/ids`.
     pub fn block_ids(&self, block: BlockRef) -> BoxFuture<'_, Result<BlockIds, ClientError>> {
         let url = self.url(&format!("/v1/blocks/{block}/ids"));
-        Box::pin(self.call_fast(Method::GET, url, Payload::None))
+        Box::pin(self.get(url))
     }
 
     /// `GET /v1/headers/{block}`: the header with an id, or those of all branches at a height.
@@ -267,7 +267,7 @@ impl Client {
         page: CoinPage,
     ) -> BoxFuture<'_, Result<AddressInfo, ClientError>> {
         let url = self.url_with_query(&format!("/v1/addresses/{address}"), &page);
-        Box::pin(self.call_fast(Method::GET, url, Payload::None))
+        Box::pin(self.get(url))
     }
 
     /// `GET /v1/conflicted`: transactions that have lost a double spend.
@@ -286,15 +286,14 @@ impl Client {
         page: MempoolPage,
     ) -> BoxFuture<'_, Result<MempoolInfo, ClientError>> {
         let url = self.url_with_query("/v1/mempool", &page);
-        Box::pin(self.call_fast(Method::GET, url, Payload::None))
+        Box::pin(self.get(url))
     }
 
     /// `POST /v1/transactions`. `Ok` means that the transaction is on the node's disk.
     pub fn submit<'a>(&'a self, tx: &'a Tx) -> BoxFuture<'a, Result<Submitted, ClientError>> {
         Box::pin(async move {
             let request = SubmitRequest::new(tx);
-            self.call_fast(Method::POST, self.url("/v1/transactions"), Payload::json(&request))
-                .await
+            self.write(Method::POST, "/v1/transactions", &request).await
         })
     }
 
@@ -310,8 +309,7 @@ impl Client {
                 transactions: txs.iter().map(|tx| const_hex::encode(wire::encode(tx))).collect(),
             };
             let path = "/v1/transactions/batch";
-            let outcomes: Vec<BatchOutcome> =
-                self.call_fast(Method::POST, self.url(path), Payload::json(&request)).await?;
+            let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
             if outcomes.len() != txs.len() {
                 let reason = format!("{} results for {} transactions", outcomes.len(), txs.len());
                 return Err(ClientError::Protocol { url: self.url(path), reason });
@@ -426,7 +424,10 @@ impl Client {
         path: &str,
         query: &impl Serialize,
     ) -> Result<T, ClientError> {
-        let url = self.url_with_query(path, query);
+        self.get(self.url_with_query(path, query)).await
+    }
+
+    async fn get<T: DeserializeOwned>(&self, url: String) -> Result<T, ClientError> {
         let (_, content) = self.call(Method::GET, &url, Payload::None).await?;
         parse(url, &content)
     }
@@ -444,19 +445,6 @@ impl Client {
         let url = self.url(path);
         let (_, content) = self.call(method, &url, Payload::json(body)).await?;
         parse(url, &content)
-    }
-
-    /// Sends a request whose answer is long or frequent, and parses it with `serde_json` itself.
-    /// That is faster than `synod_formats`, but takes more code for each type.
-    async fn call_fast<T: DeserializeOwned>(
-        &self,
-        method: Method,
-        url: String,
-        payload: Payload,
-    ) -> Result<T, ClientError> {
-        let (_, content) = self.call(method, &url, payload).await?;
-        serde_json::from_slice(&content)
-            .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
     }
 
     /// Sends a request and returns the headers and the whole body of the answer.
@@ -508,7 +496,7 @@ impl Client {
                 return Ok(response);
             }
             let content = response.content(deadline).await.map_err(|error| error.at(url))?;
-            match synod_formats::from_json_bytes(&content) {
+            match serde_json::from_slice(&content) {
                 Ok(body) => Err(ApiError::new(status.as_u16(), body).into()),
                 Err(_) => Err(ClientError::Protocol {
                     url: url.to_owned(),
@@ -556,7 +544,7 @@ impl HttpError {
 }
 
 fn parse<T: DeserializeOwned>(url: String, content: &[u8]) -> Result<T, ClientError> {
-    synod_formats::from_json_bytes(content)
+    serde_json::from_slice(content)
         .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
 }
 

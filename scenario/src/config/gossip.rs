@@ -178,7 +178,7 @@ impl GossipConfig {
 
     /// The gossip with this name, and the default parameters.
     pub fn named(kind: &str) -> Option<Self> {
-        synod_formats::from_json_value(&serde_json::json!({ "kind": kind })).ok()
+        serde_json::from_value(serde_json::json!({ "kind": kind })).ok()
     }
 
     /// The overlay whose routing table the gossip needs, if any.

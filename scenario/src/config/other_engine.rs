@@ -77,7 +77,7 @@ pub(super) fn deserialize<'de, D: Deserializer<'de>>(
             return Err(de::Error::custom("pos takes its `stakes` as `chain.params.stakes`"));
         }
         let table = FieldValue::Object(fields.clone().into_iter().collect());
-        let config = synod_formats::from_json_value(&table).map_err(de::Error::custom)?;
+        let config = serde_json::from_value(table).map_err(de::Error::custom)?;
         fields.remove("kind");
         return kinds::check_known("chain.engine", fields.keys()).map(|()| config);
     };

@@ -73,12 +73,12 @@ impl EngineConfig {
             Some(key) => (key, format!("{value} ms").into()),
             None => (name, value.clone()),
         };
-        let mut table = synod_formats::to_json_value(self).expect("a built-in engine is a table");
+        let mut table = serde_json::to_value(self).expect("a built-in engine is a table");
         let Some(place) = table.get_mut(key.replace('_', "-")) else { return Ok(None) };
         *place = written;
         // The engine has accepted the type, so only a duration can fail.
         let too_long = |_| ScenarioError::field(field, "at most 100 years", value);
-        synod_formats::from_json_value(&table).map(Some).map_err(too_long)
+        serde_json::from_value(table).map(Some).map_err(too_long)
     }
 
     fn has_default(&self, name: &str, defaults: &EngineFields) -> bool {

@@ -87,7 +87,7 @@ mod tests {
     }
 
     fn unchecked(fields: &str) -> Scenario {
-        synod_formats::from_toml(&text(fields)).expect("the fields exist")
+        toml::from_str(&text(fields)).expect("the fields exist")
     }
 
     fn refusal(scenario: &Scenario) -> String {

@@ -135,7 +135,7 @@ mod tests {
     fn checker(validators: u32) -> CertificateChecker {
         let validator =
             |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
-        let engine: Engine = synod_formats::from_toml("name = 'pbft'\nvalidators = []")
+        let engine: Engine = toml::from_str("name = 'pbft'\nvalidators = []")
             .expect("the other parameters have defaults");
         let Engine::Pbft(params) = engine else { panic!("the configuration names pBFT") };
         let validators = (0..validators).map(validator).collect();

@@ -149,8 +149,7 @@ fn validators_on_long_links_do_not_send_again() {
     let mut scenario = small("far", 7, "{ kind = 'pbft', validators = 7 }");
     scenario.links.delay =
         Some(synod_sim::model::Distribution::constant("300 ms".parse().expect("a duration")));
-    scenario.load =
-        Some(synod_formats::from_toml("rate = 0.25\narrivals = 'constant'").expect("a load"));
+    scenario.load = Some(toml::from_str("rate = 0.25\narrivals = 'constant'").expect("a load"));
     let from = Time::from_secs(60);
     let until = Time::from_secs(180);
     let params =

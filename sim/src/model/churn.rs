@@ -257,8 +257,8 @@ mod tests {
     #[test]
     fn churn_is_read_from_two_distributions() {
         let text = "sessions = { kind = 'weibull', scale = '1 h', shape = 0.5 }\ngaps = '10 min'";
-        let churn: Churn = synod_formats::from_toml(text).expect("the churn parses");
+        let churn: Churn = toml::from_str(text).expect("the churn parses");
         assert_eq!(churn.gaps, Distribution::constant(Span::from_millis(600_000)));
-        assert!(synod_formats::from_toml::<Churn>("sessions = '1 h'").is_err());
+        assert!(toml::from_str::<Churn>("sessions = '1 h'").is_err());
     }
 }

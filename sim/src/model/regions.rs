@@ -78,7 +78,7 @@ impl Regions {
 
     /// Parses and checks a data file.
     pub fn parse(text: &str) -> Result<Self, ModelError> {
-        let regions: Self = synod_formats::from_toml(text).map_err(|error| ModelError::Form {
+        let regions: Self = toml::from_str(text).map_err(|error| ModelError::Form {
             expected: "a data file with regions",
             got: error.to_string(),
         })?;

@@ -102,7 +102,7 @@ mod tests {
     #[test]
     fn windows_and_lanes_are_checked() {
         let check = |text: &str| {
-            let tcp: Tcp = synod_formats::from_toml(text).expect("the fields exist");
+            let tcp: Tcp = toml::from_str(text).expect("the fields exist");
             tcp.check().map_err(|error| error.to_string())
         };
         let lanes = |count| {

@@ -72,7 +72,7 @@ pub fn address() -> Address {
 
 /// Returns the genesis in [`GENESIS`].
 pub fn genesis() -> Genesis {
-    synod_formats::from_toml(&with_address(GENESIS)).expect("the genesis file is valid")
+    toml::from_str(&with_address(GENESIS)).expect("the genesis file is valid")
 }
 
 /// Returns the ledger rules of the genesis.

@@ -78,7 +78,7 @@ impl Timeline {
     pub fn with_faults(mut self, actions: &[Action]) -> Self {
         for action in actions.iter().filter(|it| self.span.contains(&it.at().duration().as_secs()))
         {
-            let fields = synod_formats::to_json_value(action).expect("all keys are strings");
+            let fields = serde_json::to_value(action).expect("all keys are strings");
             let kind = fields["do"].as_str().expect("an action has a tag");
             self.faults.push((action.at().secs(), kind.to_owned()));
         }
@@ -223,8 +223,7 @@ mod tests {
     fn an_outage_has_no_throughput_and_the_latency_of_the_transactions_that_waited() {
         let times = [(500, Some(1_000)), (1_500, Some(3_500)), (1_500, Some(4_500)), (2_000, None)];
         let actions = ["at = '2.5 s'\ndo = 'heal'", "at = '4 s'\ndo = 'reconnect'"];
-        let actions =
-            actions.map(|text| synod_formats::from_toml(text).expect("the action is valid"));
+        let actions = actions.map(|text| toml::from_str(text).expect("the action is valid"));
         let timeline = timeline(500..4_900, &times).with_faults(&actions);
         assert_eq!(rows(&timeline), ["1,1,2,1,0,2.5,3,", "2,1,1,0,1,,,heal", "3,1,0,1,0,,,"]);
         let [throughput, latency] = timeline.plots();

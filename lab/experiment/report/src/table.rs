@@ -358,8 +358,8 @@ mod tests {
     fn cases_have_numbers_as_values_if_all_their_names_are_numbers() {
         let value = |names: [&str; 2], label: &str| {
             let cases = names.map(|name| format!("[[cases]]\nname = \"{name}\"\n")).concat();
-            let axis: AxisConfig = synod_formats::from_toml(&format!("name = \"peers\"\n{cases}"))
-                .expect("a valid axis");
+            let axis: AxisConfig =
+                toml::from_str(&format!("name = \"peers\"\n{cases}")).expect("a valid axis");
             axis_value(&axis, label)
         };
         assert_eq!(value(["4", "0.5"], "4"), json!(4));

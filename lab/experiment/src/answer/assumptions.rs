@@ -289,7 +289,7 @@ fn parameters(scenario: &Scenario) -> Vec<String> {
     if let Some(given) = chain.engine.added_params() {
         fields
             .extend(chain.engine.about().complete_params(given).unwrap_or_else(|_| given.clone()));
-    } else if let Ok(Value::Object(built_in)) = synod_formats::to_json_value(&chain.engine) {
+    } else if let Ok(Value::Object(built_in)) = serde_json::to_value(&chain.engine) {
         fields = built_in;
     }
     fields.extend(chain.params);
@@ -502,10 +502,9 @@ pub(super) fn transaction_size(load: &LoadConfig) -> String {
 /// The scenario's faults in words, if it has any.
 pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     let action = |action| {
-        let table = synod_formats::to_toml_table(action).unwrap_or_default();
+        let table = toml::Table::try_from(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
-        let peers =
-            table.get("peers").and_then(|it| synod_formats::from_toml_value(it.clone()).ok());
+        let peers = table.get("peers").and_then(|it| it.clone().try_into().ok());
         let peers = peers.map(|peers| format!(" of {}", selection(&peers, "nodes")));
         let engine = field("engine").map(|engine| format!(" to {engine}"));
         format!(
@@ -522,7 +521,7 @@ pub(super) fn faults(scenario: &Scenario) -> Option<String> {
     }
     parts.extend(scenario.churn.as_ref().map(|churn| churn_text(&churn.sessions, &churn.gaps)));
     for adversary in &scenario.adversaries {
-        let table = synod_formats::to_toml_table(adversary).unwrap_or_default();
+        let table = toml::Table::try_from(adversary).unwrap_or_default();
         let behaviour = table.get("behaviour").map(crate::config::label).unwrap_or_default();
         parts.push(format!("{behaviour}: {}", selection(&adversary.peers, "validators")));
     }

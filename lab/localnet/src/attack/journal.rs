@@ -152,7 +152,7 @@ impl Journal {
 
     fn write(&self, step: &AttackStep) {
         let step = &self.with_indices(step.clone());
-        let line = synod_formats::to_json(step).expect("a step can be written as JSON") + "\n";
+        let line = serde_json::to_string(step).expect("a step can be written as JSON") + "\n";
         let file = OpenOptions::new().create(true).append(true).open(&self.path);
         let _ = file.and_then(|mut file| file.write_all(line.as_bytes()));
     }

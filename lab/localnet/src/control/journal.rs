@@ -182,7 +182,7 @@ pub(crate) fn note(
 
 pub(crate) fn append(network: &Network, entry: &Entry) -> Result<(), LocalnetError> {
     let path = journal_file(network);
-    let line = synod_formats::to_json(entry).expect("all keys are strings") + "\n";
+    let line = serde_json::to_string(entry).expect("all keys are strings") + "\n";
     let file = File::options().create(true).append(true).open(&path);
     let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
     written.map_err(|error| LocalnetError::io(&path, error))
@@ -229,7 +229,7 @@ pub(crate) fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, Loc
         read => read.map_err(|error| LocalnetError::io(path, error))?,
     };
     let lines = bytes.split(|byte| *byte == b'\n');
-    Ok(lines.filter_map(|line| synod_formats::from_json_bytes(line).ok()).collect())
+    Ok(lines.filter_map(|line| serde_json::from_slice(line).ok()).collect())
 }
 
 #[cfg(test)]

@@ -42,8 +42,7 @@ pub fn check_overlay_param(name: &str, value: Option<&Value>) -> Result<(), Stri
         return Err(format!("unknown parameter; expected one of: {names}"));
     }
     let Some(value) = value else { return Ok(()) };
-    let Err(error) = synod_formats::from_json_value::<OverlaysConfig>(&json!({ name: value }))
-    else {
+    let Err(error) = serde_json::from_value::<OverlaysConfig>(json!({ name: value })) else {
         return Ok(());
     };
     Err(match &known[name] {
@@ -102,7 +101,7 @@ impl Overlays {
 
     /// The parameters, or the defaults if [`Description::check`] would refuse them.
     fn parsed(&self) -> OverlaysConfig {
-        synod_formats::from_json_value(&json!(self.params)).unwrap_or_default()
+        serde_json::from_value(json!(self.params)).unwrap_or_default()
     }
 
     /// The overlays that run, with default parameters.
@@ -188,7 +187,7 @@ impl Description {
 }
 
 fn fields(config: &OverlaysConfig) -> OverlayFields {
-    match synod_formats::to_json_value(config) {
+    match serde_json::to_value(config) {
         Ok(Value::Object(fields)) => fields.into_iter().collect(),
         _ => unreachable!("a section is a table"),
     }

@@ -294,7 +294,7 @@ mod tests {
 
     #[test]
     fn an_empty_file_means_the_default_settings() {
-        let settings: Settings = synod_formats::from_toml("").expect("every setting has a default");
+        let settings: Settings = toml::from_str("").expect("every setting has a default");
         assert_eq!(settings, Settings::default());
         assert_eq!(settings.describe().map(drop).map_err(|error| error.to_string()), Ok(()));
     }
@@ -303,9 +303,9 @@ mod tests {
     fn settings_can_be_written_and_read_back() {
         let mut settings = Settings { nodes: 7, hash_rate: 1_234_567, ..Settings::default() };
         settings.ledger.fee_min = Amount(123);
-        let text = synod_formats::to_toml(&settings).expect("settings can be serialised");
+        let text = toml::to_string(&settings).expect("settings can be serialised");
         assert_eq!(
-            synod_formats::from_toml::<Settings>(&text).expect("the settings are valid"),
+            toml::from_str::<Settings>(&text).expect("the settings are valid"),
             settings,
             "{text}"
         );
@@ -315,7 +315,7 @@ mod tests {
     fn rates_durations_and_amounts_have_units() {
         let text = "hash_rate = \"1.5M\"\nblock_time = \"500ms\"\n[[wallets]]\nname = \
                     \"zoe\"\namount = \"12.5\"\n";
-        let settings: Settings = synod_formats::from_toml(text).expect("the settings are valid");
+        let settings: Settings = toml::from_str(text).expect("the settings are valid");
         assert_eq!(settings.hash_rate, 1_500_000);
         assert_eq!(settings.block_time, Duration::from_millis(500));
         let zoe = WalletSettings {
@@ -327,12 +327,9 @@ mod tests {
         assert_eq!(settings.wallets, [zoe]);
         let numbers = "hash_rate = 1500000\nblock_time = \".5 s\"\n[[wallets]]\nname = \
                        \"zoe\"\namount = 12.5\n";
-        assert_eq!(
-            synod_formats::from_toml::<Settings>(numbers).expect("the settings are valid"),
-            settings
-        );
-        assert!(synod_formats::from_toml::<Settings>("nodez = 4").is_err());
-        assert!(synod_formats::from_toml::<Settings>("block_time = \"2\"").is_err());
+        assert_eq!(toml::from_str::<Settings>(numbers).expect("the settings are valid"), settings);
+        assert!(toml::from_str::<Settings>("nodez = 4").is_err());
+        assert!(toml::from_str::<Settings>("block_time = \"2\"").is_err());
     }
 
     #[test]

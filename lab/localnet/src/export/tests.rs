@@ -44,7 +44,7 @@ impl Script {
     fn act(&mut self, mut action: Value) {
         action["at"] = "0 s".into();
         self.time_unix_ms += 10_000;
-        let action = synod_formats::from_json_value(&action).expect("a valid action");
+        let action = serde_json::from_value(action).expect("a valid action");
         journal::note(&self.network, self.time_unix_ms, &action).expect("written");
     }
 

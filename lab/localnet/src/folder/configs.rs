@@ -300,11 +300,11 @@ pub const FOREIGN_GENESIS: &str = "genesis.toml of chain";
 
 /// Reads a configuration without resolving its paths, so that it can be written again.
 pub(crate) fn read_config(path: &Path) -> Result<Config, LocalnetError> {
-    synod_formats::from_toml(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
+    toml::from_str(&files::read(path)?).map_err(|error| LocalnetError::toml(path, &error))
 }
 
 /// Writes a node's configuration to `path`. The node's data folder must be in the same directory.
 pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
-    let text = synod_formats::to_toml(config).expect("a configuration can be written as TOML");
+    let text = toml::to_string(config).expect("a configuration can be written as TOML");
     files::write(path, text.as_bytes())
 }

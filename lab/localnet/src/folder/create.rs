@@ -87,7 +87,7 @@ fn write_network(
         make_key(dir, node, description.deployment.seed)?;
     }
     let genesis = make_genesis(&description, chain, balances)?;
-    let text = synod_formats::to_toml(&genesis).expect("the genesis is valid TOML");
+    let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())?;
     description.chain.id = genesis.chain_id().to_string();
     description.chain.is_always_private = genesis.is_private();

@@ -146,14 +146,14 @@ impl LoanRecord {
     }
 
     fn save(&self) -> Result<(), LocalnetError> {
-        let text = synod_formats::to_json_pretty(&self.terms).expect("a loan is valid JSON");
+        let text = serde_json::to_string_pretty(&self.terms).expect("a loan is valid JSON");
         files::write(&self.path, text.as_bytes())?;
         files::sync(synod_files::folder_of(&self.path))
     }
 }
 
 fn read(path: &Path) -> Option<Terms> {
-    synod_formats::from_json_bytes(&fs::read(path).ok()?).ok()
+    serde_json::from_slice(&fs::read(path).ok()?).ok()
 }
 
 /// Locks a file beside the record, which is itself replaced by each write. `None` if another

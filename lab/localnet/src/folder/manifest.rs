@@ -168,7 +168,7 @@ impl Manifest {
         }
         // Check the version first: the fields of another version may differ.
         let version: Version =
-            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+            toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if version.schema != SCHEMA {
             return Err(LocalnetError::Schema {
                 path: path.to_owned(),
@@ -180,11 +180,11 @@ impl Manifest {
         if let Some(protocol) = &version.protocol {
             protocol.check_loaded(SUBJECT)?;
         }
-        synod_formats::from_toml(&text).map(Some).map_err(|error| LocalnetError::toml(path, &error))
+        toml::from_str(&text).map(Some).map_err(|error| LocalnetError::toml(path, &error))
     }
 
     pub(super) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
-        let text = synod_formats::to_toml(self).expect("a manifest can be written as TOML");
+        let text = toml::to_string(self).expect("a manifest can be written as TOML");
         let header =
             "# Written by `synod up`, which takes the ports from here when it starts the nodes.\n";
         files::write(path, format!("{header}{text}").as_bytes())

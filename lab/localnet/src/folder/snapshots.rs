@@ -67,7 +67,7 @@ impl About {
         let failed = |error| LocalnetError::io(&path, error);
         open_regular(&path).map_err(failed)?;
         let mut about: Self =
-            synod_formats::from_json(&files::read(&path)?).map_err(|error| failed(error.into()))?;
+            serde_json::from_str(&files::read(&path)?).map_err(|error| failed(error.into()))?;
         if about.digest != about.expected_digest() {
             return Err(changed(&path));
         }
@@ -90,8 +90,7 @@ impl About {
             digest: None,
         };
         about.digest = about.expected_digest();
-        let text =
-            synod_formats::to_json_pretty(&about).expect("a snapshot can be written as JSON");
+        let text = serde_json::to_string_pretty(&about).expect("a snapshot can be written as JSON");
         files::write(&folder.join(ABOUT), text.as_bytes())
     }
 

@@ -175,7 +175,7 @@ impl Wallets {
         check_name(name)?;
         let _lock = self.lock()?;
         self.check_new(name)?;
-        let text = synod_formats::to_json_pretty(file).expect("a key file can be written as JSON");
+        let text = serde_json::to_string_pretty(file).expect("a key file can be written as JSON");
         files::write_secret(&self.path(name), format!("{text}\n").as_bytes())
     }
 
@@ -260,7 +260,7 @@ pub fn new_key_file(
 pub fn parse_key_file(path: &Path, bytes: &[u8]) -> Result<KeyFile, LocalnetError> {
     let invalid = |reason| LocalnetError::KeyFormat { path: path.to_owned(), reason };
     let text = text::decode(bytes).map_err(|error| invalid(error.to_string()))?;
-    synod_formats::from_json(&text).map_err(|error| invalid(format!("not a key file: {error}")))
+    serde_json::from_str(&text).map_err(|error| invalid(format!("not a key file: {error}")))
 }
 
 /// Whether a key file is that of a test wallet.

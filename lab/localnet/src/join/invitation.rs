@@ -52,7 +52,7 @@ impl Invitation {
         let JoinTarget { genesis, bootstrap, gossip, payments, overlays, .. } = target;
         let chain_id = genesis.chain_id().to_string();
         let era_id = genesis.era().map(|era| era.id().to_string());
-        let genesis = synod_formats::to_toml(&genesis).expect("a genesis can be written as TOML");
+        let genesis = toml::to_string(&genesis).expect("a genesis can be written as TOML");
         let protocol = manifest::load(dir)?.and_then(|description| description.chain.protocol);
         Ok(Self { chain_id, era_id, bootstrap, gossip, payments, protocol, genesis, overlays })
     }
@@ -65,7 +65,7 @@ impl Invitation {
 
     /// The text of the file.
     pub fn to_toml(&self) -> String {
-        let text = synod_formats::to_toml(self).expect("an invitation can be written as TOML");
+        let text = toml::to_string(self).expect("an invitation can be written as TOML");
         format!("# An invitation to a network. `synod join THIS-FILE` runs a node in it.\n{text}")
     }
 
@@ -93,7 +93,7 @@ impl Invitation {
             return Err(invalid(reason.to_owned()));
         }
         check_addresses(&bootstrap, &overlays).map_err(invalid)?;
-        let written = synod_formats::to_toml(&overlays).expect("overlays can be written as TOML");
+        let written = toml::to_string(&overlays).expect("overlays can be written as TOML");
         if let Some(mistake) = mistake_in(&format!("{LEAST_CONFIG}[overlays]\n{written}")) {
             return Err(invalid(mistake));
         }
@@ -119,9 +119,9 @@ const LEAST_CONFIG: &str = "name = 'guest'\ngenesis = 'genesis.toml'\n";
 /// Parses what `synod invite` prints, with or without `--json`.
 fn parse<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     if text.trim_start().starts_with('{') {
-        synod_formats::from_json(text).map_err(|error| error.to_string())
+        serde_json::from_str(text).map_err(|error| error.to_string())
     } else {
-        synod_formats::from_toml(text).map_err(|error| error.to_string())
+        toml::from_str(text).map_err(|error| error.to_string())
     }
 }
 

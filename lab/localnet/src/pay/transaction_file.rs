@@ -26,7 +26,7 @@ pub struct TransactionFile {
 impl TransactionFile {
     /// The content of the file of `tx`, which is one line.
     pub fn text(tx: &Tx) -> String {
-        synod_formats::to_json(&SubmitRequest::new(tx)).expect("the request is one text")
+        serde_json::to_string(&SubmitRequest::new(tx)).expect("the request is one text")
     }
 
     /// Writes `tx` to a new file. It is an error if the file exists.
@@ -97,7 +97,7 @@ fn parse(bytes: &[u8]) -> Result<Tx, String> {
     let text = text::decode(bytes).map_err(|error| error.to_string())?;
     let mut digits = String::from_iter(text.split_whitespace());
     if !TransactionFile::is_hexadecimal(&digits) {
-        let request: SubmitRequest = synod_formats::from_json(&text)
+        let request: SubmitRequest = serde_json::from_str(&text)
             .map_err(|error| format!("the file is damaged, or is no transaction file: {error}"))?;
         digits = request.transaction;
     }

@@ -57,7 +57,7 @@ pub(crate) fn write_config(
 ) -> Result<PathBuf, LocalnetError> {
     fs::create_dir_all(folder.join("data")).map_err(|error| LocalnetError::io(folder, error))?;
     if options.genesis_file.is_none() {
-        let genesis = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
+        let genesis = toml::to_string(genesis).expect("a genesis can be written as TOML");
         files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
     }
     let defaults = NetworkConfig::default();

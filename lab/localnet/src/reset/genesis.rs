@@ -143,7 +143,7 @@ mod tests {
     }
 
     fn undated(genesis: &Genesis) -> toml::Table {
-        let mut table = synod_formats::to_toml_table(genesis).expect("a genesis is a table");
+        let mut table = toml::Table::try_from(genesis).expect("a genesis is a table");
         table.remove("time_unix_ms");
         table
     }

@@ -40,7 +40,7 @@ pub(super) fn find_repairs(network: &Network) -> Result<Vec<Repair>, LocalnetErr
         if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
             Config::load(&path)?;
         } else {
-            let text = synod_formats::to_toml(&network.description().node_config(index));
+            let text = toml::to_string(&network.description().node_config(index));
             let text = text.expect("a configuration can be written as TOML");
             let name = format!("{}/{CONFIG}", node.name);
             repairs.push(Repair { name, content: text.into_bytes().into() });

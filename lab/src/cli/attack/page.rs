@@ -41,7 +41,7 @@ impl Shown {
 impl Page {
     /// The page, with the report's JSON folded away as tables.
     pub(super) fn with_report<T: Serialize>(&self, report: &T) -> String {
-        let value = synod_formats::to_json_value(report).expect("the value can be serialised");
+        let value = serde_json::to_value(report).expect("the value can be serialised");
         self.with_details(folded("All that was recorded", wide(value_html(&value))))
     }
 

@@ -72,9 +72,7 @@ const FORMATS: [Format; 5] = [
     },
     Format {
         name: "a network's settings",
-        parse: |text| {
-            synod_formats::from_toml::<Settings>(text).map(drop).map_err(|error| error.to_string())
-        },
+        parse: |text| toml::from_str::<Settings>(text).map(drop).map_err(|error| error.to_string()),
         minimal: &[""],
     },
 ];

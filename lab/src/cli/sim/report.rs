@@ -162,7 +162,7 @@ impl RunReport {
     }
 
     pub(super) fn json(&self) -> String {
-        synod_formats::to_json_pretty(self).expect("the value can be serialised")
+        serde_json::to_string_pretty(self).expect("the value can be serialised")
     }
 
     /// The lines that tell the moves.
@@ -200,7 +200,7 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         match runs {
             [run] if is_single => shell.print(&run.json()),
             runs => shell
-                .print(&synod_formats::to_json_pretty(runs).expect("the value can be serialised")),
+                .print(&serde_json::to_string_pretty(runs).expect("the value can be serialised")),
         }
         return;
     }

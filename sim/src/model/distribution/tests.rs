@@ -26,7 +26,7 @@ struct Document {
 }
 
 fn read(text: &str) -> Result<Distribution, String> {
-    synod_formats::from_toml(text)
+    toml::from_str(text)
         .map(|document: Document| document.delay)
         .map_err(|error| error.message().to_owned())
 }
@@ -66,7 +66,7 @@ fn each_distribution_can_be_read_and_written() {
         assert_eq!(read(text), Ok(distribution), "{text}");
     }
     for delay in distributions() {
-        let text = synod_formats::to_toml(&Document { delay: delay.clone() })
+        let text = toml::to_string(&Document { delay: delay.clone() })
             .expect("a distribution can be written");
         assert_eq!(read(&text), Ok(delay), "{text}");
     }

@@ -5,7 +5,7 @@ use super::*;
 const MILLI: u64 = 1_000_000;
 
 fn links(text: &str) -> Links {
-    synod_formats::from_toml(text).expect("the links parse")
+    toml::from_str(text).expect("the links parse")
 }
 
 fn compile(text: &str, seed: u64) -> LinkModel {
@@ -174,8 +174,8 @@ fn invalid_and_contradictory_fields_are_rejected() {
     let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`, \
                    `vac-2025`, `aws`)";
     assert_eq!(missing.map_err(|error| error.to_string()), Err(message.to_owned()));
-    let unknown = synod_formats::from_toml::<Links>("dealy = '1 s'")
-        .map_err(|error| error.message().to_owned());
+    let unknown =
+        toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());
     assert!(unknown.is_err_and(|message| message.contains("unknown field `dealy`")));
 }
 

@@ -44,7 +44,7 @@ fn a_data_file_can_be_read_and_written() {
     let regions = three_regions();
     assert_eq!(regions.regions[1].name, "south");
     assert_eq!(regions.regions[1].upload.bytes_per_sec(), 500_000);
-    let text = synod_formats::to_toml(&regions).expect("regions can be written");
+    let text = toml::to_string(&regions).expect("regions can be written");
     assert_eq!(Regions::parse(&text), Ok(regions));
 }
 

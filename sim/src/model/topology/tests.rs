@@ -231,7 +231,7 @@ fn topologies_are_read_from_toml() {
         topology: Topology,
     }
     let read = |text: &str| {
-        synod_formats::from_toml(text)
+        toml::from_str(text)
             .map(|document: Document| document.topology)
             .map_err(|e| e.message().to_owned())
     };

@@ -73,7 +73,7 @@ fn the_busiest_window_of_a_sender_counts() {
 #[test]
 fn threads_workers_and_shared_cores_have_their_own_shares() {
     let fields = "cores = 2\nshared = true\nmessage = '100 ms'\nworker.transaction = '300 ms'";
-    let processor = synod_formats::from_toml(fields).expect("the processor parses");
+    let processor = toml::from_str(fields).expect("the processor parses");
     let place = Place { peers: vec![1, 2], processor: Some(processor), ..Place::default() };
     let setup = setup(3, complete_graph(3), "delay = '50 ms'");
     let mut world = world(crate::Setup { links: setup.links.with_places(vec![place]), ..setup });

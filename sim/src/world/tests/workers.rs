@@ -7,7 +7,7 @@ use crate::model::{Place, Processor};
 /// time for anything else.
 fn network(worker: &str) -> World<TestExperiment> {
     let fields = format!("kilobyte = '10 ms'\nmessage = '0'\nrecord = '0'\n{worker}");
-    let processor: Processor = synod_formats::from_toml(&fields).expect("the processor parses");
+    let processor: Processor = toml::from_str(&fields).expect("the processor parses");
     let place = Place { peers: vec![1], processor: Some(processor), ..Place::default() };
     let setup = setup(3, complete_graph(3), "delay = '50 ms'");
     world(crate::Setup { links: setup.links.with_places(vec![place]), ..setup })
@@ -88,8 +88,7 @@ fn no_message_leaves_the_worker_after_the_end_of_its_connection() {
 
 #[test]
 fn a_time_of_the_worker_has_a_bound() {
-    let processor: Processor =
-        synod_formats::from_toml("worker.transaction = '61 s'").expect("it parses");
+    let processor: Processor = toml::from_str("worker.transaction = '61 s'").expect("it parses");
     let error = processor.check().expect_err("the time is too long").to_string();
     assert!(error.contains("worker.transaction"), "{error}");
 }

@@ -16,11 +16,11 @@ pub(super) fn run(data: &[u8]) {
 }
 
 fn parse(text: &str) -> Option<Tx> {
-    let request: SubmitRequest = synod_formats::from_json(text).ok()?;
+    let request: SubmitRequest = serde_json::from_str(text).ok()?;
     wire::decode(&const_hex::decode(&request.transaction).ok()?).ok()
 }
 
 fn write(tx: &Tx) -> String {
     let request = SubmitRequest { transaction: const_hex::encode(wire::encode(tx)) };
-    synod_formats::to_json(&request).expect("a request can be serialised")
+    serde_json::to_string(&request).expect("a request can be serialised")
 }

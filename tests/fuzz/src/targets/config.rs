@@ -11,8 +11,7 @@ static SAMPLE: LazyLock<String> = LazyLock::new(|| samples::with_address(samples
 
 pub(super) fn run(data: &[u8]) {
     let parse = |text: &str| Config::parse(text, Path::new("node.toml")).ok();
-    let write = |config: &Config| {
-        synod_formats::to_toml(config).expect("a configuration can be serialised")
-    };
+    let write =
+        |config: &Config| toml::to_string(config).expect("a configuration can be serialised");
     check_text(data, &SAMPLE, parse, write);
 }

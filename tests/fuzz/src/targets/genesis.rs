@@ -30,5 +30,5 @@ fn write(genesis: &Genesis) -> String {
             "the supply must equal the balances"
         );
     }
-    synod_formats::to_toml(genesis).expect("a genesis can be serialised")
+    toml::to_string(genesis).expect("a genesis can be serialised")
 }

@@ -12,7 +12,7 @@ const COST: KdfCost = KdfCost { memory_kib: 8, passes: 1, lanes: 1 };
 
 static SAMPLE: LazyLock<String> = LazyLock::new(|| {
     let file = encrypt_key(&samples::secret(), "alice", b"passphrase", [1; 16], [2; 24], COST);
-    synod_formats::to_json(&file).expect("a key file can be serialised")
+    serde_json::to_string(&file).expect("a key file can be serialised")
 });
 
 pub(super) fn run(data: &[u8]) {
@@ -20,7 +20,7 @@ pub(super) fn run(data: &[u8]) {
 }
 
 fn parse(text: &str) -> Option<KeyFile> {
-    let file: KeyFile = synod_formats::from_json(text).ok()?;
+    let file: KeyFile = serde_json::from_str(text).ok()?;
     // Files with another acceptable cost are not decrypted, because that could take a second. If
     // the cost is not acceptable, `decrypt` refuses the file at once.
     if (file.kdf == COST || !file.kdf.is_acceptable())
@@ -36,5 +36,5 @@ fn parse(text: &str) -> Option<KeyFile> {
 }
 
 fn write(file: &KeyFile) -> String {
-    synod_formats::to_json(file).expect("a key file can be serialised")
+    serde_json::to_string(file).expect("a key file can be serialised")
 }

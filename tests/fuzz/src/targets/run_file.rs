@@ -9,8 +9,7 @@ const SAMPLE: &str = r#"{"pid":12,"name":"peer1","peer_id":"12D3KooW","listen":[
 "api":"127.0.0.1:8001","chain_id":"00ff","started_unix_ms":1700000000000}"#;
 
 pub(super) fn run(data: &[u8]) {
-    let parse = |text: &str| synod_formats::from_json::<RunFile>(text).ok();
-    let write =
-        |file: &RunFile| synod_formats::to_json(file).expect("a run file can be serialised");
+    let parse = |text: &str| serde_json::from_str::<RunFile>(text).ok();
+    let write = |file: &RunFile| serde_json::to_string(file).expect("a run file can be serialised");
     check_text(data, SAMPLE, parse, write);
 }

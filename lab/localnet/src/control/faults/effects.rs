@@ -217,7 +217,7 @@ mod tests {
         for action in actions {
             let mut action = action.clone();
             action["at"] = "0 s".into();
-            let action: Action = synod_formats::from_json_value(&action).expect("a valid action");
+            let action: Action = serde_json::from_value(action).expect("a valid action");
             let named = indices_in(&action).into_iter().collect();
             let ids = NodeId::all().zip(["a", "b", "c"]).collect();
             let effect =

@@ -34,7 +34,7 @@ fn every_parameter_of_a_scenario_reaches_the_nodes_and_an_export() {
     let network = Network::create(&base.path().join("net"), &settings(&params), "-".as_ref());
     let network = network.expect("valid settings");
     let node = Config::load(&network.dir().join("peer5/node.toml")).expect("a valid file").overlays;
-    let mut expected: OverlaysConfig = synod_formats::from_json_value(&params).expect("valid");
+    let mut expected: OverlaysConfig = serde_json::from_value(params).expect("valid");
     expected.servers = OverlaysConfig::default().servers;
     assert_eq!(OverlaysConfig::with_params_of(&node.wiring()), expected);
     assert_eq!(

@@ -74,7 +74,7 @@ impl Settings {
         let with_new_params = Self { params: new.params.clone(), ..self.clone() };
         if with_new_params.chain().all_params() != self.chain().all_params() {
             let show = |settings: &Self| {
-                synod_formats::to_json(&settings.chain().all_params().unwrap_or_default())
+                serde_json::to_string(&settings.chain().all_params().unwrap_or_default())
                     .expect("they are JSON values")
             };
             return contradiction("params", show(self), show(&with_new_params));
@@ -120,7 +120,7 @@ impl Settings {
                 *value = value.to_string().into();
             }
         }
-        synod_formats::to_toml_table(&settings).expect("settings are a table")
+        toml::Table::try_from(&settings).expect("settings are a table")
     }
 }
 

@@ -30,8 +30,7 @@ impl SettingsFile {
             path: path.to_owned(),
             reason: error.to_string(),
         })?;
-        let settings =
-            synod_formats::from_toml(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+        let settings = toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         let table = text.parse::<toml::Table>().unwrap_or_default();
         Ok(Self { settings, names: table.keys().cloned().collect() })
     }

@@ -42,7 +42,7 @@ pub(crate) fn make_genesis(
 
 /// Writes the genesis file of a folder.
 pub(crate) fn save_genesis(dir: &Path, genesis: &Genesis) -> Result<(), LocalnetError> {
-    let text = synod_formats::to_toml(genesis).expect("a genesis can be written as TOML");
+    let text = toml::to_string(genesis).expect("a genesis can be written as TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())
 }
 

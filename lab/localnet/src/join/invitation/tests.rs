@@ -80,7 +80,7 @@ fn every_field_changes_the_node_or_is_refused_before_anything_is_written() {
     let invited = Invited::new();
     let original: Table = invited.text.parse().expect("an invitation is TOML");
     let values: BTreeMap<String, BTreeMap<String, Vec<Value>>> =
-        synod_formats::from_toml(VALUES).expect("the table is valid");
+        toml::from_str(VALUES).expect("the table is valid");
     assert_eq!(Vec::from_iter(values.keys().cloned()), fields(&original), "give each field values");
     invited.join(&invited.text).expect("the invitation is valid");
     let usual = invited.written();

@@ -48,7 +48,7 @@ impl Channel {
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> io::Result<T> {
         let mut bytes = Vec::new();
         self.receive_into(&mut bytes, JSON_BYTES_MAX)?;
-        Ok(synod_formats::from_json_bytes(&bytes)?)
+        Ok(serde_json::from_slice(&bytes)?)
     }
 
     /// Answers a request.

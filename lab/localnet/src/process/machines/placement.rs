@@ -63,8 +63,7 @@ impl Placement {
         }
         let hosts = Self::Hosts(Host::load_all(&file)?);
         let text = files::read(&results.join(APPROVAL)).unwrap_or_default();
-        let is_approved =
-            synod_formats::from_json(&text).is_ok_and(|it: Approval| it.covers(&hosts));
+        let is_approved = serde_json::from_str(&text).is_ok_and(|it: Approval| it.covers(&hosts));
         if is_approved {
             return Ok(Some(file));
         }

@@ -91,12 +91,12 @@ impl Roster {
         if !path.exists() {
             return Ok(None);
         }
-        let parsed = synod_formats::from_json(&files::read(&path)?);
+        let parsed = serde_json::from_str(&files::read(&path)?);
         parsed.map(Some).map_err(|error| LocalnetError::Toml { path, reason: error.to_string() })
     }
 
     pub(crate) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
-        let text = synod_formats::to_json_pretty(self).expect("a roster can be written as JSON");
+        let text = serde_json::to_string_pretty(self).expect("a roster can be written as JSON");
         files::write_secret(&path(dir), text.as_bytes())
     }
 

@@ -141,7 +141,7 @@ fn greeting_of(folder: &Path, machine: &str) -> Result<Option<Greeting>, Localne
         ["json", "ended", "log"].map(|kind| folder.join(format!("{machine}.{kind}")));
     let has_ended = ended.exists();
     if greeting.exists() {
-        return synod_formats::from_json(&files::read(&greeting)?).map(Some).map_err(failure);
+        return serde_json::from_str(&files::read(&greeting)?).map(Some).map_err(failure);
     }
     let reason = || format!("synod did not start: {}", logs::last_words(&log).unwrap_or_default());
     Ok(has_ended.then(|| Err(reason())))

@@ -188,8 +188,8 @@ impl<'a> Launcher<'a> {
             address: host.address,
             home: None,
         };
-        writeln!(input, "{}", synod_formats::to_json(&assignment)?)?;
-        Ok(synod_formats::from_json(&output.next_word()?)?)
+        writeln!(input, "{}", serde_json::to_string(&assignment)?)?;
+        Ok(serde_json::from_str(&output.next_word()?)?)
     }
 
     fn check(&self, host: &Host, deadline: &Deadline<'_>) -> Result<(), LocalnetError> {

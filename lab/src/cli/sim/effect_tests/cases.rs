@@ -50,7 +50,7 @@ impl Cases {
         let path =
             Path::new(env!("CARGO_MANIFEST_DIR")).join("src/cli/sim/effect_tests/cases.toml");
         let text = fs::read_to_string(path).expect("the file exists");
-        synod_formats::from_toml(&text).unwrap_or_else(|error| panic!("{error}"))
+        toml::from_str(&text).unwrap_or_else(|error| panic!("{error}"))
     }
 
     /// The text of a file that a scenario names.
@@ -107,7 +107,7 @@ impl Comparison {
 }
 
 pub(super) fn parse(scenario: &Value) -> Result<Scenario, String> {
-    let text = synod_formats::to_toml(scenario).expect("a scenario is a table");
+    let text = toml::to_string(scenario).expect("a scenario is a table");
     Scenario::parse(&text).map_err(|error| format!("{}, in {scenario}", error.unplaced()))
 }
 

@@ -125,7 +125,7 @@ fn a_number_that_is_capped_or_rounded_gets_a_warning() {
 /// Gives each field of a group its other value, in each variant, and compares what `observe` sees.
 fn check(group: &str, observe: fn(&Results, &[GridCell]) -> String) {
     let Group { base, values, variants } = &read().groups[group];
-    let text = |file: &Value| synod_formats::to_toml(file).expect("an experiment is a table");
+    let text = |file: &Value| toml::to_string(file).expect("an experiment is a table");
     let outcome = |file: &Value| {
         let (experiment, cells) = parse(&text(file));
         observe(&run(experiment, &cells), &cells)
@@ -158,7 +158,7 @@ fn check(group: &str, observe: fn(&Results, &[GridCell]) -> String) {
 fn read() -> Cases {
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/cli/sim/effect_tests/experiments.toml");
     let text = std::fs::read_to_string(path).expect("the file exists");
-    synod_formats::from_toml(&text).unwrap_or_else(|error| panic!("{error}"))
+    toml::from_str(&text).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn parse(text: &str) -> (Experiment, Vec<GridCell>) {
