@@ -14,8 +14,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on.
-/// Every crate may depend on `collections`.
-const EDGES: [(&str, &[&str]); 45] = [
+const EDGES: [(&str, &[&str]); 43] = [
     ("engines/subprocess", &["consensus", "ordering"]),
     (
         "lab/classics",
@@ -149,7 +148,6 @@ const EDGES: [(&str, &[&str]); 45] = [
         &["consensus", "dht", "files", "ledger", "machine", "node", "node-http-routes", "peer"],
     ),
     ("support/allocator", &[]),
-    ("support/collections", &[]),
     ("support/crash", &[]),
     ("support/parallel", &[]),
     ("peer", &["consensus", "dht", "ledger", "machine"]),
@@ -271,7 +269,7 @@ fn crates_depend_only_on_lower_layers() {
             };
             for dependency in dependencies.keys().filter_map(|name| name.strip_prefix("synod-")) {
                 assert!(
-                    dependency == "collections" || allowed_dependencies.contains(dependency),
+                    allowed_dependencies.contains(dependency),
                     "{krate} must not depend on {dependency}"
                 );
             }
@@ -281,7 +279,7 @@ fn crates_depend_only_on_lower_layers() {
 
 #[test]
 fn protocol_crates_are_no_std() {
-    for krate in PROTOCOLS.into_iter().chain(["support/collections"]) {
+    for krate in PROTOCOLS {
         let lib = fs::read_to_string(root().join(krate).join("src/lib.rs"))
             .expect("the file can be read");
         assert!(lib.contains("#![no_std]"), "{krate} must be no_std");

@@ -6,7 +6,6 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use synod_collections::SharedSort;
 use synod_ledger::{
     BlockId, BlockNode, BlockStatus, BlockTree, Certificate, Era, Header, Height, NodeIndex, Seal,
     SharedHeader, U256,
@@ -219,7 +218,7 @@ impl Headers {
             let mut rivals = [known, id].map(|last| {
                 self.tree.ancestor(&last, height).expect("both are above their common ancestor")
             });
-            rivals.shared_sort_by_key(|node| node.arrival());
+            rivals.sort_by_key(|node| node.arrival());
             let headers = rivals.map(|node| node.shared_header().clone());
             self.violation = Some(Box::new(SafetyViolation { height, headers }));
         }

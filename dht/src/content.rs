@@ -18,7 +18,6 @@ use core::ops::Range;
 use core::time::Duration;
 
 use sha2::{Digest, Sha256};
-use synod_collections::SharedSort;
 use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Time};
 
 use self::fetch::Request;
@@ -232,7 +231,7 @@ impl Protocol for ContentExchange {
         });
         let mut items: Vec<(Key, Item)> = items.collect();
         // Of two records of one item, the one under its bare hash is older.
-        items.shared_sort_by_key(|(key, it)| (it.hash, it.name.clone(), key.name == it.hash));
+        items.sort_by_key(|(key, it)| (it.hash, it.name.clone(), key.name == it.hash));
         items.dedup_by(|(_, older), (_, newer)| older.id() == newer.id());
         let shared = items.into_iter().map(|(_, item)| SharedItem { item, is_on_disk: true });
         let shared = shared.collect();

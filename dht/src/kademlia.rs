@@ -32,7 +32,6 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_machine::{
     CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
 };
@@ -200,7 +199,7 @@ impl Kademlia {
                 .take(CANDIDATES_MAX)
                 .filter(|node| node.id != own.id && node.peer != own.peer),
         );
-        nodes.shared_sort_by_key(|node| node.id.xor(own.id));
+        nodes.sort_by_key(|node| node.id.xor(own.id));
         nodes.dedup_by_key(|node| node.id);
         self.start_lookup(now, own.id, LookupPurpose::Join, &nodes, out);
     }

@@ -11,7 +11,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_machine::{Bytes, Input, Key, Out, Protocol, Rng, Time, Wire};
 
 use crate::overlay::Id;
@@ -351,7 +350,7 @@ impl Protocol for Neighbours {
                     KnownPeer { addresses: contact.addresses, failures: 0, state, stored: true },
                 )
             })
-            .collect_map();
+            .collect::<BTreeMap<_, _>>();
         Self { params, known }
     }
 

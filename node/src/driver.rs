@@ -37,7 +37,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use synod_collections::Collect as _;
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
 };
@@ -260,7 +259,7 @@ impl Driver {
         let host =
             Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
         let kept = parts.params.chain.iter().flat_map(|chain| &chain.neighbours.kept);
-        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect_set();
+        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect::<BTreeSet<_>>();
         Ok(Self {
             dialler: Dialler::new(
                 Instant::now(),

@@ -16,7 +16,6 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::{Registry, Unit};
-use synod_collections::Collect as _;
 use synod_consensus::engine::{EngineState, Role};
 use synod_ledger::SignatureCount;
 use synod_machine::{Counters, MessageCount, Traffic};
@@ -244,8 +243,11 @@ impl SnapshotCollector {
 
     fn encode_host(counters: &Counters, writer: &mut MetricWriter<'_>) -> fmt::Result {
         writer.counter("synod_steps", "Steps of the node's state machine", counters.steps)?;
-        let rejects =
-            counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect_map();
+        let rejects = counters
+            .rejects
+            .iter()
+            .map(|(reason, &count)| (reason.name(), count))
+            .collect::<BTreeMap<_, _>>();
         writer.counters("synod_rejects", "Rejected messages, by reason", "reason", &rejects)?;
         let traffic = counters.traffic.by_kind();
         let directions: [(&str, Direction); 2] =

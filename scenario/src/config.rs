@@ -38,7 +38,6 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Rng, Time};
@@ -456,12 +455,16 @@ impl Scenario {
         }
         let (eras, adversaries) = self.draw_eras(&chain, &mut actions, &light, seed)?;
         // Actions at the same time are executed in the order of the file.
-        actions.shared_sort_by_key(Action::at);
+        actions.sort_by_key(Action::at);
         self.check_schedule(&chain, &adversaries)?;
         Ok(Drawn {
             power,
             light,
-            replacing: self.replace_by_fee.draw(self.peers, seed, "replace-by-fee")?.collect_set(),
+            replacing: self
+                .replace_by_fee
+                .draw(self.peers, seed, "replace-by-fee")?
+                .into_iter()
+                .collect::<BTreeSet<_>>(),
             overlays: self.draw_overlays(seed)?,
             load,
             actions,
@@ -473,7 +476,8 @@ impl Scenario {
     }
 
     fn draw_light(&self, chain: &Chain, seed: u64) -> Result<BTreeSet<PeerId>, ScenarioError> {
-        let light = self.light.draw(self.peers, seed, "light")?.collect_set();
+        let light =
+            self.light.draw(self.peers, seed, "light")?.into_iter().collect::<BTreeSet<_>>();
         let Some(first) = light.first() else { return Ok(light) };
         let validators = chain.genesis().engine.validators().len();
         if chain.about().makers() == Makers::Stakers {

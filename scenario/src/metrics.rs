@@ -28,7 +28,6 @@ use std::collections::BTreeMap;
 
 use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
-use synod_collections::Collect;
 
 pub use self::attack::AttackMetric;
 pub use self::chain::ChainMetric;
@@ -207,7 +206,7 @@ impl Figures {
         self.by_metric
             .iter()
             .filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?)))
-            .collect_map()
+            .collect::<BTreeMap<_, _>>()
     }
 
     /// The reasons by the names of the metrics that were not measured.
@@ -215,7 +214,7 @@ impl Figures {
         self.by_metric
             .iter()
             .filter_map(|(id, figure)| Some((id.spec().name, figure.err()?)))
-            .collect_map()
+            .collect::<BTreeMap<_, _>>()
     }
 }
 

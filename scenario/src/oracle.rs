@@ -25,7 +25,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
-use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_ledger::{BlockId, BlockStatus, IdMap, IdSet, PublicKey, State, TxId};
 use synod_machine::{PeerId, Time};
@@ -421,7 +420,7 @@ impl Oracles {
     /// and heights that the others reach only later. The same holds if half of all disks were
     /// wiped: while so many are silent, the chain hardly grows.
     fn check_slashing(&self, world: &World<Trial>) -> CheckResult {
-        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect_set();
+        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
         let has_long_error = self.plan.actions.iter().any(|action| {
             matches!(
@@ -542,7 +541,7 @@ const SCHEDULED_MORE: usize = 256;
 fn check_rejects(world: &World<Trial>) -> CheckResult {
     let trial = world.experiment();
     let peer_count = world.net().len() as u32;
-    let dishonest: BTreeSet<PeerId> = trial.dishonest().collect_set();
+    let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
     let is_honest = |peer: PeerId| peer.0 < peer_count && !dishonest.contains(&peer);
     let faults = trial
         .rejects()

@@ -6,7 +6,6 @@
 use serde::Serialize;
 use statrs::distribution::{Beta, ChiSquared, ContinuousCDF, Normal, StudentsT};
 use statrs::function::factorial::ln_binomial;
-use synod_collections::SharedSort;
 
 /// An interval, including both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -263,7 +262,7 @@ const NORMAL_RUNS_MIN: f64 = 500.0;
 /// positive is at most `significance` (Holm 1979).
 pub fn holm(p_values: &[f64], significance: f64) -> Vec<bool> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
-    order.shared_sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
+    order.sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
     let mut rejected = vec![false; p_values.len()];
     for (index, test) in order.iter().enumerate() {
         if p_values[*test] > significance / (p_values.len() - index) as f64 {

@@ -6,7 +6,6 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, Height};
 use synod_machine::{Bytes, Key, Time, wire};
 
@@ -252,7 +251,10 @@ impl StoreSummary {
         Self {
             is_light,
             has_lost_disk: false,
-            blocks: tree.iter().map(|node| (node.id(), summarise(node))).collect_map(),
+            blocks: tree
+                .iter()
+                .map(|node| (node.id(), summarise(node)))
+                .collect::<BTreeMap<_, _>>(),
             tip: tip.id(),
             weight: Bytes(tip.weight().to_be_bytes()),
             last_final: tree.last_final().id(),

@@ -1,5 +1,6 @@
 //! What a genesis gives a plugin engine, and how its parameters are read without knowing them.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -9,7 +10,6 @@ use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_collections::Collect;
 use synod_ledger::{EngineFields, FieldValue, OtherParams, PublicKey, SharedHeader};
 use synod_machine::Rng;
 
@@ -162,7 +162,7 @@ fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
 
 fn fields_in(params: serde_json::Result<FieldValue>) -> EngineFields {
     match params {
-        Ok(FieldValue::Object(fields)) => fields.collect_map(),
+        Ok(FieldValue::Object(fields)) => fields.into_iter().collect::<BTreeMap<_, _>>(),
         Ok(FieldValue::Null) => EngineFields::new(),
         _ => panic!("the parameters of an engine must be a struct with named fields, or `()`"),
     }

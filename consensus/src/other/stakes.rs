@@ -9,8 +9,6 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::iter;
 
-use synod_collections::SharedSort;
-
 use self::turns::Schedule;
 use crate::engine::ValidatorSet;
 use crate::pbft::ValidatorId;
@@ -134,7 +132,7 @@ impl Stakes {
     /// The number of validators that have this much stake together, whichever they are.
     pub(crate) fn count_max(&self, stake: u64) -> usize {
         let mut lightest_first = self.each.to_vec();
-        lightest_first.shared_sort();
+        lightest_first.sort();
         count_to_reach(stake, lightest_first)
     }
 
@@ -149,7 +147,7 @@ impl Stakes {
     pub fn heaviest_first(&self) -> Vec<ValidatorId> {
         let mut all: Vec<ValidatorId> =
             (0..=u8::MAX).take(self.each.len()).map(ValidatorId).collect();
-        all.shared_sort_by_key(|validator| Reverse(self.of(*validator)));
+        all.sort_by_key(|validator| Reverse(self.of(*validator)));
         all
     }
 }

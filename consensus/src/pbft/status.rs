@@ -5,7 +5,6 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_machine::{Out, PeerId, Reject, Time};
 
@@ -225,7 +224,7 @@ impl<P: Proposal> Agreement<P> {
         let connections = self.connections.values();
         connections
             .filter_map(|connection| Some((connection.validator?, connection.stable)))
-            .collect_map()
+            .collect::<BTreeMap<_, _>>()
     }
 
     /// Sends the first decisions above `decided`, the last height that the peer has decided, with

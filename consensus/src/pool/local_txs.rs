@@ -4,7 +4,6 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_ledger::{Block, Height, IdMap, OutPoint, Tx, TxId};
 
 /// The status of an accepted transaction on the active chain.
@@ -191,7 +190,7 @@ impl LocalTxs {
 
     /// Restores the status of transactions that blocks below the snapshot have decided.
     pub(crate) fn restore_decided(&mut self, mut decided: Vec<(TxId, TxStatus)>) {
-        decided.shared_sort_by_key(|(_, status)| status.height());
+        decided.sort_by_key(|(_, status)| status.height());
         for (id, status) in decided {
             // A transaction that was final long ago is gone.
             self.set_status(id, status);

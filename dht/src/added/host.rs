@@ -5,7 +5,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt::Debug;
 
-use synod_collections::{Collect, SharedSort};
 use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time, wire};
 
@@ -161,7 +160,7 @@ impl Peer {
         if self.nodes.len() >= KNOWN_MAX {
             let mut by_use: Vec<(Time, Id)> =
                 self.nodes.iter().map(|(id, (_, used_at))| (*used_at, *id)).collect();
-            by_use.shared_sort();
+            by_use.sort();
             by_use[..KNOWN_MAX / 2].iter().for_each(|(_, id)| _ = self.nodes.remove(id));
         }
         if node.id != self.params.own.id {
@@ -222,7 +221,7 @@ impl AddedSearch {
 
     /// The nodes in the overlay's routing table, if it tells them.
     pub fn neighbours(&self) -> Vec<Node> {
-        let ids = self.overlay.neighbours().collect_set();
+        let ids = self.overlay.neighbours().into_iter().collect::<BTreeSet<_>>();
         ids.iter().filter_map(|id| Some(self.peer.nodes.get(id)?.0)).collect()
     }
 

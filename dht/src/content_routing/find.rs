@@ -8,7 +8,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Input, Out, Time};
 
@@ -284,7 +283,7 @@ impl ContentRouting {
             },
             _ if count > 0 => {
                 // Each peer prefers other holders, so that they share the load.
-                search.providers.shared_sort_by_key(|node| node.id.xor(self.own.id));
+                search.providers.sort_by_key(|node| node.id.xor(self.own.id));
                 let providers = search.providers.drain(..count).collect();
                 let question = search.question.clone();
                 search.asked += count;

@@ -8,7 +8,6 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use synod_collections::SharedSort;
 use synod_machine::{Out, Time};
 
 use super::Kademlia;
@@ -140,7 +139,7 @@ impl Kademlia {
             new.iter().for_each(|&node| self.replicate(now, node, key, entry, out));
             region.first.add_messages(new.iter().filter(|it| **it != self.node).count() as u32);
         } else if !new.is_empty() {
-            new.shared_sort_by_key(|node| node.id.xor(key));
+            new.sort_by_key(|node| node.id.xor(key));
             return self.start_operation(now, purpose, Lookup::among(key, &new), Some(region), out);
         }
         let Some(Subtree { target, .. }) = region.next_subtree() else {
@@ -148,7 +147,7 @@ impl Kademlia {
         };
         let mut nodes = self.starting_nodes(target);
         nodes.extend(region.first.answered());
-        nodes.shared_sort_by_key(|node| node.id.xor(target));
+        nodes.sort_by_key(|node| node.id.xor(target));
         nodes.dedup_by_key(|node| node.id);
         let lookup = Lookup::new(target, &nodes, self.config.alpha, self.bucket_params.k);
         self.start_operation(now, purpose, lookup, Some(region), out);

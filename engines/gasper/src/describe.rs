@@ -5,7 +5,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use synod_collections::SharedSort;
 use synod_consensus::engine::{Description, ValidatorId};
 
 use crate::Gasper;
@@ -66,7 +65,7 @@ fn describe_weights(store: &Store, head: &State, description: &mut Description) 
 fn votes_needed(state: &State) -> usize {
     let voters = state.target_voters();
     let mut order: Vec<ValidatorId> = state.schedule.validator_ids().collect();
-    order.shared_sort_by_key(|it| (!voters.contains(*it), Reverse(state.balances.weight(*it))));
+    order.sort_by_key(|it| (!voters.contains(*it), Reverse(state.balances.weight(*it))));
     let total = state.balances.total();
     let mut weight = 0;
     let needed = order.into_iter().take_while(|voter| {

@@ -5,7 +5,6 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use synod_collections::SharedSort;
 use synod_consensus::engine::{SEAL_BYTES_MAX, wire};
 
 use crate::attestation::{Attestation, Gossiped, Slashing};
@@ -75,7 +74,7 @@ impl Pool {
             state.may_include(&it.data) && !state.has_included(it.by, it.data.target.epoch)
         };
         let mut lacking: Vec<&Attestation> = self.attestations().filter(is_lacking).collect();
-        lacking.shared_sort_by_key(|it| it.data.slot);
+        lacking.sort_by_key(|it| it.data.slot);
         let mut aggregates: Vec<Aggregate> = Vec::new();
         let mut bytes = RESERVED_BYTES + wire::encoded_len(&slashings);
         for &Attestation { data, by, signature } in lacking {

@@ -1,10 +1,10 @@
 //! What the live page shows of a validator and of its messages.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use synod_collections::Collect;
 use synod_ordering::{Portrait, Ref, Vertex};
 
 use crate::decide::LEADERS_PER_ROUND;
@@ -13,7 +13,7 @@ use crate::{Message, Mysticeti};
 /// `last` is the validator's own last block.
 pub(crate) fn validator(last: Ref, portrait: &mut Portrait<'_, Mysticeti>) {
     let blocks = portrait.vertices().filter(|block| block.round == last.round);
-    let authors = blocks.map(|block| block.author).collect_set();
+    let authors = blocks.map(|block| block.author).collect::<BTreeSet<_>>();
     portrait.voters(format_args!("blocks of round {}", last.round), authors);
     for block in portrait.vertices() {
         if portrait.leaders_from(block.round).take(LEADERS_PER_ROUND).any(|it| it == block.author) {

@@ -13,7 +13,6 @@ use core::fmt;
 
 use once_cell::race::OnceBox;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use synod_collections::SharedSort;
 use synod_consensus::engine::{
     Bytes, Context, IdMap, IdSet, Reject, Tx, ValidatorId, ValidatorSet, digest, wire,
 };
@@ -269,7 +268,7 @@ impl Batches {
                 expired.push(*id);
             }
         }
-        expired.shared_sort();
+        expired.sort();
         expired.iter().for_each(|id| self.remove(id, cx));
         self.open.retain(|id| self.held.contains_key(id));
     }

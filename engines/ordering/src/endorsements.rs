@@ -10,7 +10,6 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_consensus::engine::{
     Block, BlockId, Bytes, Certificate, Context, Height, Reject, Signature, SignatureList, Time,
     ValidatorId, Verified, commit_digest,
@@ -228,7 +227,7 @@ impl Step<'_, '_> {
         }
         if collection.has_conflict {
             let all = collection.endorsements.iter().map(|(signer, it)| (*signer, it.0.id));
-            let all = all.collect_map();
+            let all = all.collect::<BTreeMap<_, _>>();
             self.check_endorsements(height, own, &all);
         }
     }

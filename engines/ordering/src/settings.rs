@@ -1,5 +1,6 @@
 //! The parameters that all ordering protocols share, and the limits that follow from them.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
@@ -7,7 +8,6 @@ use core::marker::PhantomData;
 use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_consensus::engine::{Config, EngineFields, Parameters, Rng, SwarmSetting};
 
 use crate::batches::BatchLimits;
@@ -118,7 +118,7 @@ impl Policy {
             ("timeouts_grow".into(), self.timeouts_grow.into()),
             ("wait_for_disconnected".into(), self.waits_for_disconnected.into()),
         ];
-        fields.collect_map()
+        fields.into_iter().collect::<BTreeMap<_, _>>()
     }
 
     fn new(

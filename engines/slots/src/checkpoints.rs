@@ -7,7 +7,6 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::{
     BlockId, BlockTree, Bytes, Header, SharedHeader, Signature, ValidatorId, digest, era_ancestry,
     seal_of,
@@ -122,13 +121,13 @@ pub(crate) fn seal_after(
         let new = votes.iter().filter(|(by, vote)| vote.0 == link && !voters.contains(by));
         let mut new: Votes = new.map(|(by, vote)| (*by, vote.1)).collect();
         // The largest stakes first, because they need the least room.
-        new.shared_sort_by_key(|(by, _)| Reverse(stake_of(config, *by)));
+        new.sort_by_key(|(by, _)| Reverse(stake_of(config, *by)));
         let needed = 1 + new.iter().position(|(by, _)| {
             voters.insert(*by);
             is_supermajority(config, &voters)
         })?;
         new.truncate(needed.min(VOTES_MAX));
-        new.shared_sort_by_key(|(by, _)| *by);
+        new.sort_by_key(|(by, _)| *by);
         Some(before.clone().child(link, new, needed <= VOTES_MAX))
     };
     let seal = open_links(config, tree, parent, slot).find_map(with_votes);
@@ -150,7 +149,7 @@ fn earlier_voters(
         .filter(|(other, _)| *other == link)
         .flat_map(|(_, votes)| votes)
         .map(|(by, _)| by)
-        .collect_set()
+        .collect::<BTreeSet<_>>()
 }
 
 /// The checkpoint of an epoch on the chain that ends with `tip`.

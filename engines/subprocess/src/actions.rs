@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use serde_json::Value as Json;
-use synod_collections::Collect;
 use synod_ordering::{Ref, ValidatorId};
 
 use crate::lines::{Action, RefText, shorten};
@@ -94,7 +93,7 @@ impl<const IS_DAG: bool> Remote<IS_DAG> {
     ) -> Result<(), String> {
         let wrong =
             |reason: &str| Err(format!("its proposal for round {round} on {parents:?} {reason}"));
-        let authors = parents.iter().map(|parent| parent.author).collect_set();
+        let authors = parents.iter().map(|parent| parent.author).collect::<BTreeSet<_>>();
         if !(1..=ROUND_MAX).contains(&round) || parents.iter().any(|it| it.round >= round) {
             return wrong("must be of a round from 1 on, and later than its parents");
         }

@@ -1,12 +1,11 @@
 //! The lines of JSON, as `docs/reference/protocol-lines.md` defines them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::{self, DeserializeOwned};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use synod_collections::Collect;
 use synod_consensus::engine::EngineFields;
 use synod_ordering::{Ref, ValidatorId};
 
@@ -294,7 +293,7 @@ fn check_names(
     joiner: char,
     count_max: usize,
 ) -> Result<(), String> {
-    if names.len() > count_max || names.collect_set().len() < names.len() {
+    if names.len() > count_max || names.into_iter().collect::<BTreeSet<_>>().len() < names.len() {
         return Err(format!("`{field}` may have at most {count_max} entries, and each only once"));
     }
     let is_plain = |name: &str| {

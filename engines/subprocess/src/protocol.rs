@@ -1,8 +1,9 @@
 //! A loaded protocol as an engine: its description and its parameters.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use synod_collections::Collect;
 use synod_consensus::engine::{EngineFields, Variant};
 use synod_ordering::{About, Family, Parameters, Profile, Rng, SwarmSetting, TimeoutParams, about};
 
@@ -112,7 +113,7 @@ impl Variant<Params> for Loaded {
 
     fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> Params {
         let timeout_ms = Params::for_swarm(setting, rng).timeout.timeout_ms;
-        let mut given = [(TIMEOUT.to_owned(), timeout_ms.into())].collect_map();
+        let mut given = BTreeMap::from([(TIMEOUT.to_owned(), timeout_ms.into())]);
         for (name, values) in &self.0.description.swarm_values {
             given.extend(rng.pick(values).map(|value| (name.clone(), value.clone())));
         }
@@ -140,7 +141,7 @@ impl Description {
                 return Err(format!("`swarm_values` has `{name}`, which is not its own parameter"));
             }
             for value in values {
-                self.params(&[(name.clone(), value.clone())].collect_map())?;
+                self.params(&BTreeMap::from([(name.clone(), value.clone())]))?;
             }
         }
         Ok(())

@@ -9,7 +9,6 @@ use std::sync::{Arc, OnceLock};
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Map, Value as Json, json};
-use synod_collections::SharedSort;
 use synod_consensus::engine::{
     Bytes, Context, Reject, Signature, SignatureList, ValidatorId, Verified, digest, wire,
 };
@@ -228,7 +227,7 @@ fn append(
         Json::Object(object) => {
             tokens.push(Token::Object(object.len()));
             let mut fields = Vec::from_iter(object);
-            fields.shared_sort_by_key(|(key, _)| *key);
+            fields.sort_by_key(|(key, _)| *key);
             for (key, value) in fields {
                 tokens.push(Token::Text(key.clone()));
                 append(value, tokens, signer, depth)?;
@@ -258,7 +257,7 @@ fn signatures(
         };
         votes.push((ValidatorId(by), signature));
     }
-    votes.shared_sort_by_key(|(by, _)| *by);
+    votes.sort_by_key(|(by, _)| *by);
     if !votes.is_sorted_by(|one, other| one.0 < other.0) {
         return Err(wrong());
     }

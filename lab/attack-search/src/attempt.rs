@@ -1,6 +1,5 @@
 //! One attempt of the attacker, and the simpler ones that shrinking tries in its place.
 
-use synod_collections::SharedSort;
 use synod_machine::PeerId;
 use synod_scenario::Scenario;
 use synod_scenario::config::{AdversaryConfig, Move, MoveKind, PeerSelection, ValidatorBehaviour};
@@ -94,7 +93,7 @@ impl Attempt {
             for plainer in plainer_moves(step).into_iter().filter(|it| it != step) {
                 let mut attempt = self.clone();
                 attempt.moves[index] = plainer;
-                attempt.moves.shared_sort_by_key(|step| step.round);
+                attempt.moves.sort_by_key(|step| step.round);
                 all.push(attempt);
             }
         }

@@ -6,7 +6,6 @@
 
 use std::ops::ControlFlow;
 
-use synod_collections::SharedSort;
 use synod_scenario::config::{Move, MoveKind};
 use synod_scenario::stats;
 
@@ -113,7 +112,7 @@ impl Contest {
             for entry in list.iter_mut() {
                 (entry.damage, entry.found.run) = judge.rate(runner, &entry.found.attempt)?;
             }
-            list.shared_sort_by(|one, other| other.damage.total_cmp(&one.damage));
+            list.sort_by(|one, other| other.damage.total_cmp(&one.damage));
         }
         let Some(best) = self.best().cloned() else { return Ok(()) };
         shrink(runner, judge, self.winner.insert(best))?;
@@ -270,9 +269,9 @@ fn known_faults(target: &Target) -> Vec<Attempt> {
     let mut groups = Vec::from_iter((0..count.min(ROWS_MAX)).map(row));
     let gap = count / target.faulty_count();
     let mut spread = Vec::from_iter(0..count);
-    spread.shared_sort_by_key(|validator| validator % gap);
+    spread.sort_by_key(|validator| validator % gap);
     groups.push(target.faulty_among(spread.into_iter()));
-    groups.shared_sort();
+    groups.sort();
     groups.dedup();
     let mut all = Vec::new();
     for faulty in groups {

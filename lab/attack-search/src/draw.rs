@@ -9,7 +9,6 @@ mod secrets;
 
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_machine::Rng;
 use synod_scenario::config::MoveKind::{Crash, Deafen, Delay, Misbehave, Mute, Restart, Split};
 use synod_scenario::config::{Move, MoveKind};
@@ -116,7 +115,7 @@ impl<'a> Draw<'a> {
         if is_liveness && !faulty.is_empty() && draw.chance(80) {
             draw.stay_down(faulty, next_round);
         }
-        draw.attempt.moves.shared_sort_by_key(|step| step.round);
+        draw.attempt.moves.sort_by_key(|step| step.round);
         (draw.attempt, target.seed_of("try", number))
     }
 
@@ -131,7 +130,7 @@ impl<'a> Draw<'a> {
         self.rng.shuffle(&mut side);
         side.truncate(side.len() / 2);
         side.extend(&self.attempt.faulty);
-        side.shared_sort();
+        side.sort();
         let mut step = Move::new(Split, side);
         step.round = self.first_round();
         // Each side needs its own leaders to have their turns.
@@ -288,7 +287,7 @@ impl<'a> Draw<'a> {
         let spare = self.target.chain.about().faulty_max(self.target.validators as usize).max(1);
         let count = if self.chance(50) { 1 } else { 1 + self.rng.below(spare as u64) as usize };
         nodes.truncate(count);
-        nodes.shared_sort();
+        nodes.sort();
         nodes
     }
 
@@ -297,7 +296,7 @@ impl<'a> Draw<'a> {
         let mut nodes = self.validators();
         self.rng.shuffle(&mut nodes);
         nodes.truncate(1 + self.rng.below(nodes.len() as u64) as usize);
-        nodes.shared_sort();
+        nodes.sort();
         nodes
     }
 
@@ -328,7 +327,7 @@ impl<'a> Draw<'a> {
             others.retain(|node| step.peers != [*node]);
             self.rng.shuffle(&mut others);
             others.truncate(1 + self.rng.below(others.len().max(2) as u64 - 1) as usize);
-            others.shared_sort();
+            others.sort();
             step.others = others;
         }
         if matches!(step.kind, Deafen | Mute) && self.chance(with_messages) {

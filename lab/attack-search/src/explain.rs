@@ -1,10 +1,9 @@
 //! Tells an attack in sentences. They say only what its runs show, whatever the protocol.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::BlockRoute;
 use synod_machine::Time;
 use synod_scenario::config::{Move, MoveKind};
@@ -95,7 +94,7 @@ fn leading(step: &Move, run: &Run) -> Option<String> {
 /// The validator that leads after this one, if it is always the same.
 fn next_leader(run: &Run, leader: u32) -> Option<u32> {
     let turns = run.rounds.windows(2).filter(|pair| pair[0].leader == Some(leader));
-    let mut next = turns.filter_map(|pair| pair[1].leader).collect_set();
+    let mut next = turns.filter_map(|pair| pair[1].leader).collect::<BTreeSet<_>>();
     next.remove(&leader);
     next.first().copied().filter(|_| next.len() == 1)
 }
@@ -153,7 +152,7 @@ fn decision(decision: Decision, run: &Run) -> String {
 /// How a run under an attack differs from the `usual` one.
 pub(crate) fn damage(target: &Target, attempt: &Attempt, usual: &Run, run: &Run) -> Vec<String> {
     let mut all = slow_rounds(target, usual, run);
-    let leaders = run.rounds.iter().filter_map(|round| round.leader).collect_set();
+    let leaders = run.rounds.iter().filter_map(|round| round.leader).collect::<BTreeSet<_>>();
     let is_stalled = !run.has_blocks();
     if is_stalled {
         all.push("No block is committed any more.".to_owned());
@@ -203,9 +202,9 @@ fn slow_rounds(target: &Target, usual: &Run, run: &Run) -> Vec<String> {
     }
     let mut slow = Vec::from_iter(by_leader.iter().map(|(leader, it)| (mean(it), *leader)));
     slow.retain(|(length, _)| *length > 1.5 * before);
-    slow.shared_sort_by(|one, other| other.0.total_cmp(&one.0));
+    slow.sort_by(|one, other| other.0.total_cmp(&one.0));
     let tell = |group: &[(f64, u32)]| {
-        let leaders = group.iter().map(|(_, leader)| *leader).collect_set();
+        let leaders = group.iter().map(|(_, leader)| *leader).collect::<BTreeSet<_>>();
         let verb = if leaders.len() == 1 { "leads" } else { "lead" };
         let length = seconds(mean(&Vec::from_iter(group.iter().map(|(length, _)| *length))));
         let leaders = nodes(leaders.into_iter());
@@ -255,7 +254,7 @@ fn lengths(run: &Run) -> impl Iterator<Item = (RoundStart, f64)> {
 }
 
 fn median(mut values: Vec<f64>) -> f64 {
-    values.shared_sort_by(f64::total_cmp);
+    values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied().unwrap_or(0.0)
 }
 

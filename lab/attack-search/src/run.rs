@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use synod_collections::Collect;
 use synod_machine::Time;
 use synod_scenario::history::{Fork, MoveChange, RoundStart, Stall};
 use synod_scenario::measure::{LoggedTx, Measurement, Throughput};
@@ -207,7 +206,7 @@ impl Run {
             changes: history.moves.to_vec(),
             counts: history.counts.clone(),
             kinds: traffic.iter().map(|it| it.kind).collect(),
-            sent: traffic.iter().map(|it| (it.kind, it.sent.messages)).collect_map(),
+            sent: traffic.iter().map(|it| (it.kind, it.sent.messages)).collect::<BTreeMap<_, _>>(),
             events: world.net().stats().events,
             end: world.net().now(),
             ..Self::default()

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{EngineType, Faults, ValidatorId};
 use synod_machine::{Rng, Time};
@@ -118,7 +117,7 @@ impl Target {
             None if self.goal == Goal::Safety && !self.is_byzantine => Vec::new(),
             None => order.filter(fits).collect(),
         };
-        faulty.shared_sort();
+        faulty.sort();
         faulty
     }
 

@@ -8,7 +8,7 @@
 //! done so n − 1 times. He is never wrong, but a hundred prisoners wait 28 years on average. The
 //! messages only carry prisoners to the room and back.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use crate::prelude::*;
 
@@ -136,7 +136,7 @@ impl Process for Node {
         let Some(Reported { fact: Fact::Spoke { day }, .. }) = run.facts.last() else {
             return Ok(Seen::stuck("the counter never speaks"));
         };
-        let visitors: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect_set();
+        let visitors: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect();
         if let Some(missing) = (COUNTER..run.n).find(|prisoner| !visitors.contains(prisoner)) {
             return Err(format!(
                 "the counter speaks on day {day}, but {} has never been in the room",

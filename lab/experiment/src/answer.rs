@@ -26,7 +26,6 @@ mod unmeasured;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_scenario::metrics::ChainMetric;
 
 use self::assumptions::Topic;
@@ -155,7 +154,7 @@ pub fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<String> {
 pub(crate) fn ascending(summary: &Summary, axis: usize) -> Option<Vec<(&String, f64)>> {
     let mut labels: Vec<_> =
         summary.axes[axis].values.iter().zip(summary.axes[axis].numbers()?).collect();
-    labels.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
+    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
     Some(labels)
 }
 
@@ -332,7 +331,7 @@ fn reference(
             .into_iter()
             .enumerate()
             .map(|(index, (label, _))| (label, index.abs_diff(best)))
-            .collect_map()
+            .collect::<BTreeMap<_, _>>()
     };
     let ranks: Vec<_> = (0..summary.axes.len()).map(ranks).collect();
     let best = summary.cells.iter().min_by_key(|cell| {

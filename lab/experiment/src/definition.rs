@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_records::{RunDefinition, digest};
 use synod_scenario::Scenario;
 use synod_scenario::config::SignatureScheme;
@@ -52,7 +51,11 @@ pub(crate) fn of_run(
         attack: None,
         scenario: None,
         search: None,
-        files: cell.files.iter().map(|(name, text)| (name.clone(), digest(text))).collect_map(),
+        files: cell
+            .files
+            .iter()
+            .map(|(name, text)| (name.clone(), digest(text)))
+            .collect::<BTreeMap<_, _>>(),
     };
     match &cell.workload {
         Workload::Attack(attack) => fields.attack = Some(attack.clone()),
@@ -83,7 +86,7 @@ pub(crate) fn changes(stored: &RunDefinition, current: &RunDefinition) -> Vec<Fi
     let completed = serde_json::from_value::<Fields>(stored.0.clone()).map(RunDefinition::from);
     let before = completed.as_ref().unwrap_or(stored).by_path();
     let after = current.by_path();
-    let fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect_set();
+    let fields: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
     fields
         .into_iter()
         // The end of a scenario is the sum of the times that the experiment sets.

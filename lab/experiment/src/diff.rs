@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::Serialize;
-use synod_collections::{Collect, SharedSort};
 use synod_scenario::stats;
 
 use self::cells::{Cell, Matching};
@@ -118,7 +117,7 @@ fn run_differently(before: &Results, after: &Results) -> Vec<String> {
     };
     let fields_before = fields(before);
     let fields_after = fields(after);
-    let names: BTreeSet<&String> = fields_before.keys().chain(fields_after.keys()).collect_set();
+    let names: BTreeSet<&String> = fields_before.keys().chain(fields_after.keys()).collect();
     let is_different = |name: &&String| fields_before.get(*name) != fields_after.get(*name);
     let mut differences: Vec<String> = names.into_iter().filter(is_different).cloned().collect();
     if before.manifest.commit != after.manifest.commit {
@@ -164,7 +163,7 @@ pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
             comparison.changes.push(change);
         }
     }
-    comparison.changes.shared_sort_by(|a, b| a.chance.total_cmp(&b.chance));
+    comparison.changes.sort_by(|a, b| a.chance.total_cmp(&b.chance));
     comparison
 }
 
@@ -207,7 +206,7 @@ impl Comparison {
         }
         let is_simulated = results.iter().all(|it| it.manifest.place == Platform::Simulated);
         let metrics: BTreeSet<&String> =
-            older.records.iter().flat_map(|record| record.figures.keys()).collect_set();
+            older.records.iter().flat_map(|record| record.figures.keys()).collect();
         if metrics.is_empty() {
             self.omit(older, Vec::new(), "the older runs have no metrics".to_owned());
         }

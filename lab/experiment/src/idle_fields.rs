@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_consensus::engine::Makers;
 use synod_scenario::Scenario;
 use synod_scenario::energy::EnergyModel;
@@ -23,7 +22,9 @@ pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform)
     warnings.extend(of_workload(experiment, cells));
     // The degree of `consensus` stands for all links, also in a copy with another name.
     let built_in = [&experiment.name, "consensus"].map(built_in_degree);
-    warnings.extend(cells.iter().filter_map(|cell| of_degree(cell, &built_in)).collect_set());
+    warnings.extend(
+        cells.iter().filter_map(|cell| of_degree(cell, &built_in)).collect::<BTreeSet<_>>(),
+    );
     warnings
 }
 
@@ -100,7 +101,7 @@ fn of_workload(experiment: &Experiment, cells: &[GridCell]) -> Vec<String> {
         let kinds = Vec::from_iter(kinds).join(" or ");
         Some(format!("`{section}.{field}` has no effect on {kinds} here; remove it"))
     };
-    let fields = cells.iter().flat_map(|cell| cell.given.keys()).collect_set();
+    let fields = cells.iter().flat_map(|cell| cell.given.keys()).collect::<BTreeSet<_>>();
     fields.into_iter().filter_map(warning).collect()
 }
 

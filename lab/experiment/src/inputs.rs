@@ -8,7 +8,6 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use synod_collections::Collect;
 use synod_records::digest;
 use synod_scenario::config::PlanDraft;
 use synod_scenario::readings::FILE as READINGS_FILE;
@@ -48,7 +47,8 @@ pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError
 /// Checks the files of all cells with a seed, so that a mistake in one is found before any run.
 /// Returns the warnings about them, and about numbers of validators that a cell does not get.
 pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, ExperimentError> {
-    let mut warnings = cells.iter().filter_map(GridCell::validators_warning).collect_set();
+    let mut warnings =
+        cells.iter().filter_map(GridCell::validators_warning).collect::<BTreeSet<_>>();
     for cell in cells.iter().filter(|cell| !cell.files.is_empty()) {
         let draft = cell.draft(seed, None).map_err(ExperimentError::Empty)?;
         warnings.extend(draft.plan().warnings().to_vec());
@@ -58,8 +58,7 @@ pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, Experime
 
 /// Copies the cells' files into the folder of the results.
 pub fn save(cells: &[GridCell], folder: &ExperimentFolder) -> Result<(), ExperimentError> {
-    let files: BTreeMap<&String, &Arc<str>> =
-        cells.iter().flat_map(|cell| &cell.files).collect_map();
+    let files: BTreeMap<&String, &Arc<str>> = cells.iter().flat_map(|cell| &cell.files).collect();
     let Some(cell) = cells.iter().find(|cell| !cell.files.is_empty()) else { return Ok(()) };
     folder.create_dir(INPUTS)?;
     // Copies without this file count as those of an earlier release.

@@ -5,9 +5,9 @@
 
 mod bound;
 
+use std::collections::BTreeSet;
 use std::num::NonZero;
 
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::{Family, Makers};
 use synod_dht::OverlayKind;
 use synod_machine::Time;
@@ -82,7 +82,7 @@ impl MemoryNeed {
         let named = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
         let modes =
             named.filter_map(|name| OverlayKind::in_scenarios(name)).chain(scenario.gossip.table());
-        let overlays: f64 = modes.collect_set().into_iter().map(overlay_bytes).sum();
+        let overlays: f64 = modes.collect::<BTreeSet<_>>().into_iter().map(overlay_bytes).sum();
         let peer_bytes = overlays + if scenario.chain.enabled { PEER_BYTES } else { 0.0 };
         let searches = scenario.searches.as_ref();
         let copies = searches.and_then(|it| it.copies.or(it.items)).unwrap_or(0);
@@ -236,7 +236,7 @@ impl MemoryBound {
         let cores = || std::thread::available_parallelism().map_or(1, NonZero::get);
         let jobs = chosen.unwrap_or_else(cores);
         let mut runs = runs.to_vec();
-        runs.shared_sort_by(|one, other| other.0.total_cmp(&one.0));
+        runs.sort_by(|one, other| other.0.total_cmp(&one.0));
         let largest = runs.iter().flat_map(|&(bytes, count)| (0..count).map(move |_| bytes));
         let sums = largest.take(jobs).scan(0.0, |sum, bytes| {
             *sum += bytes;

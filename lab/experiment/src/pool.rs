@@ -6,7 +6,6 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::str::FromStr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use synod_collections::SharedSort;
 use synod_parallel::ParallelMap;
 
 use crate::folder::ExperimentFolder;
@@ -53,7 +52,7 @@ pub fn planned_runs<'a>(
             .skip(experiment.first_stage() as usize);
         runs.extend(seeds.map(|seed| (cell, seed)));
     }
-    runs.shared_sort_by_key(|(_, seed)| *seed);
+    runs.sort_by_key(|(_, seed)| *seed);
     Ok(runs)
 }
 

@@ -5,7 +5,6 @@ mod consensus;
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_consensus::engine::{self, About, EngineType, Makers};
 use synod_dht::added;
 use synod_scenario::Scenario;
@@ -326,7 +325,7 @@ fn add_adversaries(experiment: &mut Experiment) {
         Err(_) => about.adversaries().to_vec(),
     };
     let engines = || engine::all().filter(|about| about.makers() == Makers::Validators);
-    let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect_set();
+    let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect();
     // Twins bring partitions with them, which no validator can make.
     names.retain(|name| !["honest", "twins"].contains(name));
     for name in names {

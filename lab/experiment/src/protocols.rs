@@ -3,10 +3,10 @@
 //! People pass networks and results around, so a file holds only a [`Fingerprint`]. No command that
 //! starts a protocol is ever read from a file.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_subprocess::{LoadError, Protocol};
 use synod_text::escape;
 
@@ -68,7 +68,7 @@ impl Fingerprint {
             Workload::Chain(scenario) => scenario.engines().iter().map(|it| it.name).collect(),
             Workload::Search(_) => Vec::new(),
         });
-        engines.collect_set().into_iter().filter_map(Self::of).collect()
+        engines.collect::<BTreeSet<_>>().into_iter().filter_map(Self::of).collect()
     }
 
     /// Checks that a protocol of this name is loaded. That is enough to read what it has made.

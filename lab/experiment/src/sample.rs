@@ -14,7 +14,6 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use synod_collections::Collect;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
 use synod_scenario::stats::{self, Counts, Interval};
 
@@ -56,7 +55,7 @@ impl Sample {
             let step = high.map_or(0.0, |high| high - value);
             Some((record.seed, Observation { value, step, counts }))
         };
-        let mut by_seed = records.iter().copied().filter_map(observe).collect_map();
+        let mut by_seed = records.iter().copied().filter_map(observe).collect::<BTreeMap<_, _>>();
         let is_safety = [ChainMetric::SafetyTime, ChainMetric::SafetyTimePreMining]
             .into_iter()
             .any(|metric| id == Some(metric.into()));

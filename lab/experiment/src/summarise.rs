@@ -4,8 +4,6 @@ mod growth;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
-
 use crate::answer::{self, Answer};
 use crate::config::AxisConfig;
 use crate::folder::Results;
@@ -51,7 +49,7 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
     let position = |metric: &Metric| {
         experiment.show.iter().position(|name| *name == metric.name).unwrap_or(usize::MAX)
     };
-    metrics.shared_sort_by_key(position);
+    metrics.sort_by_key(position);
     let summary = Summary {
         name: experiment.name.clone(),
         about: experiment.about.clone(),
@@ -82,7 +80,7 @@ fn estimates(
     Results { experiment, manifest, .. }: &Results,
 ) -> BTreeMap<String, Estimate> {
     let metrics: BTreeSet<&String> =
-        records.iter().flat_map(|record| record.figures.keys()).collect_set();
+        records.iter().flat_map(|record| record.figures.keys()).collect();
     let staged = experiment
         .precision
         .map(|_| answer::headline(experiment, &manifest.metrics))
@@ -100,7 +98,7 @@ fn estimates(
             two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
         Some((metric.clone(), sample.widened(of_runs, doubt)))
     };
-    metrics.into_iter().filter_map(estimate_of).collect_map()
+    metrics.into_iter().filter_map(estimate_of).collect::<BTreeMap<_, _>>()
 }
 
 /// See [`CellSummary::latencies`]. Transactions that were never confirmed keep the share below 1.
@@ -124,7 +122,10 @@ fn simulated(records: &[&RunRecord], doubt: f64) -> BTreeMap<String, Estimate> {
     for (name, value) in records.iter().flat_map(|record| &record.simulated) {
         values.entry(name).or_default().push(*value);
     }
-    values.into_iter().map(|(name, values)| (name.clone(), estimate(&values, doubt))).collect_map()
+    values
+        .into_iter()
+        .map(|(name, values)| (name.clone(), estimate(&values, doubt)))
+        .collect::<BTreeMap<_, _>>()
 }
 
 /// The reasons of the runs for each metric that is not among the cell's `figures`.

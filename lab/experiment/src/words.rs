@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_dht::OverlayKind;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
 use synod_text::duration::format_duration;
@@ -182,7 +181,7 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
 pub(crate) fn span(axis: &Axis) -> String {
     let numbers = axis.numbers().unwrap_or_default();
     let mut labels: Vec<(&String, f64)> = axis.values.iter().zip(numbers).collect();
-    labels.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
+    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
     match &labels[..] {
         [(least, _), .., (most, _)] => setting(axis, &[format!("{} to {most}", plain(least))]),
         _ if axis.values.len() <= LABELS_NAMED_MAX => setting(axis, &axis.values),
@@ -263,7 +262,7 @@ pub(crate) fn group<T: Clone + PartialEq>(
         .iter()
         .map(|(value, members)| (*value, members, product(axes, &all, members)))
         .collect();
-    described.shared_sort_by_key(|(_, members, place)| {
+    described.sort_by_key(|(_, members, place)| {
         (place.is_none(), place.is_none().then_some(members.len()))
     });
     let last = described.len().saturating_sub(1);

@@ -9,7 +9,6 @@ mod timeline;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
 use synod_dht::OverlayKind;
 use synod_ledger::{Address, Amount, ChainId};
 use synod_node::config::load_genesis;
@@ -198,7 +197,7 @@ fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_
         }
         signals.extend(signal.map(|(time, it)| (index, (ours(time), Event::Action(it)))));
     }
-    events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+    events.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
     let explained = halted_by(events, &history.never_started);
     for (index, (time_unix_ms, signal)) in signals {
         // The files of a node that has never run are older than its addition, so use the later of
@@ -210,7 +209,7 @@ fn add_traces(network: &Network, history: &mut History, traces: Vec<Traces>, is_
             events.push((time_unix_ms, signal));
         }
     }
-    events.shared_sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+    events.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
 }
 
 fn set_index_server(network: &Network, export: &mut Export, rosters: &[&Roster]) {
@@ -325,7 +324,7 @@ impl History {
 /// Returns the nodes that are down or paused after `events`, given that the `absent` nodes were
 /// down at first.
 fn halted_by(events: &[(u64, Event)], absent: &[NodeId]) -> BTreeSet<NodeId> {
-    let mut halted = absent.iter().copied().collect_set();
+    let mut halted = absent.iter().copied().collect::<BTreeSet<_>>();
     let mut wiped = BTreeSet::new();
     for (_, event) in events {
         // A switch starts the nodes that have been down since a wipe.

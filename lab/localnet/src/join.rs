@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use synod_collections::Collect;
 use synod_consensus::{Chain, light};
 use synod_ledger::{ChainId, Genesis};
 use synod_node::config::{
@@ -109,7 +108,7 @@ impl JoinTarget {
             gossip: description.deployment.gossip,
             payments: description.chain.payments,
             overlays: network.description().overlays_config(),
-            reserved_ports: network.nodes().ports().collect_set(),
+            reserved_ports: network.nodes().ports().collect::<BTreeSet<_>>(),
         })
     }
 

@@ -3,13 +3,13 @@
 
 mod tree;
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use serde_json::{Value, json};
-use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_localnet::query::block_tree::BlockTree;
 use synod_localnet::query::fork::Fork;
@@ -137,7 +137,7 @@ async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandE
         }
     };
     let tree = BlockTree::of(&peers, args.depth.or(args.limit).unwrap_or(LIMIT)).await?;
-    let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect_map();
+    let tips = peers.iter().map(|peer| (&peer.name, peer.status.tip)).collect::<BTreeMap<_, _>>();
     let fork = Fork::among(&Vec::from_iter(&peers)).await;
     let value = json!({ "tips": tips, "nodes": tree.blocks() });
     let eras = peers[0].eras().await?;

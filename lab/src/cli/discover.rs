@@ -12,7 +12,6 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use serde_json::json;
-use synod_collections::{Collect, SharedSort};
 use synod_dht::OverlayKind;
 use synod_dht::content::CONTENT_BYTES_MAX;
 use synod_localnet::LocalnetError;
@@ -221,7 +220,7 @@ async fn peers_from(
         // `first` may also be a node outside this network's directory.
         None => peers.insert(0, first.clone()),
     }
-    peers.shared_sort_by_key(|peer| first.is_apart_from(&peer.name));
+    peers.sort_by_key(|peer| first.is_apart_from(&peer.name));
     if peers.len() < copies {
         return Err(LocalnetError::TooFewPeers { wanted: copies, running: peers.len() }.into());
     }
@@ -254,7 +253,7 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
     // A node given by its address can be queried without a network directory.
     let all = context.reachable().await.unwrap_or_default();
     let peer_names: BTreeMap<String, String> =
-        all.iter().map(|peer| (peer.status.peer_id.clone(), peer.name.clone())).collect_map();
+        all.iter().map(|peer| (peer.status.peer_id.clone(), peer.name.clone())).collect();
     let question = question(&args, &all).await?;
     let mut candidates = all.clone();
     candidates.retain(|peer| args.peer.peer.is_none() && !chosen.is_apart_from(&peer.name));

@@ -1,10 +1,10 @@
 //! The options for an engine, which `synod up` and `synod switch` share.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
-use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_ledger::{EngineFields, Lottery};
 use synod_localnet::description::Description;
@@ -130,7 +130,10 @@ pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
     let json = |text: &str| {
         serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
     };
-    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect_map()
+    params
+        .iter()
+        .map(|(name, text)| (name.replace('-', "_"), json(text)))
+        .collect::<BTreeMap<_, _>>()
 }
 
 /// Like [`EngineArgs::read_stakes`], for parameters whose paths start at `folder`.

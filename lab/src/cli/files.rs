@@ -3,7 +3,6 @@
 use futures::future::try_join_all;
 use serde::Serialize;
 use serde_json::json;
-use synod_collections::SharedSort as _;
 use synod_node::api::types::ItemInfo;
 use synod_text::escape;
 
@@ -33,7 +32,7 @@ pub(super) async fn run(context: &Context) -> Result<(), CommandError> {
     for (peer, items) in peers.iter().zip(try_join_all(lists).await?) {
         copies.extend(items.into_iter().map(|item| (item, &peer.name)));
     }
-    copies.shared_sort_by_key(|(item, _)| (item.name.clone(), item.hash, item.keywords.clone()));
+    copies.sort_by_key(|(item, _)| (item.name.clone(), item.hash, item.keywords.clone()));
     let file = |copies: &[(ItemInfo, &String)]| SharedFile {
         item: copies[0].0.clone(),
         holders: copies.iter().map(|(_, holder)| (*holder).clone()).collect(),

@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_experiment::record::CORE_WAIT_SHARE_MAX;
 use synod_ledger::Amount;
 use synod_localnet::control::journal;
@@ -345,7 +344,7 @@ fn wallets(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, Co
         names =
             network.description().chain.wallets.iter().map(|wallet| wallet.name.clone()).collect();
     }
-    names.shared_sort();
+    names.sort();
     names.dedup();
     names.iter().map(|name| context.unlock(name, &args.passphrase)).collect()
 }

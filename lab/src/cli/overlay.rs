@@ -9,7 +9,6 @@ use clap::Args;
 use comfy_table::Cell;
 use futures::future::join_all;
 use serde_json::json;
-use synod_collections::Collect;
 use synod_dht::OverlayKind;
 use synod_localnet::network::Network;
 use synod_localnet::query::reach;
@@ -130,7 +129,11 @@ async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
     // Routing tables may still have a node that was removed.
-    network.nodes().ever().map(|(_, node)| (node.peer_id.clone(), node.name.clone())).collect_map()
+    network
+        .nodes()
+        .ever()
+        .map(|(_, node)| (node.peer_id.clone(), node.name.clone()))
+        .collect::<BTreeMap<_, _>>()
 }
 
 fn table_text(

@@ -1,7 +1,6 @@
 //! Tells the shares of the stake that a command has set, because the unit of a stake is easy to
 //! mistake.
 
-use synod_collections::SharedSort as _;
 use synod_localnet::query::status::NetworkStatus;
 use synod_text::percent;
 
@@ -15,7 +14,7 @@ pub(super) fn line(network: &NetworkStatus) -> Option<String> {
 fn describe(mut shares: Vec<(&str, f64)>) -> Option<String> {
     let left_out = shares.len().saturating_sub(2 * SHOWN_AT_EACH_END);
     if left_out > 0 {
-        shares.shared_sort_by(|one, other| other.1.total_cmp(&one.1));
+        shares.sort_by(|one, other| other.1.total_cmp(&one.1));
     }
     let mut parts =
         Vec::from_iter(shares.iter().map(|(name, share)| format!("{name} {}", percent(*share))));

@@ -5,7 +5,6 @@ use std::fmt;
 
 use clap::Subcommand;
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Role, ValidatorId, params_of};
 use synod_localnet::network::Network;
@@ -241,7 +240,7 @@ fn margin_line(validators: &[ListedValidator], quorum: &Quorum) -> Option<String
         return None;
     }
     let mut stakes = Vec::from_iter(validators.iter().filter(|it| it.votes()).map(|it| it.stake));
-    stakes.shared_sort();
+    stakes.sort();
     // At worst, the heaviest crash first.
     let is_quorum = |count: &usize| {
         stakes[..*count].iter().copied().fold(0, u64::saturating_add) >= quorum.stake

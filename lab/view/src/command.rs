@@ -2,8 +2,9 @@
 
 mod devnet;
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
-use synod_collections::Collect;
 use synod_consensus::engine;
 use synod_localnet::description::NodeId;
 use synod_localnet::description::selection::selection;
@@ -242,7 +243,7 @@ impl Command {
 
 /// Actions as a scenario file has them, if there are any.
 pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
-    toml::to_string(&[("actions", actions)].collect_map()).ok().filter(|_| !actions.is_empty())
+    toml::to_string(&BTreeMap::from([("actions", actions)])).ok().filter(|_| !actions.is_empty())
 }
 
 /// The name of a behaviour in scenarios.

@@ -19,7 +19,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use synod_collections::SharedSort;
 use synod_dht::OverlayKind;
 use synod_ledger::ChainId;
 use synod_localnet::folder::wallets::{Wallets, is_test};
@@ -233,9 +232,7 @@ fn header(network: &Network, numbering: Numbering) -> Header {
     let mut payers = wallets.names().unwrap_or_default();
     payers.retain(|name| wallets.load(name).is_ok_and(|file| is_test(&file)));
     // Those that were funded come first.
-    payers.shared_sort_by_key(|name| {
-        description.chain.wallets.iter().all(|wallet| wallet.name != *name)
-    });
+    payers.sort_by_key(|name| description.chain.wallets.iter().all(|wallet| wallet.name != *name));
     Header {
         format: FORMAT,
         name: description.chain.name.clone(),

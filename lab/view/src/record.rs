@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_consensus::{Chain, engine};
 use synod_ledger::{Address, Era, Height};
 use synod_localnet::attack::AttackStep;
@@ -268,7 +267,7 @@ fn strategies(target: &Target) -> Vec<(&'static str, &'static str)> {
     let params = Params::of(&target.chain);
     let mut all = Strategy::ALL.to_vec();
     all.retain(|strategy| Attack::new(strategy, target.clone(), params).is_ok());
-    all.shared_sort_by_key(|strategy| strategy.name != Strategy::default_for(&target.chain).name);
+    all.sort_by_key(|strategy| strategy.name != Strategy::default_for(&target.chain).name);
     all.iter().map(|strategy| (strategy.name, strategy.about)).collect()
 }
 

@@ -15,7 +15,6 @@ use std::str::FromStr;
 use std::sync::{Mutex, PoisonError};
 
 use futures::future::BoxFuture;
-use synod_collections::SharedSort as _;
 use synod_ledger::{Address, BlockId, Height, Tx, TxId};
 
 use self::index::Index;
@@ -114,7 +113,7 @@ pub fn spenders(api: &Api, id: TxId) -> BoxFuture<'_, Result<Spenders, Failure>>
             };
             let Some((confirmed, pruned)) = request.read(tip, read).await? else { continue };
             spenders.extend(confirmed);
-            spenders.shared_sort();
+            spenders.sort();
             let pruned_up_to = pruned.filter(|pruned| created.is_some_and(|it| it <= *pruned));
             return Ok(Spenders { id, height, tip, spenders, pruned_up_to });
         }

@@ -13,7 +13,6 @@ use std::iter;
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_collections::SharedSort as _;
 use synod_consensus::TxStatus;
 use synod_ledger::{
     Amount, Block, BlockId, BlockNode, BlockStatus, Height, OutPoint, Tx, TxId, Undo,
@@ -392,7 +391,7 @@ fn abandoned_blocks(view: &View<'_>, indexed: &[(BlockId, u32)]) -> Vec<Abandone
         (!is_active).then_some(AbandonedBlock { height: node.height(), block: *block })
     });
     let mut abandoned: Vec<AbandonedBlock> = abandoned.collect();
-    abandoned.shared_sort();
+    abandoned.sort();
     abandoned
 }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use synod_collections::{Collect as _, SharedSort as _};
 use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_dht::search::Item;
@@ -144,7 +143,7 @@ pub fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
     let lowest = Height((view.best_header_height().0 + 1).saturating_sub(depth));
     let height_of = |id: &BlockId| view.tree.get(id).map(BlockNode::height);
     let active = ancestors_from(view, view.tip()).take_while(|id| height_of(id) >= Some(lowest));
-    let active: BTreeSet<BlockId> = active.collect_set();
+    let active: BTreeSet<BlockId> = active.collect();
     let nodes_in_range =
         view.tree.iter().filter(|node| node.height() >= lowest).map(|node| TreeNode {
             id: node.id(),
@@ -155,7 +154,7 @@ pub fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
             weight: format!("{:x}", node.weight()),
         });
     let mut nodes: Vec<TreeNode> = nodes_in_range.collect();
-    nodes.shared_sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
+    nodes.sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
     nodes
 }
 

@@ -9,8 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use synod_collections::SharedSort as _;
-
 use crate::config::OverlaysConfig;
 use crate::net::PeerId;
 
@@ -207,7 +205,7 @@ impl Dialler {
         let to_dial = refused.collect();
         let mut round_trips: Vec<Duration> =
             self.connections.values().filter_map(|connection| connection.round_trip).collect();
-        round_trips.shared_sort();
+        round_trips.sort();
         // The slowest tenth is left out, so that a few slow or hostile peers do not hold up all
         // searches.
         let timeouts = round_trips
@@ -227,7 +225,7 @@ impl Dialler {
             connection.opened_for != Purpose::Neighbour && !self.kept.contains(peer) && !is_in_use
         });
         let mut closable: Vec<_> = closable.collect();
-        closable.shared_sort_by_key(|(_, connection)| connection.used_at);
+        closable.sort_by_key(|(_, connection)| connection.used_at);
         let excess = self.connections.len().saturating_sub(self.connections_high);
         let is_idle = |connection: &Connection| {
             connection.opened_for == Purpose::Overlays && now >= connection.used_at + IDLE_MAX

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use libp2p::multiaddr::Protocol;
-use synod_collections::Collect as _;
 use synod_consensus::Message as ChainMessage;
 use synod_dht::content_routing::{Member, Setup};
 use synod_dht::{Contact, Kademlia, Node, chord, content_routing, gossip, kademlia};
@@ -187,7 +186,7 @@ impl Driver {
         }
         nodes.extend(routing.added_searches().iter().flat_map(|added| added.neighbours()));
         let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();
-        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect_set()
+        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect::<BTreeSet<_>>()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::SharedSort as _;
 use synod_consensus::GossipId;
 use synod_dht::neighbours::{ADDRESSES_MAX, Address, Contact, Identity};
 use synod_dht::{Id, Node};
@@ -125,7 +124,7 @@ impl PeerTable {
             .filter(|(handle, known)| **handle != SELF && !known.is_up && !in_use.contains(handle));
         let mut unused: Vec<(bool, Handle)> =
             unused.map(|(handle, known)| (known.confirmed > 0, *handle)).collect();
-        unused.shared_sort();
+        unused.sort();
         for (_, handle) in unused.into_iter().take(self.known.len() / 2) {
             let known = self.known.remove(&handle).expect("the handle was just found");
             self.handles.remove(&known.peer);
@@ -313,7 +312,7 @@ impl PeerTable {
             dropped_frames: peer.dropped_frames,
         };
         let mut infos: Vec<PeerInfo> = connected.iter().map(info).collect();
-        infos.shared_sort_by(|one, other| one.peer_id.cmp(&other.peer_id));
+        infos.sort_by(|one, other| one.peer_id.cmp(&other.peer_id));
         infos
     }
 }

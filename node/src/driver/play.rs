@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use synod_collections::Collect as _;
 use synod_consensus::play::{self, Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, Tx, TxId};
@@ -193,7 +192,7 @@ impl Driver {
             return false;
         }
         if std::mem::take(&mut play.is_restoring) {
-            play.restored = replica.mempool().ids().collect_set();
+            play.restored = replica.mempool().ids().collect::<BTreeSet<_>>();
         }
         if !play.wants_block {
             return false;
@@ -238,7 +237,7 @@ impl Driver {
                 Some(TxStatus::Confirmed(height)) => Some(height),
                 Some(TxStatus::Conflicted(_) | TxStatus::Open) | None => None,
             });
-            let heights = heights.collect_set();
+            let heights = heights.collect::<BTreeSet<_>>();
             let blocks = heights
                 .into_iter()
                 .filter_map(|height| replica.tree().ancestor(&replica.tip(), height));

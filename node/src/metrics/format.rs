@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect as _;
-
 /// A text format of metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -43,9 +41,8 @@ impl Format {
                 // A histogram with negative buckets must have neither sum nor count. Gossipsub's
                 // scores have both.
                 let negative = encoded.lines().filter(|line| line.contains("le=\"-"));
-                let negative: BTreeSet<&str> = negative
-                    .filter_map(|line| sample_name(line).strip_suffix("_bucket"))
-                    .collect_set();
+                let negative: BTreeSet<&str> =
+                    negative.filter_map(|line| sample_name(line).strip_suffix("_bucket")).collect();
                 let is_forbidden = |name: &str| {
                     name.rsplit_once('_').is_some_and(|(family, part)| {
                         matches!(part, "count" | "sum") && negative.contains(family)
@@ -63,7 +60,7 @@ impl Format {
                 let counters: BTreeSet<&str> = encoded
                     .lines()
                     .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
-                    .collect_set();
+                    .collect();
                 let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
                     ["#", "UNIT", ..] => None,
                     ["#", kind, name, rest] if counters.contains(name) => {

@@ -5,7 +5,6 @@ use std::slice;
 use std::time::{Duration, Instant};
 
 use sha2::block_api::compress256;
-use synod_collections::SharedSort as _;
 
 use super::budget::SLICE_HASHES_MAX;
 
@@ -124,7 +123,7 @@ pub fn bench(duration: Duration) -> BenchRates {
 }
 
 fn median_rate(mut slices: Vec<Duration>) -> f64 {
-    slices.shared_sort();
+    slices.sort();
     SLICE_HASHES_MAX as f64 / slices[slices.len() / 2].as_secs_f64()
 }
 

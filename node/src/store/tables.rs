@@ -2,13 +2,13 @@
 //!
 //! Quick repair is on, so that opening takes the same time after a crash as after a clean exit.
 
+use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTableMetadata as _,
     TableDefinition, WriteTransaction,
 };
-use synod_collections::Collect as _;
 use synod_consensus::Record as ReplicaRecord;
 use synod_machine::Key;
 
@@ -152,7 +152,7 @@ impl Tables {
         // Commits would wait for the lookups.
         drop(layers);
         let mut count = records.len().map_err(storage)? + self.payments.len() as u64;
-        for (key, exists) in &changes.collect_map() {
+        for (key, exists) in &changes.into_iter().collect::<BTreeMap<_, _>>() {
             let is_stored = if ReplicaRecord::is_payment_key(key) {
                 self.payments.contains(&key.name.0)
             } else {

@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_parallel::ParallelMap;
 
 use super::GridProgress;
@@ -48,7 +47,7 @@ impl Tally {
     pub(super) fn of_race(depth: Option<u64>, blocks: u64) -> Self {
         Self {
             delivered: 1,
-            depths: depth.map(|depth| (depth, 1)).collect_map(),
+            depths: depth.map(|depth| (depth, 1)).into_iter().collect::<BTreeMap<_, _>>(),
             attacker_blocks: blocks,
             attacker_blocks_lost: if depth.is_some() { 0 } else { blocks },
             ..Self::default()

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{self, About};
@@ -119,7 +118,7 @@ impl Scenario {
         let switches = actions.iter_mut().enumerate();
         let mut switches =
             Vec::from_iter(switches.filter_map(|(index, it)| Some((index, it.as_switch_mut()?))));
-        switches.shared_sort_by_key(|(_, switch)| switch.at);
+        switches.sort_by_key(|(_, switch)| switch.at);
         for (index, switch) in switches {
             let within = |error: ScenarioError| error.within(&format!("actions[{index}]"));
             check_no_schedule(self.schedule.len())?;

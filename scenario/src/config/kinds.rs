@@ -67,7 +67,7 @@ pub(super) fn read_retarget<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Retarget, D::Error> {
     let value = Value::deserialize(deserializer)?;
-    let retarget = serde_json::from_value(value).map_err(de::Error::custom)?;
+    let retarget = serde_json::from_value(value.clone()).map_err(de::Error::custom)?;
     let fields = value.as_object().into_iter().flat_map(|fields| fields.keys());
     check_known("chain.retarget", fields.filter(|field| *field != "rule")).map(|()| retarget)
 }

@@ -7,7 +7,6 @@ use std::fmt;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::value::MapAccessDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use synod_collections::Collect;
 use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
@@ -67,7 +66,7 @@ impl PeerSelection {
 
     /// The given nodes.
     pub fn of(peers: impl IntoIterator<Item = PeerId>) -> Self {
-        let peers: BTreeSet<u32> = peers.into_iter().map(|peer| peer.0).collect_set();
+        let peers: BTreeSet<u32> = peers.into_iter().map(|peer| peer.0).collect();
         let mut ranges: Vec<PeerRange> = Vec::new();
         for peer in peers {
             match ranges.last_mut() {
@@ -146,7 +145,7 @@ impl PeerSelection {
             return Err(ScenarioError::field(field, expected, count));
         }
         let order = order(peers, seed, group).into_iter().filter(is_candidate);
-        Ok(Vec::from_iter(order.take(count as usize).collect_set()))
+        Ok(Vec::from_iter(order.take(count as usize).collect::<BTreeSet<_>>()))
     }
 
     /// Draws among the `full` nodes, which are in ascending order. `"all"` means only these.
@@ -200,7 +199,7 @@ impl PeerSelection {
                     return Err(ScenarioError::field(field, "one number of followers", second));
                 }
                 let all: BTreeSet<u32> =
-                    ranges.iter().flat_map(|range| range.first..=range.last).collect_set();
+                    ranges.iter().flat_map(|range| range.first..=range.last).collect();
                 Ok(all.into_iter().map(PeerId).collect())
             }
             Self::Share { share, group } => {

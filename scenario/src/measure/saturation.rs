@@ -8,7 +8,6 @@ mod tests;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_sim::Resource;
 
 pub(crate) use self::simulated::LoadSamples;
@@ -202,7 +201,7 @@ impl Saturation {
     fn saturated_resources(&self) -> Vec<&Busiest> {
         let all = self.busy.iter().chain(&self.in_turn);
         let mut busy = Vec::from_iter(all.filter(|it| it.share > BUSY_SHARE_MAX));
-        busy.shared_sort_by_key(|it| it.resource);
+        busy.sort_by_key(|it| it.resource);
         busy
     }
 

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
 use synod_consensus::engine::{Faults, Makers};
 use synod_ledger::{Height, IdMap, TxId};
 use synod_machine::{PeerId, Time};
@@ -89,8 +88,11 @@ impl<'a> SimulatedRun<'a> {
         let trial = self.world.experiment();
         let acknowledged = trial.acknowledged();
         // `submitted_at` has the same ids as `acknowledged`, and finds them faster.
-        let unacknowledged =
-            self.heights.keys().filter(|id| !trial.submitted_at.contains_key(*id)).collect_set();
+        let unacknowledged = self
+            .heights
+            .keys()
+            .filter(|id| !trial.submitted_at.contains_key(*id))
+            .collect::<BTreeSet<_>>();
         let net = self.world.net();
         let running = net.peers().filter_map(|peer| net.full_peer(peer));
         let mempools = Vec::from_iter(running.map(|peer| peer.replica().mempool()));
@@ -143,7 +145,7 @@ impl<'a> SimulatedRun<'a> {
     /// The window's blocks by nodes that have always been honest.
     pub(super) fn honest_blocks(&self) -> Vec<&Found> {
         let trial = self.world.experiment();
-        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect_set();
+        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
         let counts = |block: &&Found| {
             let begins_era = self.is_on_chain(block) && self.is_era_block(block.height);
             self.params.contains(block.at) && !begins_era && !dishonest.contains(&block.by)

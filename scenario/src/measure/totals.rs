@@ -1,8 +1,8 @@
 //! What the simulated nodes have sent and computed.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_ledger::SignatureCount;
 use synod_machine::{MessageCount, PeerId};
@@ -42,7 +42,9 @@ impl Totals {
             }
         };
         Self {
-            sent: sent(net, chain).filter(|(_, sent)| sent.messages > 0).collect_map(),
+            sent: sent(net, chain)
+                .filter(|(_, sent)| sent.messages > 0)
+                .collect::<BTreeMap<_, _>>(),
             processor_time: net.processor_time(),
             signatures: SignatureCount { made: work.signed, checked },
             nodes: net.peers().map(of_node).collect(),
@@ -58,7 +60,12 @@ impl Totals {
         let made = self.signatures.made - earlier.signatures.made;
         let checked = self.signatures.checked - earlier.signatures.checked;
         Self {
-            sent: self.sent.iter().map(difference).filter(|(_, it)| it.messages > 0).collect_map(),
+            sent: self
+                .sent
+                .iter()
+                .map(difference)
+                .filter(|(_, it)| it.messages > 0)
+                .collect::<BTreeMap<_, _>>(),
             processor_time: self.processor_time - earlier.processor_time,
             signatures: SignatureCount { made, checked },
             nodes: NodeUsage::of_each_since(&self.nodes, &earlier.nodes),

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_consensus::Record;
 use synod_consensus::eras::{ERA_KEY, is_engine_record, stored_era};
 use synod_machine::PeerId;
@@ -36,7 +35,7 @@ impl Oracles {
         // The reference ledger lacks a block that is newer than the last check.
         let terminal = era.chain.era_block().header().parent;
         let Some(index) = self.model.find(&terminal) else { return Ok(()) };
-        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect_set();
+        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
         for (peer, history) in (0..).zip(&self.peers) {
             let tip = history.tip.and_then(|(tip, _)| self.model.find(&tip));
             if let Some(tip) = tip.map(|tip| self.model.at(tip))

@@ -8,7 +8,6 @@
 //! the definition, and not by a division.
 
 use sha2::{Digest, Sha256};
-use synod_collections::SharedSort;
 use synod_ledger::{
     BlockId, Header, Lottery, PosParams, PowParams, Retarget, RulesVersion, Seal, digest,
 };
@@ -248,7 +247,7 @@ pub(super) fn work(target: u32) -> Wide {
 /// two middle times.
 pub(crate) fn median(chain: &[HeaderSummary]) -> Time {
     let mut times: Vec<Time> = chain.iter().take(MEDIAN_OF).map(|summary| summary.time).collect();
-    times.shared_sort();
+    times.sort();
     times[times.len() / 2]
 }
 

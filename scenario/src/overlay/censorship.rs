@@ -11,7 +11,6 @@ mod results;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use synod_collections::Collect;
 use synod_dht::Id;
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Dht, search_key};
@@ -186,7 +185,13 @@ impl Sybils {
         };
         // All nodes know the servers of an index by their ids.
         let is_server = |peer: &PeerId| plan.wiring.index.is_some() && plan.servers.contains(peer);
-        Self { ground: plan.sybils().filter(|peer| !is_server(peer)).map(grind).collect_map() }
+        Self {
+            ground: plan
+                .sybils()
+                .filter(|peer| !is_server(peer))
+                .map(grind)
+                .collect::<BTreeMap<_, _>>(),
+        }
     }
 
     /// The nonce of a node's identity.

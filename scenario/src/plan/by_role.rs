@@ -4,7 +4,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_machine::PeerId;
@@ -113,8 +112,7 @@ fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
         Makers::Stakers => online().map(|(peer, standing)| (peer, standing.stake.0)).collect(),
         _ => {
             let validators = || online().filter(|(peer, _)| plan.validators().contains(*peer));
-            let mut votes: BTreeMap<PeerId, u64> =
-                validators().map(|(it, _)| (it, 1)).collect_map();
+            let mut votes: BTreeMap<PeerId, u64> = validators().map(|(it, _)| (it, 1)).collect();
             for leader in validators().filter_map(|(_, standing)| standing.leader) {
                 votes.entry(leader).and_modify(|votes| *votes += 1);
             }
@@ -123,6 +121,6 @@ fn by_rank(plan: &ScenarioPlan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
     };
     weights.retain(|_, weight| *weight > 0);
     let mut peers: Vec<PeerId> = weights.keys().copied().collect();
-    peers.shared_sort_by_key(|peer| Reverse(weights[peer]));
+    peers.sort_by_key(|peer| Reverse(weights[peer]));
     peers
 }

@@ -7,7 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::Collect;
 use synod_consensus::adversary::Behaviour;
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Graph, ModelError};
@@ -30,8 +29,7 @@ pub(crate) fn add_copies(
     adversaries: &mut BTreeMap<PeerId, Behaviour>,
 ) -> Result<Graph, ModelError> {
     let count = graph.peer_count();
-    let copies: BTreeMap<u32, u32> =
-        twins_in(adversaries).map(|it| it.0).zip(count..).collect_map();
+    let copies: BTreeMap<u32, u32> = twins_in(adversaries).map(|it| it.0).zip(count..).collect();
     if copies.is_empty() {
         return Ok(graph);
     }
@@ -76,7 +74,7 @@ impl Twins {
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
             twins_in(&plan.adversaries).partition(|peer| plan.validators().contains(*peer));
         Self {
-            originals: copies.into_iter().zip(originals).collect_map(),
+            originals: copies.into_iter().zip(originals).collect::<BTreeMap<_, _>>(),
             rng: Rng::new(plan.seed, 0, "twins"),
             is_stopped: false,
         }

@@ -21,7 +21,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::{Chain, SafetyViolation, WaitingFor};
 use synod_dht::OverlayKind;
 use synod_dht::overlay::QueryId;
@@ -206,7 +205,7 @@ impl Trial {
             starts: Starts::new(plan.graph.peer_count()),
             dishonest: (plan.overlays.iter().flat_map(|overlays| overlays.sybils()))
                 .map(|sybil| (sybil, Behaviour::Sabotage))
-                .collect_map(),
+                .collect::<BTreeMap<_, _>>(),
             resting: BTreeSet::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),
@@ -345,13 +344,13 @@ impl Trial {
     }
 
     fn begin(&mut self, net: &mut NetOf<Self>) {
-        let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect_set();
+        let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect();
         let offline = self
             .churn
             .iter()
             .filter(|(_, schedule)| !schedule.starts_online())
             .map(|(peer, _)| *peer);
-        let late: BTreeSet<PeerId> = offline.chain(absent).collect_set();
+        let late: BTreeSet<PeerId> = offline.chain(absent).collect();
         for peer in net.peers().filter(|peer| !late.contains(peer)) {
             let start_ns = self.rng.below(START_SPREAD.as_nanos() as u64);
             let start = match self.plan.overlays.as_ref().filter(|it| !it.doubling.is_zero()) {

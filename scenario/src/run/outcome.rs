@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_ledger::{Block, BlockId};
 use synod_machine::{MessageCount, PeerId};
 use synod_peer::Record;
@@ -288,7 +287,7 @@ fn spread(trial: &Trial) -> Spread {
             .iter()
             .enumerate()
             .map(|(index, share)| (share.to_string(), mean_time(index)))
-            .collect_map(),
+            .collect::<BTreeMap<_, _>>(),
     }
 }
 
@@ -300,7 +299,7 @@ fn payments(trial: &Trial, log: &RunLog) -> Payments {
             .refused
             .iter()
             .map(|(reason, count)| (reason.to_string(), *count))
-            .collect_map(),
+            .collect::<BTreeMap<_, _>>(),
         conflicts_seen: trial.observed().conflicts * u64::from(log.bundling.size()),
         confirmed_per_second: log.throughput_by(Throughput::UnderLoad),
     }

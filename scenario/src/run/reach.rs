@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use synod_collections::Collect;
 use synod_ledger::BlockId;
 use synod_machine::PeerId;
 use synod_peer::{Item, Message};
@@ -32,7 +31,7 @@ impl Reach {
         blocks: impl Iterator<Item = &'a Found>,
     ) -> Option<f64> {
         let net = world.net();
-        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect_set();
+        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
         let is_healthy = |peer: &PeerId| net.is_up(*peer) && !dishonest.contains(peer);
         let healthy: Vec<usize> = net.peers().filter(is_healthy).map(|it| it.0 as usize).collect();
         let mut pairs = 0;

@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_consensus::engine::{self, About, EngineType, Makers, SwarmSetting, params_of};
 use synod_ledger::{Amount, EngineFields, STAKE_BLOCK_TIME_MIN_MS};
 use synod_machine::{PeerId, Rng};
@@ -212,7 +211,9 @@ impl SwitchGenerator<'_> {
     fn faulty_from(&self, at: Span) -> BTreeSet<PeerId> {
         let later = self.scenario.actions.iter().filter(|action| action.at() >= at);
         let wipes = later.filter(|action| matches!(action, Action::Wipe { .. }));
-        peers_of(&self.scenario.adversaries).chain(wipes.flat_map(Action::peers)).collect_set()
+        peers_of(&self.scenario.adversaries)
+            .chain(wipes.flat_map(Action::peers))
+            .collect::<BTreeSet<_>>()
     }
 
     /// The number of full nodes. A light client comes after them.

@@ -5,7 +5,6 @@ mod atlas;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_machine::Rng;
 use synod_tables::latencies::{LATENCY_MS_MAX, PLACES_MAX as REGIONS_MAX};
 
@@ -169,12 +168,12 @@ impl Regions {
             .collect();
         let assigned: u32 = counts.iter().map(|&(_, _, count)| count).sum();
         // Of regions with equal remainders, the first one gets the additional node.
-        counts.shared_sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
+        counts.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
         // Rounding down leaves fewer nodes unassigned than there are regions, so no region gets
         // more than one of them.
         let unassigned = peers.saturating_sub(assigned) as usize;
         counts.iter_mut().take(unassigned).for_each(|(_, _, count)| *count += 1);
-        counts.shared_sort_by_key(|&(_, region, _)| region);
+        counts.sort_by_key(|&(_, region, _)| region);
         let mut regions: Vec<u8> = counts
             .iter()
             .flat_map(|&(_, region, count)| {

@@ -1,6 +1,5 @@
 //! [`TraceFilter`]: which events of a run are recorded.
 
-use synod_collections::SharedSort;
 use synod_machine::{PeerId, Time};
 
 use crate::model::ModelError;
@@ -73,7 +72,7 @@ impl TraceFilter {
         if traced.is_empty() {
             traced.extend((0..peers as u32).map(PeerId));
         }
-        traced.shared_sort();
+        traced.sort();
         traced.dedup();
         traced
     }

@@ -6,8 +6,6 @@ mod times;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
-
 use self::status::Status;
 use self::times::Clock;
 use crate::names::{Role, is_among, is_in, normalised, without_unit, words};
@@ -175,7 +173,7 @@ fn call(row: &Row<'_>, columns: [usize; 6]) -> Result<Call, String> {
 
 /// Refuses a process or a key that has two readings.
 fn check_names(calls: &[Call]) -> Result<(), TableError> {
-    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect_set();
+    let processes: BTreeSet<&str> = calls.iter().map(|call| call.process.as_str()).collect();
     let has_keys = calls.iter().any(|call| !call.key.is_empty());
     for Call { line, process, key, .. } in calls {
         // Merged cells of a spreadsheet leave all but the first one empty.

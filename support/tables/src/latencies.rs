@@ -7,8 +7,6 @@ mod square;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
-
 use self::layout::Layout;
 use crate::choices::HEADER;
 use crate::marks::Numbers;
@@ -43,7 +41,7 @@ pub struct Latencies {
 
 /// Reads a file. If it has more than [`PLACES_MAX`] places, `wanted` must choose among them.
 pub fn read(text: &str, choices: Choices<'_>, wanted: &[String]) -> Result<Latencies, TableError> {
-    let wanted = wanted.iter().map(|name| folded(name)).collect_set();
+    let wanted = wanted.iter().map(|name| folded(name)).collect::<BTreeSet<_>>();
     let mut all = Latencies { wanted, ..Latencies::default() };
     if is_json(text) {
         json::read(text, choices, &mut all)?;

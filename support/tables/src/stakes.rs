@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 
-use synod_collections::SharedSort;
 use synod_text::{counted, percent};
 
 use crate::marks::Numbers;
@@ -150,7 +149,7 @@ fn largest(choices: Choices<'_>, max: usize) -> Result<Option<usize>, TableError
 }
 
 fn keep_largest(entries: &mut Vec<Entry>, count: usize) {
-    entries.shared_sort_by_key(|entry| (Reverse(entry.stake), entry.line));
+    entries.sort_by_key(|entry| (Reverse(entry.stake), entry.line));
     entries.truncate(count);
 }
 

@@ -10,7 +10,6 @@ use core::cmp::Reverse;
 use core::{fmt, iter};
 
 use once_cell::race::OnceBox;
-use synod_collections::SharedSort;
 use synod_ledger::FieldValue;
 
 use super::Stakes;
@@ -125,7 +124,7 @@ fn turn_counts(stakes: &Stakes, order: &[ValidatorId]) -> Vec<u64> {
         return counts;
     }
     let mut heaviest_first = Vec::from_iter(0..order.len());
-    heaviest_first.shared_sort_by_key(|place| Reverse(counts[*place]));
+    heaviest_first.sort_by_key(|place| Reverse(counts[*place]));
     let mut sum = 0;
     let mut dealt = 0;
     for place in heaviest_first {

@@ -4,7 +4,6 @@
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
-use synod_collections::SharedSort;
 use synod_machine::{Bytes, Out, PeerId, Reject, Time};
 
 use super::consolidation::Invitations;
@@ -66,7 +65,7 @@ impl SuperpeerState {
     /// The neighbours, those with room for the most leaves first.
     pub(super) fn neighbours_by_room(&self) -> Vec<Node> {
         let mut neighbours: Vec<_> = self.accepted().collect();
-        neighbours.shared_sort_by_key(|neighbour| Reverse(neighbour.free));
+        neighbours.sort_by_key(|neighbour| Reverse(neighbour.free));
         neighbours.into_iter().map(|neighbour| neighbour.node).collect()
     }
 
@@ -86,7 +85,7 @@ impl SuperpeerState {
     pub(super) fn neighbours_below(&self, own: Node, capacity: u32) -> Vec<(PeerId, u16)> {
         let mut below: Vec<_> =
             self.accepted().filter(|neighbour| neighbour.rank() < (capacity, own.id)).collect();
-        below.shared_sort_by_key(|neighbour| neighbour.rank());
+        below.sort_by_key(|neighbour| neighbour.rank());
         below.into_iter().map(|neighbour| (neighbour.node.peer, neighbour.free)).collect()
     }
 

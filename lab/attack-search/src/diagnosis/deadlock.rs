@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::engine::VoteCount;
 use synod_machine::PeerId;
 use synod_scenario::Trial;
@@ -63,13 +62,18 @@ impl Deadlock {
                 is_faulty: plan.adversaries.contains_key(peer),
                 round: engine.and_then(|it| it.round.as_ref()).map(|(_, number)| *number),
                 leader: engine.and_then(|it| nodes.get(usize::from(it.leader?))).map(|it| it.0),
-                state: values.map(|(name, value)| (name, shortened(&value))).collect_map(),
+                state: values
+                    .map(|(name, value)| (name, shortened(&value)))
+                    .collect::<BTreeMap<_, _>>(),
                 tallies: description.tallies,
                 sent: last_messages(log, peer.0),
             }
         };
-        let running =
-            nodes.iter().filter(|it| world.net().is_up(**it)).map(|it| it.0).collect_set();
+        let running = nodes
+            .iter()
+            .filter(|it| world.net().is_up(**it))
+            .map(|it| it.0)
+            .collect::<BTreeSet<_>>();
         let mut missed = missed(log, &running, stall.since);
         Some(Self {
             missed: missed.split_off(missed.len().saturating_sub(MISSED_MAX)),
@@ -82,7 +86,7 @@ impl Deadlock {
 
 fn last_messages(log: &Log, node: u32) -> Vec<LastMessage> {
     let mut own = Vec::from_iter(log.protocol_messages().filter(|(sent, _)| sent.from == node));
-    own.shared_sort_by_key(|(_, it)| Reverse((it.last_sent, it.first_sent, it.number)));
+    own.sort_by_key(|(_, it)| Reverse((it.last_sent, it.first_sent, it.number)));
     let mut kinds = BTreeSet::new();
     own.retain(|(sent, _)| kinds.insert(sent.kind));
     let last = own.into_iter().map(|(sent, delivery)| LastMessage {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 
 /// A field that has several values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -38,7 +37,7 @@ pub(super) fn among<'a>(
         }
     }
     all.retain(|it| it.values.len() > 1);
-    all.shared_sort_by_key(|it| it.values.iter().all(|held| held.value.parse::<u64>().is_ok()));
+    all.sort_by_key(|it| it.values.iter().all(|held| held.value.parse::<u64>().is_ok()));
     all
 }
 

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 use std::iter::successors;
 
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_consensus::engine::VertexFacts;
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{SealFacts, ShortId, short_id};
@@ -63,7 +62,8 @@ impl Fork {
         let mut fork = of_vertices.or_else(|| reader.of_ledger(decisions?))?;
 
         let vertices = log.vertices.keys().map(|id| reader.vertex_name(*id));
-        let mut names = vertices.chain(log.blocks.keys().map(|id| block_name(*id))).collect_set();
+        let mut names =
+            vertices.chain(log.blocks.keys().map(|id| block_name(*id))).collect::<BTreeSet<_>>();
         names.insert(GENESIS_VERTEX.to_owned());
         for block in fork.branches.iter_mut().flat_map(|it| &mut it.blocks) {
             block.messages = about_block(log, &block.name, &names, end);
@@ -103,7 +103,7 @@ impl Reader<'_> {
             }
             !self.extends(highest, commit.vertex)
         })?;
-        let second_chain = self.ancestry(second.vertex).collect_set();
+        let second_chain = self.ancestry(second.vertex).collect::<BTreeSet<_>>();
         let first = *commits.iter().find(|it| !second_chain.contains(&it.vertex))?;
         // Vertices of different eras may have no common ancestor.
         let common = self.ancestry(first.vertex).find(|id| second_chain.contains(id))?;

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_consensus::engine::{EngineEvent, Height, Mark, VertexFacts};
 use synod_consensus::{Event as ReplicaEvent, Message as ReplicaMessage};
 use synod_machine::{Effect, Input, PeerId, Time, Wire};
@@ -217,7 +216,7 @@ impl Log {
         node.note_variables(at, &engine.description.values);
         node.engine = Some(engine);
         marks.retain(|it| it.label == Mark::COMMITTED && self.vertices.contains_key(&it.id));
-        marks.shared_sort_by_key(|it| self.vertices[&it.id].facts.round);
+        marks.sort_by_key(|it| self.vertices[&it.id].facts.round);
         for mark in marks {
             self.commits.push(Commit { vertex: mark.id, reason: mark.reason, step: step.clone() });
         }

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_machine::Time;
 
 use super::seconds;
@@ -57,7 +56,7 @@ fn groups(
 ) -> Vec<MessageGroup> {
     let until_end = log.protocol_messages().filter(|(_, delivery)| delivery.first_sent <= end);
     let mut messages = Vec::from_iter(until_end.filter(|(sent, it)| is_wanted(sent, it)));
-    messages.shared_sort_by_key(|(_, delivery)| delivery.first_sent);
+    messages.sort_by_key(|(_, delivery)| delivery.first_sent);
     let mut groups: Vec<MessageGroup> = Vec::new();
     let mut indices = BTreeMap::new();
     for (sent, delivery) in messages {

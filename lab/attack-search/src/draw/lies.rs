@@ -3,7 +3,6 @@
 //! The search does not know what a message holds. Many lies name a value that is not there, and
 //! most others are rejected. So one try holds several.
 
-use synod_collections::SharedSort;
 use synod_consensus::engine::EngineType;
 use synod_scenario::config::Mutation::{
     HigherNumber, LowerNumber, OlderCertificate, OlderReference,
@@ -67,7 +66,7 @@ impl Draw<'_> {
         if !self.can_lie() || !has_victim || !self.lie_kinds().contains(&kind) {
             return None;
         }
-        receivers.shared_sort();
+        receivers.sort();
         let mut step = Move::new(MoveKind::Lie, self.attempt.faulty.clone());
         step.others = receivers;
         step.messages = vec![kind.to_owned()];

@@ -1,6 +1,6 @@
 //! What the protocols of atomic commitment share: the roles, the votes, and atomicity.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use crate::prelude::*;
 
@@ -70,7 +70,9 @@ pub(super) fn check_atomicity<P: Process<Fact = Fact>>(
             run.name(one),
             run.name(other)
         )),
-        (Some(_), None) if who(Fact::Voted { is_yes: true }).collect_set().len() < run.n - 1 => {
+        (Some(_), None)
+            if who(Fact::Voted { is_yes: true }).collect::<BTreeSet<_>>().len() < run.n - 1 =>
+        {
             Err("the transaction is committed, although not all have voted yes".into())
         }
         (committed, aborted) => {

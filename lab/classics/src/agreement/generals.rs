@@ -1,7 +1,7 @@
 //! What the two algorithms of the Byzantine generals share: orders, rounds, the lies that a user
 //! has chosen, and the conditions IC1 and IC2.
 
-use synod_collections::SharedSort;
+use std::collections::BTreeSet;
 
 use crate::prelude::*;
 
@@ -30,7 +30,7 @@ pub(super) const LIES: Param = Param {
             let liars: Vec<Id> = lies(setup)?.iter().map(|lie| lie.from).collect();
             let traitors = &mut setup.faults.traitors;
             traitors.extend(liars);
-            traitors.shared_sort();
+            traitors.sort();
             traitors.dedup();
             Ok(())
         },

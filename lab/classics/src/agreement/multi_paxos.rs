@@ -5,7 +5,7 @@
 //! promises show for a slot. Every node is an acceptor, and any may try to lead when it has heard
 //! no leader for a while. Two leaders at once cost time, but never safety.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -99,7 +99,7 @@ impl Process for Node {
         cx.say(format!("hears no leader, and begins ballot {ballot}"));
         self.promise(ballot, cx);
         self.ballot = Some(ballot);
-        self.promises = [(cx.me, self.stable.log.clone())].collect_map();
+        self.promises = BTreeMap::from([(cx.me, self.stable.log.clone())]);
         self.slot = 0;
         cx.broadcast(Message::Prepare(ballot));
     }
@@ -196,7 +196,7 @@ impl Node {
         if slot < SLOTS {
             let earlier = self.promises.values().filter_map(|log| log.get(&slot)).max();
             let decree = earlier.map_or_else(|| 100 + cx.below(900), |(_, decree)| *decree);
-            self.accepted_by = [cx.me].collect_set();
+            self.accepted_by = BTreeSet::from([cx.me]);
             self.accept(ballot, slot, decree, cx);
             cx.broadcast(Message::Accept { ballot, slot, decree });
         }

@@ -6,7 +6,8 @@
 //! slow node looks like a dead one: a vote that reaches some nodes before the deadline and others
 //! after it splits a near tie. A node that waits instead may wait for ever, as in `flp.rs`.
 
-use synod_collections::Collect;
+use std::collections::BTreeMap;
+
 use synod_machine::Rng;
 
 use super::generals::ROUND;
@@ -67,7 +68,7 @@ impl Process for Node {
         cx.moment("mid-broadcast");
         cx.send_to(cx.others().skip(1), Vote(vote));
         cx.set((), (Time::ZERO + deadline(cx.setup)).since(cx.now));
-        Self { votes: [(cx.me, vote)].collect_map(), has_decided: false }
+        Self { votes: BTreeMap::from([(cx.me, vote)]), has_decided: false }
     }
 
     fn on_message(&mut self, from: Id, Vote(vote): Vote, cx: &mut Context<'_, Self>) {

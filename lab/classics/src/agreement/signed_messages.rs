@@ -6,7 +6,7 @@
 //! are modelled (assumption A4): a loyal general's name gets under an order only through its own
 //! handler, and traitors can sign for each other.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use super::generals::{self, COMMANDER, GENERALS, LIES, ORDER, Order, ROUND};
 use crate::prelude::*;
@@ -154,7 +154,7 @@ impl General {
         if cx.me == COMMANDER && self.round == 1 {
             genuine.insert(Signed { order: Order::of_commander(cx.setup), by: Vec::new() });
         }
-        let forged = forge(self.round - 1, cx).collect_set();
+        let forged = forge(self.round - 1, cx).into_iter().collect::<BTreeSet<_>>();
         for signed in genuine.union(&forged) {
             let me = cx.me;
             let is_told = |to: &Id| match lies.iter().find(|lie| (lie.from, lie.to) == (me, *to)) {

@@ -5,8 +5,9 @@
 //! that one random node acts in each step, as in the paper's analysis. Slush has no memory, and so
 //! no defence against Byzantine nodes.
 
+use std::collections::BTreeSet;
+
 use statrs::distribution::{Binomial, DiscreteCDF};
-use synod_collections::Collect;
 
 use super::sampling::{Colour, Poll};
 use crate::prelude::*;
@@ -105,7 +106,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let colours: BTreeSet<Colour> = run.correct().map(|(_, node)| node.colour).collect_set();
+        let colours: BTreeSet<Colour> = run.correct().map(|(_, node)| node.colour).collect();
         if colours.len() > 1 {
             return Ok(Seen::stuck("both colours are left at the end"));
         }

@@ -6,7 +6,8 @@
 //! pool what they know, and all answer with the colour of the smaller camp. That keeps the split
 //! even.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
+
 use synod_ordering::Ref;
 use synod_snowman::Snowball;
 
@@ -140,7 +141,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let decisions: BTreeSet<Colour> = run.facts.iter().map(|report| report.fact).collect_set();
+        let decisions: BTreeSet<Colour> = run.facts.iter().map(|report| report.fact).collect();
         ensure(decisions.len() < 2, || "some decide red, and others blue".to_owned())?;
         let nodes = Vec::from_iter(run.correct().map(|(_, node)| node));
         let undecided = nodes.iter().filter(|node| node.snowball.decided(BETA).is_none()).count();

@@ -11,9 +11,9 @@
 //! Bayes, whose parts are counts that add up. The judge trains a second one in isolation, on the
 //! same requests.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 
-use synod_collections::{Collect, SharedSort};
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -149,7 +149,7 @@ impl Process for Node {
                 let peers = self.workloads.iter().filter(|(peer, _)| **peer != from);
                 let mut peers: Vec<_> =
                     peers.map(|(peer, other)| (*peer, divergence(&workload, other))).collect();
-                peers.shared_sort_by(|one, other| one.1.total_cmp(&other.1));
+                peers.sort_by(|one, other| one.1.total_cmp(&other.1));
                 let told = peers.iter().map(|(peer, it)| format!("{} {it:.2}", cx.name(*peer)));
                 cx.say(format!("finds the divergences {}", told.collect::<Vec<_>>().join(", ")));
                 peers
@@ -182,7 +182,7 @@ impl Process for Node {
         let mut isolated = Bayes::default();
         let alone = batches.iter().map(|it| mistaken(it, &isolated.predict_and_learn(it)).count());
         let alone: Vec<usize> = alone.collect::<Vec<_>>().split_off(DRIFT);
-        let predictions = run.facts.iter().map(|it| it.fact.clone()).collect_map();
+        let predictions = run.facts.iter().map(|it| it.fact.clone()).collect::<BTreeMap<_, _>>();
         let helped = predictions.range(DRIFT..).map(|(at, it)| mistaken(&batches[*at], it).count());
         let helped: Vec<usize> = helped.collect();
         if helped.len() < alone.len() {

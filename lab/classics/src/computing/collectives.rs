@@ -8,7 +8,7 @@
 //! nobody go on before all have arrived, by dissemination. None has a timeout: if one process never
 //! arrives, those that depend on it wait for ever.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -150,7 +150,7 @@ impl Process for Rank {
             Operation::Barrier => Vec::new(),
             Operation::Gather => values,
         };
-        let mut absent: BTreeSet<Id> = (0..run.n).collect_set();
+        let mut absent: BTreeSet<Id> = (0..run.n).collect();
         // A process that has returned is done, even if it crashes later.
         let mut unfinished = absent.clone();
         let mut rounds = 0;

@@ -13,10 +13,9 @@
 //! Without the barrier, each data centre mends the same error on its own, and the sum overshoots.
 //! The paper's threshold is 1 %, for runs that are far longer than these 40 iterations.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::{self, Debug};
 
-use synod_collections::Collect;
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -118,7 +117,7 @@ impl Process for Node {
     type Fact = usize;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let mirror_clocks = cx.others().map(|other| (other, 0)).collect_map();
+        let mirror_clocks = cx.others().map(|other| (other, 0)).collect::<BTreeMap<_, _>>();
         let mut node = Self { samples: samples(cx.setup, cx.me), mirror_clocks, ..Self::default() };
         node.try_iteration(cx);
         node

@@ -10,7 +10,8 @@
 //! stands for the master's pings. Unlike in the paper, a reduce task that has lost a source starts
 //! anew.
 
-use synod_collections::{Collect, SharedSort};
+use std::collections::{BTreeMap, BTreeSet};
+
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -132,7 +133,7 @@ impl Process for Node {
     fn start(cx: &mut Context<'_, Self>) -> Self {
         let mut node = Self::default();
         if cx.me == MASTER {
-            node.master.alive = cx.others().collect_set();
+            node.master.alive = cx.others().collect::<BTreeSet<_>>();
             node.master.schedule(cx);
         }
         node
@@ -272,7 +273,8 @@ impl Master {
         // This stands for the atomic rename of the task's output file.
         let is_first = self.outputs.insert(reduce, counts).is_none();
         if is_first && self.outputs.len() == reduces(cx.setup) {
-            let result: Counts = self.outputs.values().flat_map(Counts::clone).collect_map();
+            let result: Counts =
+                self.outputs.values().flat_map(Counts::clone).collect::<BTreeMap<_, _>>();
             cx.say(format!("has the result: {}", shown(&result)));
             cx.report(Fact::Result(result));
         }
@@ -291,7 +293,7 @@ impl Master {
         let runners =
             |task: Task| self.running.iter().filter(move |(_, it)| **it == task).map(|it| it.0);
         open.retain(|it| !self.is_done(*it) && runners(*it).all(|at| self.stragglers.contains(at)));
-        open.shared_sort_by_key(|task| runners(*task).count());
+        open.sort_by_key(|task| runners(*task).count());
         let idle = self.alive.iter().filter(|worker| !self.running.contains_key(worker));
         for (worker, task) in idle.copied().zip(open).collect::<Vec<_>>() {
             self.assign(worker, task, cx);

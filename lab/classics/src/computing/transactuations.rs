@@ -10,7 +10,7 @@
 //! commands: the *actuation policy*. Otherwise it fails, and the state stays as it was, although
 //! some fans may have switched. One app runs here, so the paper's isolation of apps is left out.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -195,8 +195,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let mut physical: BTreeMap<Id, Power> =
-            fans(run.n).map(|fan| (fan, Power::Off)).collect_map();
+        let mut physical: BTreeMap<Id, Power> = fans(run.n).map(|fan| (fan, Power::Off)).collect();
         let mut fresh = 0;
         let mut commits = 0;
         let mut failures = 0;

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use synod_collections::Collect;
 use synod_machine::Time;
 
 use super::{Diagram, Step, StepKind, millis};
@@ -76,7 +75,7 @@ impl Diagram {
     /// A connection from each sender to each of its receivers, which is up from the start.
     fn connection_records(&self) -> impl Iterator<Item = Value> {
         let links: BTreeSet<(usize, usize)> =
-            self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect_set();
+            self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect();
         links.into_iter().filter(|(from, to)| from != to).map(|(from, to)| {
             json!({ "event": "connection", "time_ms": 0, "node": from, "peer": to, "up": true })
         })

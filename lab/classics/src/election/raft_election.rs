@@ -9,7 +9,7 @@
 //! Unlike in figure 2, a call of an old term gets no answer, and any news of a later term restarts
 //! the election timer.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -76,7 +76,7 @@ impl Process for Server {
         }
         let term = self.stable.term + 1;
         cx.say(format!("hears no leader, and stands for term {term}"));
-        self.votes = [cx.me].collect_set();
+        self.votes = BTreeSet::from([cx.me]);
         self.save_and_wait(Stable { term, voted_for: Some(cx.me) }, cx);
         cx.broadcast(Message::RequestVote { term });
     }

@@ -1,6 +1,7 @@
 //! What the elections on a ring share: the numbers of the nodes, and the judge.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
+
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -55,7 +56,7 @@ pub fn judge<P: Process<Fact = Leader>>(run: &Run<P>) -> Finding {
             format!("{} follows the number {number}, but the highest is {highest}", run.name(by))
         })?;
     }
-    let knowing: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect_set();
+    let knowing: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect();
     if let Some(node) = run.alive().find(|node| !knowing.contains(node)) {
         return Ok(Seen::stuck(format!("{} knows no leader", run.name(node))));
     }

@@ -1,7 +1,5 @@
 //! The judge of mutual exclusion: safety, fairness and liveness.
 
-use synod_collections::SharedSort;
-
 use super::{Fact, Fairness, PER_ENTRY};
 use crate::prelude::*;
 
@@ -20,7 +18,7 @@ struct Request {
 pub fn judge<P: Process<Fact = Fact>>(run: &Run<P>, fairness: Fairness) -> Finding {
     let requests = requests(run)?;
     let mut entries: Vec<&Request> = requests.iter().filter(|it| it.granted.is_some()).collect();
-    entries.shared_sort_by_key(|request| request.granted);
+    entries.sort_by_key(|request| request.granted);
     for (index, entry) in entries.iter().enumerate() {
         let previous = index.checked_sub(1).map(|index| entries[index]);
         let comes_first = |waiting: &&&Request| match fairness {

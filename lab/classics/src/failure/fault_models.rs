@@ -12,7 +12,7 @@
 //! | timing | `--pause p0@0ms+40ms` | does all, but too late |
 //! | Byzantine | `--byzantine p0` | says what it likes |
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use crate::prelude::*;
 
@@ -82,7 +82,7 @@ impl Process for Node {
         let value = listed.get(cx.me).copied().unwrap_or(10 + cx.me);
         cx.say(if cx.is_traitor() { "is Byzantine".into() } else { format!("proposes {value}") });
         cx.set(Timer::Round(1), ms(0));
-        Self([value].collect_set())
+        Self(BTreeSet::from([value]))
     }
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, Self>) {
@@ -140,7 +140,7 @@ impl Process for Node {
 
 impl Node {
     fn tell(&self, to: Id, cx: &mut Context<'_, Self>) {
-        let values = if cx.is_traitor() { [cx.below(10)].collect_set() } else { self.0.clone() };
+        let values = if cx.is_traitor() { BTreeSet::from([cx.below(10)]) } else { self.0.clone() };
         cx.send(to, Known(values));
     }
 }

@@ -1,7 +1,5 @@
 //! The diagram of a history. An arrow leads from a write to each read that has seen it.
 
-use synod_collections::SharedSort;
-
 use super::{History, Operation, Times};
 use crate::diagram::Diagram;
 
@@ -20,7 +18,7 @@ impl History {
                 rows.push((operation.end, index, true));
             }
         }
-        rows.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+        rows.sort_by(|one, other| one.0.total_cmp(&other.0));
 
         let mut diagram = Diagram::of_example(names.iter().map(|name| (*name).clone()).collect());
         let mut has_begun = vec![false; self.operations.len()];

@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
 use synod_tables::history::{self as table, is_nothing};
 
 use super::{HistoryError, OPERATIONS_MAX, Operation, PROCESSES_MAX, Times};
@@ -131,7 +130,7 @@ fn is_write(verb: &str) -> Option<bool> {
 fn read_zero_as_nothing(lanes: &mut [Vec<(u64, Operation)>]) {
     let has_zero = |operation: &Operation| operation.value.as_deref() == Some("0");
     let writes = lanes.iter().flatten().filter(|(_, it)| it.is_write && has_zero(it));
-    let written: BTreeSet<String> = writes.map(|(_, write)| write.key.clone()).collect_set();
+    let written: BTreeSet<String> = writes.map(|(_, write)| write.key.clone()).collect();
     for (_, operation) in lanes.iter_mut().flatten() {
         if has_zero(operation) && !written.contains(&operation.key) {
             operation.value = None;
@@ -144,7 +143,7 @@ fn read_zero_as_nothing(lanes: &mut [Vec<(u64, Operation)>]) {
 fn interleaved(mut lanes: Vec<Vec<(u64, Operation)>>) -> Vec<(u64, Operation)> {
     let name = |operation: &Operation| (operation.key.clone(), operation.value.clone());
     let writes = lanes.iter().flatten().filter(|(_, it)| it.is_write);
-    let mut unwritten = writes.map(|(_, write)| name(write)).collect_set();
+    let mut unwritten = writes.map(|(_, write)| name(write)).collect::<BTreeSet<_>>();
     lanes.iter_mut().for_each(|lane| lane.reverse());
     let mut order = Vec::new();
     let mut turn = 0;

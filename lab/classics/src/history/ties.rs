@@ -11,8 +11,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::{Collect, SharedSort};
-
 use super::{Answer, History, Operation};
 
 /// The search gives up after so many steps, which take a few seconds.
@@ -109,9 +107,8 @@ impl<'a> Search<'a> {
         }
         let mut writes: Vec<usize> =
             (0..keys.len()).filter(|it| operations[*it].is_write).collect();
-        writes.shared_sort_by(|one, other| {
-            clusters[*one].first_end.total_cmp(&clusters[*other].first_end)
-        });
+        writes
+            .sort_by(|one, other| clusters[*one].first_end.total_cmp(&clusters[*other].first_end));
         for (rank, write) in writes.into_iter().enumerate() {
             clusters[write].rank = rank;
             registers[keys[write]].writes.insert(write);
@@ -208,7 +205,7 @@ impl<'a> Search<'a> {
     fn stubborn_writes(&mut self, due: usize) -> Vec<usize> {
         let now = self.operations[due].end;
         let mut writes = Vec::new();
-        let mut reached = [due].collect_set();
+        let mut reached = BTreeSet::from([due]);
         let mut stack = vec![due];
         while let Some(index) = stack.pop() {
             self.steps += 1;
@@ -226,7 +223,7 @@ impl<'a> Search<'a> {
         }
         // The write whose reads are over first frees its key first.
         let last = |write: &usize| self.clusters[*write].reads.last().copied().max(Some(*write));
-        writes.shared_sort_by_key(|write| std::cmp::Reverse(last(write)));
+        writes.sort_by_key(|write| std::cmp::Reverse(last(write)));
         writes
     }
 

@@ -4,7 +4,6 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_machine::Rng;
 
 use super::{DELAY_MAX, DELAY_MIN, Failures, Links, Model};
@@ -120,7 +119,7 @@ fn draw_nodes(candidates: Range<Id>, count_max: usize, rng: &mut Rng) -> Vec<Id>
     rng.shuffle(&mut nodes);
     // The last node is often special: the highest, or the tail. Half of the draws put it first.
     if rng.below(2) == 0 {
-        nodes.shared_sort_by_key(|&node| node != last);
+        nodes.sort_by_key(|&node| node != last);
     }
     let count = rng.below(2 * count_max as u64 + 1) as usize;
     nodes.truncate(count.min(count_max));

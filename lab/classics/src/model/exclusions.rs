@@ -4,8 +4,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_collections::Collect;
-
 use super::{DELAY_MAX, DELAY_MIN, DRIFT_MAX, Failures, Links, Model, Timing};
 use crate::faults::{Episode, Faults};
 use crate::process::{Id, ms};
@@ -28,7 +26,7 @@ impl Model {
             return Some("lost disks");
         }
         let crashed: BTreeSet<Id> =
-            crashes.iter().flat_map(|crash| &crash.nodes).copied().collect_set();
+            crashes.iter().flat_map(|crash| &crash.nodes).copied().collect();
         if crashed.iter().chain(traitors).any(|&node| node < self.spared) {
             return Some("a fault of this node");
         }

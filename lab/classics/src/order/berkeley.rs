@@ -7,7 +7,7 @@
 //! could read them: two of them differ by at most the sum of two errors of reading. They agree with
 //! each other, and not with the true time.
 
-use synod_collections::Collect;
+use std::collections::BTreeMap;
 
 use super::readings::{Reading, SERVER, SYNCHRONISATION, error_bound};
 use crate::model::DRIFT_MAX;
@@ -60,7 +60,7 @@ impl Process for Node {
         if cx.me == SERVER {
             cx.broadcast(Message::Poll);
         }
-        Self { began: cx.now.into(), ahead: [(SERVER, 0.0)].collect_map(), error_max: 0.0 }
+        Self { began: cx.now.into(), ahead: BTreeMap::from([(SERVER, 0.0)]), error_max: 0.0 }
     }
 
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {

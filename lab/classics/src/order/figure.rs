@@ -1,6 +1,6 @@
 //! [`Figure`]: a space-time diagram that a user has entered, and a cut through it.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::clocks::has_telephone;
 use crate::diagram::LANES_MAX;
@@ -13,7 +13,7 @@ pub(super) const EVENTS: Param = Param {
     values: Values::List(List {
         size: |items| {
             let processes = items.iter().filter_map(|item| Some(item.split_once(':')?.0));
-            Some(processes.collect_set().len()).filter(|size| *size > 0)
+            Some(processes.collect::<BTreeSet<_>>().len()).filter(|size| *size > 0)
         },
         read: |setup| {
             let is_calm = setup.chosen < Chosen::Faults && !has_telephone(setup);

@@ -13,7 +13,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_dht::added::{Id, NODES_MAX, Prefix, Time};
 
 use super::hash_table::{Cx, HashTable, Message, Routing, Timer, Upkeep, top};
@@ -292,11 +291,8 @@ impl CanRouting {
             self.orphans.extract_if(.., |(_, at)| *at <= cx.now).collect::<Vec<_>>()
         {
             self.zones.extend(zones.into_iter().take(TABLE_MAX.saturating_sub(self.zones.len())));
-            let others: BTreeSet<Id> = theirs
-                .into_iter()
-                .map(|(node, _)| node)
-                .filter(|node| *node != cx.own)
-                .collect_set();
+            let others: BTreeSet<Id> =
+                theirs.into_iter().map(|(node, _)| node).filter(|node| *node != cx.own).collect();
             send(others, Call::Update(self.update(), true), cx);
         }
         if self.ticks.is_multiple_of(UPDATE_TICKS.into()) {

@@ -10,9 +10,9 @@
 //! The nodes join and stabilise for some seconds. Then they stop, show their fingers, and look keys
 //! up. The default ring and its lookup are the paper's figures 4 and 5.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use synod_collections::Collect;
 use synod_dht::chord::{self, Chord, Command, Event, Message, Params};
 use synod_dht::overlay::{self, QueryId};
 use synod_machine::{Bytes, Effect, Input, Out, PeerId, Protocol, Rng};
@@ -206,7 +206,7 @@ impl Process for Node {
         let ring = Ring::of(&run.setup).expect("the ids were checked");
         let lookups = ring.lookups(&run.setup).expect("the list was checked");
         let mut begun = vec![Time::ZERO; lookups.len()];
-        let mut open: BTreeSet<usize> = (0..lookups.len()).collect_set();
+        let mut open: BTreeSet<usize> = (0..lookups.len()).collect();
         let mut found = Vec::new();
         let mut hops_sum = 0;
         let mut stuck = None;

@@ -6,7 +6,8 @@
 //! one and a half times the space, where copies would need three times. The code comes from a
 //! library.
 
-use synod_collections::Collect;
+use std::collections::BTreeMap;
+
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -106,7 +107,7 @@ impl Process for Node {
                 count(computed.len(), "missing piece")
             ));
             let all: BTreeMap<usize, &Vec<u8>> =
-                pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect_map();
+                pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect();
             cx.report(Restored {
                 block: all.into_values().flatten().copied().collect(),
                 used: self.0.keys().map(|index| index + 1).collect(),

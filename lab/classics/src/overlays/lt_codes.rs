@@ -9,9 +9,9 @@
 //! The claim is one of chance. On average a receiver needs about kβ symbols, where β falls towards
 //! 1 as k grows. A single run fails only if 2k + 150 do not suffice; that limit is not the paper's.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Debug};
 
-use synod_collections::Collect;
 use synod_machine::Rng;
 
 use crate::prelude::*;
@@ -316,7 +316,7 @@ impl Debug for Symbol {
         if self.neighbours.len() > NAMED_MAX {
             return write!(f, "xor of {} blocks = {}", self.neighbours.len(), self.value);
         }
-        let sorted: BTreeSet<usize> = self.neighbours.iter().copied().collect_set();
+        let sorted: BTreeSet<usize> = self.neighbours.iter().copied().collect();
         let names: Vec<String> = sorted.iter().map(|block| format!("b{}", block + 1)).collect();
         write!(f, "{} = {}", names.join(" ⊕ "), self.value)
     }

@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_dht::added::{Id, NODES_MAX, Time};
 
 use super::hash_table::{Cx, Message, Routing, Timer, Upkeep, top};
@@ -133,22 +132,19 @@ impl Gossiper {
 
     fn tick<R: Routing<Upkeep = Gossip>>(&mut self, cx: &mut Cx<'_, R>) {
         std::mem::take(&mut self.pinged).into_iter().for_each(|node| self.table.remove(node));
-        let known: BTreeSet<Id> = self.table.nodes().collect_set();
+        let known: BTreeSet<Id> = self.table.nodes().collect();
         self.heard.retain(|node, _| known.contains(node));
         self.pinged = self
             .heard
             .iter()
             .filter(|(_, at)| cx.now.since(**at) > SILENCE)
             .map(|(node, _)| *node)
-            .collect_set();
+            .collect::<BTreeSet<_>>();
         cx.send(self.pinged.iter().copied(), Message::Upkeep(Gossip::Ping));
         let leaves: Vec<Id> = self.table.leaves.values().copied().collect();
         let known: Vec<Id> = known.into_iter().collect();
-        let partners: BTreeSet<Id> = [cx.rng.pick(&leaves), cx.rng.pick(&known)]
-            .into_iter()
-            .flatten()
-            .copied()
-            .collect_set();
+        let partners: BTreeSet<Id> =
+            [cx.rng.pick(&leaves), cx.rng.pick(&known)].into_iter().flatten().copied().collect();
         cx.send(partners, Message::Upkeep(Gossip::Ask(self.news())));
         self.interval = (2 * self.interval).clamp(INTERVALS[0], INTERVALS[1]);
         cx.set_timer(Timer::Upkeep, cx.now + self.interval);

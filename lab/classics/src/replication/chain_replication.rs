@@ -7,7 +7,7 @@
 //! its successor crashes. The paper's master, which tells all who has crashed, is the failure
 //! detector here.
 
-use synod_collections::Collect;
+use std::collections::BTreeMap;
 
 use super::service::{Cx, LINEARIZABLE, Replica, Request, Service, Store, replicas};
 use crate::prelude::*;
@@ -92,7 +92,7 @@ impl Link {
             .iter()
             .take(version)
             .filter_map(|write| Some((write.key, write.write?)))
-            .collect_map();
+            .collect::<BTreeMap<_, _>>();
         request.reply(store.get(&request.key).copied(), cx);
     }
 

@@ -5,7 +5,8 @@
 //! one keeps both, until a write that has seen them replaces them. It is the set of `crdt_set.rs`,
 //! where a write removes all and adds one.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
+
 use synod_machine::Rng;
 
 use super::crdt::{CRDT, Crdt, Replica};
@@ -53,6 +54,6 @@ impl Crdt for Register {
             .iter()
             .filter(|(_, later)| later.is_empty())
             .map(|(Write(value), _)| *value)
-            .collect_set()
+            .collect::<BTreeSet<_>>()
     }
 }

@@ -6,7 +6,8 @@
 //! in a merge, whether the other replica lacks a tag because it has removed it, or because it has
 //! not seen it yet.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
+
 use synod_machine::Rng;
 
 use super::crdt::{CRDT, Crdt, Dot, Replica, VersionVector};
@@ -56,7 +57,7 @@ impl Crdt for Set {
     }
 
     fn value(&self) -> BTreeSet<u8> {
-        self.tags.iter().map(|(element, _)| *element).collect_set()
+        self.tags.iter().map(|(element, _)| *element).collect::<BTreeSet<_>>()
     }
 
     fn defined(updates: &[(Update, Vec<Update>)]) -> BTreeSet<u8> {
@@ -64,6 +65,6 @@ impl Crdt for Set {
             Update::Add(element) if !later.contains(&Update::Remove(element)) => Some(element),
             Update::Add(_) | Update::Remove(_) => None,
         };
-        updates.iter().filter_map(survivor).collect_set()
+        updates.iter().filter_map(survivor).collect::<BTreeSet<_>>()
     }
 }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_machine::Decimal;
 use synod_sim::model::Span;
 
@@ -230,7 +229,7 @@ impl Setup {
     fn node_list(&self, text: &str) -> Result<Vec<Id>, String> {
         let nodes = text.split(',').map(|name| self.node(name.trim())).collect::<Result<_, _>>();
         let mut nodes: Vec<Id> = nodes.map_err(|expected| expected + ", separated by commas")?;
-        nodes.shared_sort();
+        nodes.sort();
         nodes.dedup();
         Ok(nodes)
     }

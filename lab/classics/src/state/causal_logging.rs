@@ -11,7 +11,7 @@
 //! The senders' logs, from which it would get the messages' contents and those that it has missed,
 //! are left out.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -119,7 +119,7 @@ impl Process for Node {
             Message::Work(work, piggybacked) => {
                 self.delivered.push(work);
                 let own = Determinant { receiver: cx.me, position: self.delivered.len(), work };
-                self.log.0.insert(own, [cx.me].collect_set());
+                self.log.0.insert(own, BTreeSet::from([cx.me]));
                 self.keep(piggybacked, cx.me);
                 cx.say(format!("delivers {work:?}, and notes {own:?}"));
                 cx.report(Fact::Delivered(work));
@@ -160,11 +160,15 @@ impl Process for Node {
         // The deliveries of each node, and for each message the deliveries on which it depends.
         let mut delivered = vec![Vec::<Work>::new(); run.n];
         let mut causes = BTreeMap::<Work, BTreeSet<Work>>::new();
-        let past = |delivered: &[Work],
-                    causes: &BTreeMap<Work, BTreeSet<Work>>|
-         -> BTreeSet<Work> {
-            delivered.iter().flat_map(|work| &causes[work]).chain(delivered).copied().collect_set()
-        };
+        let past =
+            |delivered: &[Work], causes: &BTreeMap<Work, BTreeSet<Work>>| -> BTreeSet<Work> {
+                delivered
+                    .iter()
+                    .flat_map(|work| &causes[work])
+                    .chain(delivered)
+                    .copied()
+                    .collect::<BTreeSet<_>>()
+            };
         let mut lost = BTreeMap::new();
         let mut replays = Vec::new();
         for Reported { by, fact, .. } in &run.facts {
@@ -183,7 +187,7 @@ impl Process for Node {
         }
         // A node that stays down could replay only what the survivors hold.
         let held: BTreeSet<Work> =
-            run.correct().flat_map(|(_, node)| node.log.0.keys()).map(|it| it.work).collect_set();
+            run.correct().flat_map(|(_, node)| node.log.0.keys()).map(|it| it.work).collect();
         for down in (0..run.n).filter(|node| run.alive().all(|it| it != *node)) {
             let (kept, forgotten): (Vec<Work>, Vec<Work>) =
                 delivered[down].iter().partition(|work| held.contains(*work));

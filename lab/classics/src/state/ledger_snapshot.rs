@@ -6,9 +6,9 @@
 //! validates all transactions that the wallets had made when they recorded, and the outputs that
 //! are then unspent must be exactly those in the recorded wallets and on the recorded links.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use synod_collections::Collect;
 use synod_ledger::{
     Amount, Balance, Coin, CompactTarget, Engine, Genesis, Height, LedgerParams, Mempool,
     MempoolLimits, OutPoint, PaymentBuilder, PowParams, Retarget, RulesVersion, SecretKey, State,
@@ -92,7 +92,7 @@ impl Money for Wallet {
             .chain(ledger.iter().flat_map(coins_of))
             .map(|(outpoint, _)| outpoint);
         let unspent: BTreeSet<OutPoint> =
-            made.filter(|coin| ledger.spender(coin).is_none()).collect_set();
+            made.filter(|coin| ledger.spender(coin).is_none()).collect();
         let moving = under_way
             .iter()
             .flat_map(|Payment(tx)| coins_of(tx).take(1))

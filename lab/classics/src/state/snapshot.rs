@@ -8,9 +8,8 @@
 //! sender has counted from the money that it has not. The recorded state may never have existed at
 //! any one time, but it could have.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
-
-use synod_collections::Collect;
 
 use crate::prelude::*;
 
@@ -152,7 +151,7 @@ impl<M: Money> Process for Bank<M> {
         Self {
             money: M::new(cx.me, cx.setup),
             recorded: None,
-            open: cx.others().collect_set(),
+            open: cx.others().collect::<BTreeSet<_>>(),
             under_way: Vec::new(),
         }
     }

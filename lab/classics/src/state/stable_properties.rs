@@ -7,7 +7,7 @@
 //! holds now. Polling the nodes one after another is not enough. The answers are from different
 //! times and lack the messages under way, so they can show a deadlock that never was.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::prelude::*;
 
@@ -159,7 +159,7 @@ impl Process for Node {
                     let state = describe(self.state, cx.setup);
                     cx.say(format!("gets a marker, and records that it {state}"));
                     self.recorded = Local { state: self.state, under_way: 0 };
-                    self.open = cx.others().collect_set();
+                    self.open = cx.others().collect::<BTreeSet<_>>();
                     cx.send_to(cx.others().skip(1), Message::Marker);
                 }
                 self.open.remove(&from);
@@ -186,8 +186,7 @@ impl Process for Node {
 
     /// Follows the true global state, which no node can see.
     fn judge(run: &Run<Self>) -> Finding {
-        let mut truth: BTreeMap<Id, Local> =
-            (1..run.n).map(|id| (id, Local::default())).collect_map();
+        let mut truth: BTreeMap<Id, Local> = (1..run.n).map(|id| (id, Local::default())).collect();
         for Reported { at, by, fact } in &run.facts {
             match fact {
                 Fact::Became(state) => truth.entry(*by).or_default().state = *state,

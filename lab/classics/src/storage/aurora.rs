@@ -10,7 +10,7 @@
 //! has no gap, and the database commits what a write quorum has. A quorum is read only in recovery,
 //! which the standby plays here. Gossip between storage nodes, and their repair, are left out.
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::two_sides;
 use crate::prelude::*;
@@ -197,8 +197,7 @@ impl Process for Node {
         }
         // Nothing fills the gap in the log of a node that was cut off, so it counts as lost.
         let cut_off = run.setup.faults.partitions.iter().flat_map(|it| it.nodes.iter().copied());
-        let lost: BTreeSet<Id> =
-            run.crashes().iter().map(|it| it.node).chain(cut_off).collect_set();
+        let lost: BTreeSet<Id> = run.crashes().iter().map(|it| it.node).chain(cut_off).collect();
         let without = if lost.is_empty() {
             "with all nodes".to_owned()
         } else {

@@ -10,9 +10,8 @@
 //! they have them. Of concurrent writes, that with the higher Lamport timestamp wins everywhere.
 //! The get transactions of COPS-GT are left out.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
-
-use synod_collections::Collect;
 
 use super::script::{self, SCRIPT};
 use crate::history::{Answer, History, Operation};
@@ -174,7 +173,7 @@ impl Process for Node {
                 cx.moment("after-put");
             }
             Message::Put(version) => {
-                self.context = [version].collect_set();
+                self.context = BTreeSet::from([version]);
                 cx.set(Timer::Next, THINKING_TIME);
             }
             Message::Replicate(mut write) => {
@@ -242,7 +241,7 @@ impl Process for Node {
         }
         for (key, name) in KEYS.iter().enumerate() {
             let owners = run.correct().filter(|(node, _)| *node == owner(key, site(*node), run.n));
-            let values = owners.map(|(_, node)| node.latest(key)).collect_set();
+            let values = owners.map(|(_, node)| node.latest(key)).collect::<BTreeSet<_>>();
             if values.len() > 1 {
                 return Ok(Seen::stuck(format!("the data centres never agree on the {name}")));
             }

@@ -13,9 +13,8 @@
 //! Otherwise the client tries the next server. The data is a board of posts, and a read returns all
 //! of them. The judge looks at posts alone, never at vectors.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
-
-use synod_collections::Collect;
 
 use super::script::{self, SCRIPT, Step};
 use crate::prelude::*;
@@ -161,7 +160,7 @@ impl Process for Node {
             Message::Read(post, _) => cx.send(from, Message::Posts(post, self.posts(), own)),
             Message::Write(post, _) => {
                 let clock = own.iter().max().map_or(1, |latest| latest + 1);
-                self.store([((clock, cx.me), post)].collect_map(), "takes", cx);
+                self.store(BTreeMap::from([((clock, cx.me), post)]), "takes", cx);
                 let mut written = vec![0; own.len()];
                 written[cx.me - CLIENTS] = clock;
                 cx.send(from, Message::Written(post, written));

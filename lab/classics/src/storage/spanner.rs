@@ -17,7 +17,7 @@
 mod operations;
 mod true_time;
 
-use synod_collections::Collect;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::operations::{Kind, Operation, operations};
 use self::true_time::{ERROR_MS_MAX, Interval, Timestamp, clocks, epsilon_ms, error_us, true_time};
@@ -243,7 +243,7 @@ impl Process for Node {
             let times = [Step::Stamped, Step::Released].map(|step| when(tx, step(stamp)));
             (tx, times[0].zip(times[1]).map_or(Duration::ZERO, |(from, to)| to.since(from)))
         };
-        let waits: BTreeMap<Tx, Duration> = committed.iter().map(wait).collect_map();
+        let waits: BTreeMap<Tx, Duration> = committed.iter().map(wait).collect();
         let longest = waits.values().max().copied().unwrap_or_default();
         let mut saved_by_wait = 0;
         for &(first, first_stamp, ended) in &committed {

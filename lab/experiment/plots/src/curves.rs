@@ -1,11 +1,10 @@
 //! Lays out curves along a numeric axis: in one panel, or in several below each other that share
 //! both axes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use plotters::style::BLACK;
 use plotters_backend::BackendCoord;
-use synod_collections::{Collect, SharedSort};
 
 use super::axes::{self, AXIS_HEIGHT};
 use super::drawing::{Align, Area, BORDER, Drawing, GAP, WIDTH};
@@ -42,7 +41,7 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
 pub(super) fn panels(plot: &Plot) -> Vec<Vec<usize>> {
     let curves = Vec::from_iter((0..plot.series.len()).filter(|it| plot.has_values(*it)));
     let fit = |curves: &[usize], count_max: usize| {
-        let styles = curves.iter().map(|it| plot.style(*it)).collect_set();
+        let styles = curves.iter().map(|it| plot.style(*it)).collect::<BTreeSet<_>>();
         curves.len() <= count_max && styles.len() == curves.len()
     };
     if fit(&curves, CURVES_MAX) {
@@ -147,7 +146,7 @@ impl<'a> Layout<'a> {
     fn name_verticals(&self, drawing: &mut Drawing, left: i32, right: i32) {
         let plot = self.plot;
         let mut marks = Vec::from_iter(plot.marks.iter().filter(|it| !plot.has_values(it.0)));
-        marks.shared_sort_by(|one, other| other.1.total_cmp(&one.1));
+        marks.sort_by(|one, other| other.1.total_cmp(&one.1));
         // Heights count from the lower edge of the lowest lane.
         let mut names = Drawing::default();
         let mut poles = Vec::new();
@@ -218,7 +217,7 @@ impl<'a> Layout<'a> {
             (left, area.bottom - self.y.offset(y, area.height()))
         };
         let mut panel = panel.to_vec();
-        panel.shared_sort_by_key(|series| plot.style(*series).layer());
+        panel.sort_by_key(|series| plot.style(*series).layer());
         let mut ends = Vec::new();
         for &index in &panel {
             let series = &plot.series[index];

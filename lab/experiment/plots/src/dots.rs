@@ -1,8 +1,9 @@
 //! Lays out values by name as dots in rows. One series has a row for each category. Several have a
 //! row each, in a small panel for each category, and all panels share their axis.
 
+use std::collections::BTreeSet;
+
 use plotters::style::BLACK;
-use synod_collections::{Collect, SharedSort};
 use synod_text::number;
 
 use super::axes::{self, AXIS_HEIGHT};
@@ -44,17 +45,17 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
     let mut categories = Vec::from_iter(0..plot.categories.len());
     let mut left = BORDER;
     if plot.series.len() == 1 {
-        categories.shared_sort_by_key(|category| group_of(&plot.categories[*category]));
+        categories.sort_by_key(|category| group_of(&plot.categories[*category]));
         let rows = categories.iter().map(|&it| row(it, &plot.categories[it], 0, vec![it]));
         let heading = [&*plot.series[0].name];
         left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &heading, 1);
     } else {
-        let filled = plot.points().map(|point| point.x.round() as usize).collect_set();
+        let filled = plot.points().map(|point| point.x.round() as usize).collect::<BTreeSet<_>>();
         if categories.iter().any(|category| filled.contains(category)) {
             categories.retain(|category| filled.contains(category));
         }
         let mut series = Vec::from_iter(plot.series.iter().enumerate());
-        series.shared_sort_by_key(|(index, _)| plot.groups.get(*index));
+        series.sort_by_key(|(index, _)| plot.groups.get(*index));
         let across = categories.len().div_ceil(categories.len().div_ceil(PANELS_ACROSS_MAX));
         for band in categories.chunks(across) {
             let has_values = |index: usize| {

@@ -3,7 +3,6 @@
 //! moves up or down to a free place beside the end.
 
 use plotters_backend::BackendCoord;
-use synod_collections::SharedSort;
 
 use super::drawing::{Align, Area, BORDER, Drawing, GAP, WIDTH};
 use super::style::{LEADER, Style};
@@ -35,7 +34,7 @@ pub(super) fn margin(lines: &[String]) -> i32 {
 
 /// Adds the labels to a drawing of a panel's curves. Returns whether all lie within the plot.
 pub(super) fn label(ink: &mut Drawing, mut ends: Vec<End>, area: Area) -> bool {
-    ends.shared_sort_by_key(|end| end.at.1);
+    ends.sort_by_key(|end| end.at.1);
     let mut places = Vec::new();
     for (end, top) in ends.iter().zip(tops(&ends, area)) {
         let width = text::widest(&end.lines) + MARKER_WIDTH;
@@ -150,6 +149,6 @@ fn covered(ink: &Drawing, top: i32, bottom: i32) -> Vec<(i32, i32)> {
         });
         ranges.push((one.min(other), one.max(other)));
     }
-    ranges.shared_sort();
+    ranges.sort();
     ranges
 }

@@ -1,7 +1,5 @@
 //! An axis of a plot: its range, and ticks at round numbers whose labels have room.
 
-use synod_collections::SharedSort;
-
 use super::drawing::GAP;
 use super::text::{self, LINE};
 
@@ -29,7 +27,7 @@ impl Scale {
         let scale = Self::around(values, is_log);
         let mut preferred = values.to_vec();
         preferred.retain(|value| (scale.low..=scale.high).contains(value));
-        preferred.shared_sort_by(f64::total_cmp);
+        preferred.sort_by(f64::total_cmp);
         preferred.dedup();
         let is_round = |value: &f64| label(*value, false).len() <= SETTING_LETTERS_MAX;
         if !preferred.iter().all(is_round) {

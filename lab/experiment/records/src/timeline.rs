@@ -12,7 +12,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_machine::Time;
 use synod_scenario::config::Action;
 use synod_scenario::measure::{EraSpan, RunLog};
@@ -82,14 +81,14 @@ impl Timeline {
             let kind = fields["do"].as_str().expect("an action has a tag");
             self.faults.push((action.at().secs(), kind.to_owned()));
         }
-        self.faults.shared_sort_by(|one, other| one.0.total_cmp(&other.0));
+        self.faults.sort_by(|one, other| one.0.total_cmp(&other.0));
         self
     }
 
     /// Adds the transactions of other clients in the same run.
     pub fn add(&mut self, other: &Self) {
         self.span = self.span.start.min(other.span.start)..self.span.end.max(other.span.end);
-        let mut seconds = self.seconds.iter().copied().collect_map();
+        let mut seconds = self.seconds.iter().copied().collect::<BTreeMap<_, _>>();
         for (second, counts) in &other.seconds {
             seconds.entry(*second).or_default().add(counts);
         }

@@ -3,7 +3,6 @@
 pub(crate) mod published;
 mod styles;
 
-use synod_collections::SharedSort;
 use synod_experiment::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use synod_experiment::words::{self, PAYMENTS_PER_SECOND, title};
 use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
@@ -153,7 +152,7 @@ fn by_axis(
     if theory.is_some() {
         series
             .iter_mut()
-            .for_each(|series| series.line.shared_sort_by(|one, other| one.0.total_cmp(&other.0)));
+            .for_each(|series| series.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
     } else if numbers.is_some() {
         series.iter_mut().for_each(connect);
     }
@@ -297,7 +296,7 @@ pub(crate) fn scale_of(metric: &Metric) -> (f64, &str) {
 }
 
 fn connect(series: &mut Series) {
-    series.points.shared_sort_by(|one, other| one.x.total_cmp(&other.x));
+    series.points.sort_by(|one, other| one.x.total_cmp(&other.x));
     series.line = series.points.iter().map(|point| (point.x, point.y)).collect();
 }
 
@@ -322,7 +321,7 @@ fn is_log(series: &[Series], ratio_min: f64) -> bool {
 /// Whether the values of an axis span a wide range, and do not crowd its upper half as the loads
 /// around a saturation do.
 fn grows_by_factors(mut values: Vec<f64>) -> bool {
-    values.shared_sort_by(f64::total_cmp);
+    values.sort_by(f64::total_cmp);
     let [lowest, .., highest] = values[..] else { return false };
     let median = values[(values.len() - 1) / 2];
     ratio(values.into_iter()) >= LOG_X_RATIO_MIN && median <= lowest.midpoint(highest)

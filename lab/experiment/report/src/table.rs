@@ -1,10 +1,9 @@
 //! Results as tables: CSV and JSON for programs, Markdown for people.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use synod_collections::Collect;
 use synod_experiment::answer::{ColumnKind, Table, published_tables};
 use synod_experiment::config::AxisConfig;
 use synod_experiment::folder::Results;
@@ -38,12 +37,12 @@ pub fn json_lines(results: &Results) -> String {
     let mut text = String::new();
     for record in &results.records {
         let cell: BTreeMap<&str, &String> =
-            axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect_map();
+            axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect();
         let values: BTreeMap<&str, Value> = axes
             .iter()
             .zip(&record.cell)
             .map(|(axis, label)| (axis.name.as_str(), axis_value(axis, label)))
-            .collect_map();
+            .collect();
         let mut line = json!({
             "cell": cell,
             "values": values,
@@ -296,7 +295,7 @@ fn published(summary: &Summary) -> Vec<String> {
 fn definition(summary: &Summary, metric: &Metric) -> String {
     let mut text = format!("- **{}**: {}.", title(metric), escape::markdown(&metric.about));
     let reasons = summary.cells.iter().filter_map(|cell| cell.unmeasured.get(&metric.name));
-    let reasons = Vec::from_iter(reasons.collect_set());
+    let reasons = Vec::from_iter(reasons.collect::<BTreeSet<_>>());
     if !reasons.is_empty() {
         text += &format!(" Not measured where {}.", escape::markdown(&list(&reasons, "or")));
     }

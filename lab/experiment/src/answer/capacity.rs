@@ -1,6 +1,5 @@
 //! What has limited the capacities, and which rivals it has limited alike.
 
-use synod_collections::SharedSort;
 use synod_scenario::measure::Bottleneck;
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::Resource;
@@ -51,7 +50,7 @@ impl<'a> Capacities<'a> {
             })
         };
         let mut rivals = Vec::from_iter(lineup.members.iter().filter_map(alone));
-        rivals.shared_sort_by(|one, other| other.highest.mean.total_cmp(&one.highest.mean));
+        rivals.sort_by(|one, other| other.highest.mean.total_cmp(&one.highest.mean));
         let mut groups: Vec<Group<'a>> = Vec::new();
         for rival in rivals {
             match groups.iter_mut().find(|group| group.is_like(&rival)) {

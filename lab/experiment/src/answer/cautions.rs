@@ -1,7 +1,8 @@
 //! What limits a result. A caution about these runs stands beside the main figure; one about the
 //! method is folded away with the rest of it.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
+
 use synod_scenario::config::SignatureScheme;
 use synod_scenario::metrics::{ChainMetric, NEVER_SAFE};
 use synod_scenario::real::approximations;
@@ -67,7 +68,7 @@ pub(super) fn of_result(
         None => window::lack(cell.scenario()?, cell.window, headline),
     };
     let lacks = Vec::from_iter(cells.iter().map(lack));
-    for lack in lacks.iter().flatten().collect_set() {
+    for lack in lacks.iter().flatten().collect::<BTreeSet<_>>() {
         let is_affected = |at: usize| lacks[at].as_ref() == Some(lack);
         add(&is_affected, "The window is too short", &format!(": {lack}."));
     }
@@ -133,7 +134,7 @@ pub(super) fn of_method(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
     let mut cautions = Vec::from_iter(single);
     if summary.place == Platform::Real {
         let scenarios = cells.iter().filter_map(GridCell::scenario);
-        for approximated in scenarios.flat_map(approximations).collect_set() {
+        for approximated in scenarios.flat_map(approximations).collect::<BTreeSet<_>>() {
             cautions.push(format!("Real nodes only approximate {approximated}."));
         }
     }

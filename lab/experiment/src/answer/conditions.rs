@@ -1,6 +1,7 @@
 //! The conditions under which some cells were measured, short enough for a sentence or a caption.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
+
 use synod_scenario::Scenario;
 use synod_sim::model::Distribution;
 use synod_text::{capitalised, list, number, percent};
@@ -212,7 +213,7 @@ pub(super) fn runs(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
 
 /// The runs of each of these cells that has any: `4`, or `2 to 4`.
 fn run_counts(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
-    let labels = cells.iter().map(|cell| &cell.values).collect_set();
+    let labels = cells.iter().map(|cell| &cell.values).collect::<BTreeSet<_>>();
     let summaries = summary.cells.iter().filter(|cell| labels.contains(&cell.values));
     let counts: Vec<u32> = summaries.map(|cell| cell.runs).filter(|runs| *runs > 0).collect();
     let (least, most) = (counts.iter().min()?, counts.iter().max()?);

@@ -1,6 +1,5 @@
 //! The cells of the reference setting, which are the rows of an answer's tables.
 
-use synod_collections::SharedSort;
 use synod_text::list;
 
 use super::engines::{self, EngineFacts};
@@ -49,7 +48,7 @@ impl<'a> Lineup<'a> {
             engine: facts.next(),
         };
         let mut members: Vec<Member<'a>> = indices.into_iter().zip(cells).map(member).collect();
-        members.shared_sort_by_key(|member| member.engine.as_ref().map(|engine| engine.family));
+        members.sort_by_key(|member| member.engine.as_ref().map(|engine| engine.family));
         Self { summary, compared, members }
     }
 

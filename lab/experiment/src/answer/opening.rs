@@ -1,7 +1,8 @@
 //! What every report opens with: one or two sentences, and the table on which they rest.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_consensus::engine::Makers;
 use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
 use synod_scenario::metrics::{AttackMetric, ChainMetric};
@@ -135,7 +136,7 @@ pub(super) fn skip_cautions(summary: &Summary) -> Vec<String> {
 }
 
 fn skipped_values(summary: &Summary, axis: usize) -> Vec<String> {
-    let present = summary.cells.iter().map(|cell| &cell.values[axis]).collect_set();
+    let present = summary.cells.iter().map(|cell| &cell.values[axis]).collect::<BTreeSet<_>>();
     summary.axes[axis].values.iter().filter(|value| !present.contains(value)).cloned().collect()
 }
 

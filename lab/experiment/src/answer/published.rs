@@ -5,7 +5,6 @@ mod words;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 
 pub(super) use self::words::tally;
 pub use self::words::{PublishedTable, published_tables};
@@ -73,7 +72,8 @@ pub enum PointVerdict {
 
 /// The published points of the summary's cells.
 pub(super) fn compare(summary: &Summary, experiment: &Experiment) -> Vec<Reproduction> {
-    let cells: Cells<'_> = summary.cells.iter().map(|cell| (&cell.values[..], cell)).collect_map();
+    let cells: Cells<'_> =
+        summary.cells.iter().map(|cell| (&cell.values[..], cell)).collect::<BTreeMap<_, _>>();
     let reproduction = |published: &Published| {
         let mut points = Vec::new();
         for point in &published.points {

@@ -1,6 +1,5 @@
 //! What was saturated in the cells, and whether a bound of ours was their limit.
 
-use synod_collections::SharedSort;
 use synod_scenario::measure::Saturation;
 
 use super::place_of;
@@ -54,7 +53,7 @@ pub(super) fn cautions(summary: &Summary, runs: &Runs<'_>) -> Vec<String> {
         all.filter_map(Saturation::caution)
     };
     let mut reasons = Vec::from_iter((0..summary.cells.len()).flat_map(reasons_of));
-    reasons.shared_sort();
+    reasons.sort();
     reasons.dedup();
     let caution = |reason: &String| {
         let place = place_of(summary, &|at| reasons_of(at).any(|it| it == *reason))?;

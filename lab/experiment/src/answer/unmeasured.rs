@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_text::list;
 
 use super::place_of;
@@ -24,8 +23,7 @@ pub(super) fn notes<'a>(
     let mut gaps: Vec<Gap<'_>> = Vec::new();
     for metric in metrics {
         let reason_in = |cell: usize| summary.cells[cell].unmeasured.get(&metric.name);
-        let reasons: BTreeSet<&String> =
-            (0..summary.cells.len()).filter_map(reason_in).collect_set();
+        let reasons: BTreeSet<&String> = (0..summary.cells.len()).filter_map(reason_in).collect();
         for reason in reasons {
             let place = place_of(summary, &|cell| reason_in(cell) == Some(reason));
             let place = place.unwrap_or_default();

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_collections::Collect;
 use synod_scenario::config::kinds_with_field;
 use synod_text::escape;
 use toml::{Table, Value};
@@ -316,8 +315,11 @@ impl Experiment {
     }
 
     pub(super) fn check_skips(&self) -> Result<(), ExperimentError> {
-        let known: BTreeMap<&String, BTreeSet<String>> =
-            self.axes.iter().map(|axis| (&axis.name, axis.labels().collect_set())).collect_map();
+        let known: BTreeMap<&String, BTreeSet<String>> = self
+            .axes
+            .iter()
+            .map(|axis| (&axis.name, axis.labels().into_iter().collect::<BTreeSet<_>>()))
+            .collect();
         for (index, rule) in self.skip.iter().enumerate() {
             for (name, values) in rule {
                 let field = format!("skip[{index}].{name}");

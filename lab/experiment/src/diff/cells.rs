@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::Collect;
-
 use crate::folder::Results;
 use crate::record::RunRecord;
 use crate::summary::{RunFailure, number_with_unit};
@@ -71,7 +69,7 @@ fn cells(results: &Results) -> Vec<Cell<'_>> {
     let Results { experiment, manifest, records, failures, .. } = results;
     let grid = grid::cells(experiment, &experiment.to_toml()).unwrap_or_default();
     let mut cells: BTreeMap<Vec<String>, Cell<'_>> =
-        grid.into_iter().map(|cell| (cell.values, Cell::default())).collect_map();
+        grid.into_iter().map(|cell| (cell.values, Cell::default())).collect();
     for record in records {
         cells.entry(record.cell.clone()).or_default().records.push(record);
     }

@@ -8,7 +8,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 
-use synod_collections::Collect;
 use synod_files::{DEFAULT_MODE, Durability};
 use synod_records::{RunDefinition, SavedRun};
 
@@ -28,11 +27,11 @@ impl ExperimentFolder {
         crate::transport::migrate(&mut cells, self.manifest.origin.models);
         inputs::load(&mut cells, &self.path)?;
         let by_labels: BTreeMap<&[String], usize> =
-            cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect_map();
+            cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect();
         let mut numbers = BTreeMap::new();
         for (number, seeds) in self.saved_seeds()? {
             // The seeds between these two are checked when they are loaded.
-            let ends = [seeds.first(), seeds.last()].into_iter().flatten().collect_set();
+            let ends = [seeds.first(), seeds.last()].into_iter().flatten().collect::<BTreeSet<_>>();
             for &seed in ends {
                 let name = run_file(number, seed);
                 let saved = self.read_run(&name)?;
@@ -56,7 +55,7 @@ impl ExperimentFolder {
         }
         // New cells take the free numbers in order. Processes that share the runs therefore agree
         // on them, whichever of these cells already have runs.
-        let taken: BTreeSet<usize> = numbers.values().copied().collect_set();
+        let taken: BTreeSet<usize> = numbers.values().copied().collect();
         let mut free = (0..usize::MAX).filter(|number| !taken.contains(number));
         for (index, cell) in cells.iter_mut().enumerate() {
             let number = numbers.get(&index).copied().or_else(|| free.next());

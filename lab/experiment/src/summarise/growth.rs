@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::BlockRoute;
 use synod_scenario::config::GossipConfig;
@@ -29,11 +28,12 @@ pub(super) fn growths(
     doubt: f64,
 ) -> Vec<Growth> {
     let is_unfilled = |cell: &&GridCell| cell.scenario().is_some_and(has_unfilled_mesh);
-    let unfilled = cells.iter().filter(is_unfilled).map(|cell| cell.number).collect_set();
+    let unfilled =
+        cells.iter().filter(is_unfilled).map(|cell| cell.number).collect::<BTreeSet<_>>();
     let mut growths = Vec::new();
     for (index, axis) in axes.iter().enumerate() {
         let Some(numbers) = axis.numbers() else { continue };
-        let x_of: BTreeMap<&String, f64> = axis.values.iter().zip(numbers).collect_map();
+        let x_of: BTreeMap<&String, f64> = axis.values.iter().zip(numbers).collect();
         // A line consists of the cells that differ only on this axis. It is identified by their
         // other labels.
         let mut lines: BTreeMap<Vec<String>, Vec<&GridCell>> = BTreeMap::new();
@@ -45,7 +45,7 @@ pub(super) fn growths(
         let mut lines: Vec<_> =
             lines.into_iter().map(|(at, line)| (at, of_one_law(line))).collect();
         lines.retain(|(_, line)| !line.is_empty());
-        lines.shared_sort_by_key(|(_, line)| line[0].number);
+        lines.sort_by_key(|(_, line)| line[0].number);
         for (metric, (at, line)) in
             metrics.iter().flat_map(|metric| lines.iter().map(move |line| (metric, line)))
         {

@@ -12,7 +12,6 @@ use std::fs::{File, TryLockError};
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_collections::Collect;
 use synod_ledger::{Address, BlockId, Genesis, U256};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
@@ -301,7 +300,7 @@ impl AttackedNetwork {
                 clients.chain(others.iter().map(|client| (*client).clone())).collect();
             let statuses = join_all(all.iter().map(Client::status)).await;
             let tips: BTreeSet<Option<BlockId>> =
-                statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect_set();
+                statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect();
             common = tips.first().copied().flatten().filter(|_| tips.len() == 1);
             Ok(common.is_some())
         })
@@ -370,11 +369,10 @@ impl AttackedNetwork {
         node: &Client,
     ) -> Result<(), LocalnetError> {
         let expected: BTreeSet<String> =
-            self.full_peers.iter().map(|&number| self.peer_id(number)).collect_set();
+            self.full_peers.iter().map(|&number| self.peer_id(number)).collect();
         wait_until("the attacker's node to join", JOIN_TIMEOUT, async || {
             let peers = node.peers().await.map_err(|error| LocalnetError::api(name, error))?;
-            let connected: BTreeSet<String> =
-                peers.into_iter().map(|peer| peer.peer_id).collect_set();
+            let connected: BTreeSet<String> = peers.into_iter().map(|peer| peer.peer_id).collect();
             Ok(expected.is_subset(&connected))
         })
         .await

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 
 use futures::future::try_join_all;
-use synod_collections::Collect;
 use synod_ledger::{Address, Amount};
 use synod_machine::MessageCount;
 use synod_node::api::client::{Client, ClientError};
@@ -88,7 +87,7 @@ impl Attacker {
     pub(super) fn with_work(target: &AttackedNetwork, node: AttackerNode) -> Self {
         Self {
             nodes: Vec::from_iter(node.is_running().then(|| ControlledNode::additional(&node))),
-            payees: [target.attacker()].collect_set(),
+            payees: BTreeSet::from([target.attacker()]),
             additional_node: Some(node),
             used_earlier: AttackerResources::default(),
         }
@@ -101,7 +100,8 @@ impl Attacker {
             client: target.client(number),
             peer_number: Some(number),
         };
-        let payees = numbers.iter().map(|&number| target.node(number).miner).collect_set();
+        let payees =
+            numbers.iter().map(|&number| target.node(number).miner).collect::<BTreeSet<_>>();
         Self {
             nodes: numbers.iter().map(controlled).collect(),
             payees,

@@ -9,7 +9,6 @@ use std::pin::pin;
 use std::time::Instant;
 
 use futures::future::{FutureExt as _, try_join_all};
-use synod_collections::Collect;
 use synod_ledger::{Amount, BlockId, Tx, TxId, U256};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
@@ -404,7 +403,7 @@ impl<'a> Host<'a> {
 
 /// The blocks of `own` that `others` lacks. Both lists start at their tips.
 fn branch(own: &[BlockSummary], others: &[BlockSummary]) -> Branch {
-    let others: BTreeSet<BlockId> = others.iter().map(|block| block.id).collect_set();
+    let others: BTreeSet<BlockId> = others.iter().map(|block| block.id).collect();
     let work = |block: &BlockSummary| {
         let target = U256::from_str_radix(block.seal.target.as_ref()?, 16).ok()?;
         Some(U256::MAX / target.saturating_add(U256::from(1)))

@@ -16,12 +16,12 @@
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::{fs, io};
 
 use nix::sys::signal::Signal;
-use synod_collections::{Collect as _, SharedSort as _};
 use synod_consensus::Chain;
 use synod_files::Durability;
 use synod_node::config::load_genesis;
@@ -252,7 +252,7 @@ fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
     manifest::save(new, &manifest)?;
     let mut read = manifest::load_file(&manifest)?.expect("the manifest was just written");
     let configs = new.nodes.indices().into_iter().map(|index| (index, new.node_config(index)));
-    actual_settings::follow_nodes(&mut read, &configs.collect_map());
+    actual_settings::follow_nodes(&mut read, &configs.collect::<BTreeMap<_, _>>());
     Ok(())
 }
 
@@ -261,7 +261,7 @@ fn read_back(staging: &Path, new: &Description) -> Result<(), LocalnetError> {
 /// the same states on every file system.
 fn move_into(from: &Path, to: &Path) -> io::Result<()> {
     let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
-    entries.shared_sort_by_key(fs::DirEntry::file_name);
+    entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let name = entry.file_name();
         let target = to.join(&name);

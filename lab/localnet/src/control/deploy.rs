@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_experiment::slurm::SlurmCluster;
 use synod_node::api::TOKEN_FILE;
 
@@ -319,7 +318,7 @@ fn launch_hosts(
         return error.map(|_| Vec::new());
     }
     let mut started: Vec<Started> = results.into_iter().flatten().collect();
-    started.shared_sort_by_key(|it| hosts.iter().position(|host| host.name == it.session.machine));
+    started.sort_by_key(|it| hosts.iter().position(|host| host.name == it.session.machine));
     Ok(started)
 }
 

@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_node::config::RunFile;
 
 use crate::control::collect::{self, Uncollected};
@@ -39,7 +38,7 @@ impl StoppedPeers {
         for (names, more) in [(&mut self.stopped, other.stopped), (&mut self.killed, other.killed)]
         {
             names.extend(more);
-            names.shared_sort_by_key(|name| (name.len(), name.clone()));
+            names.sort_by_key(|name| (name.len(), name.clone()));
         }
     }
 }

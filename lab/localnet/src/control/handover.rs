@@ -7,7 +7,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use synod_collections::Collect;
 use synod_ledger::{BlockId, Tx, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, MempoolEntry, MempoolPage};
@@ -72,8 +71,8 @@ const LISTING_TIME_MAX: Duration = Duration::from_secs(30);
 /// a partition, and those in blocks that tie with its chain. If two transactions conflict, `target`
 /// keeps the one that it already has.
 pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), LocalnetError> {
-    let mut known = Mempool::whole(target).await?.ids().collect_set();
-    let mut seen_blocks = [target.status_now().await?.tip].collect_set();
+    let mut known = Mempool::whole(target).await?.ids().collect::<BTreeSet<_>>();
+    let mut seen_blocks = BTreeSet::from([target.status_now().await?.tip]);
     let mut missing = Vec::new();
     for peer in side.peers().iter().filter(|peer| peer.name != target.name) {
         let ids = Vec::from_iter(Mempool::whole(peer).await?.ids().filter(|id| known.insert(*id)));
@@ -87,7 +86,7 @@ pub(crate) async fn gather(side: &Side, target: &ReachablePeer) -> Result<(), Lo
 /// that acknowledged and stored a transaction may no longer be on this side.
 pub(crate) async fn store_pending(side: &Side) -> Result<(), LocalnetError> {
     let mempools = try_join_all(side.peers().iter().map(Mempool::whole)).await?;
-    let mut stored = mempools.iter().flat_map(Mempool::stored_ids).collect_set();
+    let mut stored = mempools.iter().flat_map(Mempool::stored_ids).collect::<BTreeSet<_>>();
     for (peer, mempool) in side.peers().iter().zip(&mempools) {
         let ids = Vec::from_iter(mempool.ids().filter(|id| stored.insert(*id)));
         let mut unstored = Vec::new();

@@ -3,10 +3,8 @@
 //! A change is committed only in the network's directory, and machines are notified afterwards. A
 //! machine that misses the change is recorded in `UNTOLD`, and a later command notifies it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-
-use synod_collections::Collect;
 
 use crate::control::deploy;
 use crate::control::reload::StaleNode;
@@ -48,7 +46,7 @@ pub(crate) fn find_sites(
     if !network.spans_machines() {
         machines::check_memory(network.nodes().count() + count)?;
     }
-    let mut reserved = network.nodes().ports().collect_set();
+    let mut reserved = network.nodes().ports().collect::<BTreeSet<_>>();
     let free = ports::free(2 * count, &reserved)?;
     reserved.extend(&free);
     let shares = network.by_machine(&network.indices());
@@ -184,7 +182,7 @@ fn open_places(network: &Network, wanted: Option<&str>) -> Result<Vec<Place>, Lo
 /// One place for each machine, including machines without nodes, sorted by name.
 fn places(network: &Network, roster: Option<&Roster>) -> Vec<Place> {
     let used = network.nodes().values().filter_map(|node| node.place.clone());
-    let mut places = used.map(|place| (place.machine.clone(), place)).collect_map();
+    let mut places = used.map(|place| (place.machine.clone(), place)).collect::<BTreeMap<_, _>>();
     if let Some(roster) = roster {
         let started = roster.machines.iter();
         let started = started.map(|it| (&it.name, it.supervisor.ip(), it.host.as_ref()));

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_node::config::load_genesis;
 
 use crate::control::change;
@@ -52,7 +51,7 @@ fn has_fixed_port(network: &Network, index: NodeId) -> bool {
 /// A port that `--api-port` has fixed is never replaced, because programs rely on it.
 pub(crate) fn replace_used_ports(network: &mut Network) -> Result<Vec<String>, LocalnetError> {
     let mut description = network.description().clone();
-    let mut reserved: BTreeSet<u16> = description.nodes.ports().collect_set();
+    let mut reserved: BTreeSet<u16> = description.nodes.ports().collect();
     let transport = description.deployment.transport;
     let mut changed = Vec::new();
     for (index, entry) in description.nodes.iter_mut().filter(|(_, it)| it.place.is_none()) {

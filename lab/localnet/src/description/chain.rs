@@ -1,8 +1,8 @@
 //! The chain of a network: its engine, its ledger and its first wallets.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::EngineError;
 use synod_experiment::protocols::Fingerprint;
@@ -100,7 +100,7 @@ impl ChainDescription {
         };
         let defaults = defaults.iter().map(|&(name, value)| (name.to_owned(), value.into()));
         let set = self.params.iter().map(|(name, value)| (name.replace('-', "_"), value.clone()));
-        defaults.chain(set).collect_map()
+        defaults.chain(set).collect::<BTreeMap<_, _>>()
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_consensus::engine::Makers;
 use synod_dht::OverlayKind;
 use synod_dht::overlay::Quorum;
@@ -39,7 +38,7 @@ impl Description {
         self.check_overlay_params()?;
         let mut names: Vec<&str> =
             self.chain.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
-        names.shared_sort();
+        names.sort();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }

@@ -2,7 +2,6 @@
 
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_ledger::{Address, Height, OutputKind, TxId};
 use synod_node::api::types::{
     AddressInfo, CoinPage, ConflictedQuery, HistoryPage, HistoryQuery, TransactionOutcome,
@@ -140,7 +139,7 @@ impl Explorer {
         let mut entries = Vec::from_iter(&page.transactions);
         let pending = entries.iter().take_while(|entry| entry.height.is_none()).count();
         // Each mempool has its own order, so sort by id to make the nodes' answers comparable.
-        entries[..pending].shared_sort_by_key(|entry| entry.id);
+        entries[..pending].sort_by_key(|entry| entry.id);
         let first = skip_pending.min(pending);
         let end = first + PAGE_ROWS as usize;
         let (entries, next) = if end < pending {

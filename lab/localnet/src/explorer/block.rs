@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::future::join_all;
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
-use synod_collections::{Collect, SharedSort};
 use synod_ledger::{BlockId, Height};
 use synod_machine::Bytes;
 use synod_node::api::client::ClientError;
@@ -195,7 +194,7 @@ impl Explorer {
         }
         // Prefer nodes that have applied the block, because they also know the amounts of its
         // inputs.
-        holders.shared_sort_by_key(|(_, it)| (!it.active, it.status != NodeStatus::Valid));
+        holders.sort_by_key(|(_, it)| (!it.active, it.status != NodeStatus::Valid));
         let header = Header::of(id, &headers);
         for (peer, _) in holders {
             if let Some(Some(body)) = self.poll.ask(peer, body(peer, id, skip).boxed()).await {
@@ -237,8 +236,12 @@ impl Header {
             root: header.root,
             validity: header.validity.clone(),
             is_validated: header.status == NodeStatus::Valid,
-            children: copies.iter().flat_map(|copy| &copy.children).copied().collect_set(),
-            siblings: siblings.iter().map(|sibling| sibling.id).collect_set(),
+            children: copies
+                .iter()
+                .flat_map(|copy| &copy.children)
+                .copied()
+                .collect::<BTreeSet<_>>(),
+            siblings: siblings.iter().map(|sibling| sibling.id).collect::<BTreeSet<_>>(),
             fork: Fork::of(id, at_height),
         })
     }

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_node::api::client::{ClientError, ErrorCode};
 use tokio::time::timeout;
 
@@ -132,7 +131,7 @@ impl Poll {
     /// The recorded reasons for missing or partial answers, in the order of the nodes.
     pub(super) fn into_absent(self, network: &Network) -> Vec<Absent> {
         let mut absent = self.absent.into_inner().unwrap_or_else(PoisonError::into_inner);
-        absent.shared_sort_by_key(|it| network.nodes().find(&it.node));
+        absent.sort_by_key(|it| network.nodes().find(&it.node));
         absent
     }
 

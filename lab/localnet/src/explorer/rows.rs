@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Serialize, Serializer};
-use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Address, Amount, BlockId, Height, OutputKind, TxId};
 use synod_node::api::types::{BlockSummary, InputInfo, OutputInfo};
 
@@ -112,13 +111,13 @@ impl<T> Page<T> {
 impl TransactionRow {
     /// The addresses of the receivers that the row lists.
     pub(super) fn receivers(&self) -> BTreeSet<Address> {
-        self.to.iter().map(|receiver| receiver.owner.address).collect_set()
+        self.to.iter().map(|receiver| receiver.owner.address).collect::<BTreeSet<_>>()
     }
 }
 
 impl Payers {
     pub(super) fn of(inputs: &[InputInfo], outputs: &[OutputInfo]) -> Self {
-        let addresses = inputs.iter().map(|input| input.key.address()).collect_set();
+        let addresses = inputs.iter().map(|input| input.key.address()).collect::<BTreeSet<_>>();
         let payers = Self { addresses, has_change: true };
         Self { has_change: !outputs.iter().all(|output| payers.is_change(output)), ..payers }
     }
@@ -145,7 +144,7 @@ impl Names {
     /// All wallets, sorted by name, with the miners' wallets last.
     pub(super) fn wallets(&self) -> Vec<Owner> {
         let mut wallets = Vec::from_iter(self.wallets.keys().map(|address| self.owner(*address)));
-        wallets.shared_sort_by_key(|it| (self.miners.contains_key(&it.address), it.wallet.clone()));
+        wallets.sort_by_key(|it| (self.miners.contains_key(&it.address), it.wallet.clone()));
         wallets
     }
 
@@ -179,7 +178,7 @@ impl Names {
             *received.entry((output.to, output.kind)).or_default() += i128::from(output.amount.0);
         }
         let mut largest = Vec::from_iter(&received);
-        largest.shared_sort_by_key(|(_, amount)| -**amount);
+        largest.sort_by_key(|(_, amount)| -**amount);
         let to = largest.into_iter().take(PARTIES_MAX).map(|(&(address, kind), &amount)| {
             Receiver { owner: self.owner(address), amount: Units(amount), kind }
         });

@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use futures::future::join_all;
 use futures::{FutureExt as _, TryFutureExt as _};
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_ledger::{Address, OutputKind, TxId};
 use synod_machine::Bytes;
 use synod_node::api::types::{
@@ -374,11 +373,11 @@ impl Verdict {
             status: outcome_among(&info, sightings),
             block: info.block.zip(info.height).map(|(id, height)| BlockName { height, id }),
             confirmations: info.confirmations,
-            rivals: info.conflicts.iter().map(|conflict| conflict.id).collect_set(),
+            rivals: info.conflicts.iter().map(|conflict| conflict.id).collect::<BTreeSet<_>>(),
             conflicted_parent: info.conflicted_parent,
             taken_back: taken_back
                 .map(|it| BlockName { height: it.height, id: it.block })
-                .collect_set(),
+                .collect::<BTreeSet<_>>(),
             merkle: info.proof.zip(root).map(|(proof, root)| MerklePath { proof, root }),
         })
     }

@@ -1,9 +1,8 @@
 //! Sets the hash rates and stakes of an exported scenario, in which each node has one fixed hash
 //! rate and one initial stake.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
 use synod_consensus::pow::work;
 use synod_ledger::{Address, Amount, PowParams};
 use synod_node::config::format_hash_rate;
@@ -80,7 +79,7 @@ pub(super) fn set_hash_rates(
     }
     let has_light = export.scenario.light != selection(&[]);
     let full = description.nodes.ever().filter(|(_, node)| !(has_light && node.light));
-    let is_equal = full.map(|(index, _)| shares[index.0]).collect_set().len() == 1;
+    let is_equal = full.map(|(index, _)| shares[index.0]).collect::<BTreeSet<_>>().len() == 1;
     export.scenario.mining = MiningConfig {
         miners: PeerSelection::All,
         power: if is_equal { Power::Equal {} } else { Power::Listed { shares } },
@@ -208,7 +207,8 @@ pub(super) async fn locked_stakes(
 ) -> BTreeMap<Address, Amount> {
     let mut stakes = BTreeMap::new();
     let Ok(witness) = witness::witness(network).await else { return stakes };
-    let miners = rosters.iter().flat_map(|it| &it.members).map(|it| it.miner).collect_set();
+    let miners =
+        rosters.iter().flat_map(|it| &it.members).map(|it| it.miner).collect::<BTreeSet<_>>();
     for miner in miners {
         let Ok(balance) = witness.balance(miner).await else { break };
         stakes.insert(miner, balance.staked.unwrap_or_default());

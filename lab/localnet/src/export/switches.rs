@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::Collect;
 use synod_consensus::engine::{self, EngineType, Makers, params_of};
 use synod_ledger::{Address, Amount, FieldValue, Genesis};
 use synod_scenario::config::{Coins, Switch};
@@ -131,7 +130,7 @@ fn set_minters(switch: &mut Switch, era: &EraState, created: &BTreeMap<Address, 
     let total = genesis.created_stakes();
     let first = genesis.balances.iter().map(|it| (&it.name, it.address));
     let later = genesis.eras().iter().flat_map(|era| &era.stakes).map(|it| (&it.name, it.address));
-    let addresses = first.chain(later).collect_map();
+    let addresses = first.chain(later).collect::<BTreeMap<_, _>>();
     let new_stake = |(index, node): (NodeId, &Node)| {
         let address = addresses.get(&miner_wallet(&node.name))?;
         let new = total.get(address)?.0 - created.get(address).map_or(0, |stake| stake.0);

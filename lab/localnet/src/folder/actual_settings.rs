@@ -3,10 +3,9 @@
 //! `net.toml` only records the settings, and users may edit it. The nodes follow the genesis and
 //! their own configurations, so those files take precedence wherever `net.toml` differs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{
@@ -174,7 +173,7 @@ impl Settings {
                  it, {remedy}"
             ))
         };
-        let names = recorded.keys().chain(actual.keys()).collect_set();
+        let names = recorded.keys().chain(actual.keys()).collect::<BTreeSet<_>>();
         names.into_iter().filter_map(warning).collect()
     }
 

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::engine::params_of;
 use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
@@ -90,7 +89,7 @@ pub(crate) fn follow_ports(folder: &Folder) -> Result<(), LocalnetError> {
         .nodes()
         .values()
         .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
-        .collect_map();
+        .collect();
     for (index, entry) in folder.nodes().iter() {
         let path = folder.config_path(index);
         let mut config = read_config(&path)?;

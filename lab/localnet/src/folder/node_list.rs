@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::SharedSort;
-
 use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::error::node_list::PeerListError;
@@ -23,7 +21,7 @@ pub(super) fn positions_in(text: &str, names: &[&str]) -> Result<Vec<usize>, Pee
         }
         indices.push(index);
     }
-    indices.shared_sort();
+    indices.sort();
     Ok(indices)
 }
 

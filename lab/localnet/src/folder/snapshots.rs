@@ -13,7 +13,6 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use synod_collections::SharedSort;
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{BlockId, Height};
 use synod_machine::Bytes;
@@ -239,7 +238,7 @@ pub(crate) fn snapshot_names(folder: &Folder) -> Result<Vec<String>, LocalnetErr
             names.push(name);
         }
     }
-    names.shared_sort();
+    names.sort();
     Ok(names)
 }
 

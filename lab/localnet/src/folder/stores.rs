@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use synod_collections::Collect;
 use synod_consensus::Record as ReplicaRecord;
 use synod_consensus::eras::ERA_KEY;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
@@ -31,7 +30,7 @@ pub(crate) fn verify_stores(
     dir: &Path,
 ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
     let chain = folder.chain()?;
-    let mut blocks = [(chain.id(), Height::GENESIS)].collect_set();
+    let mut blocks = BTreeSet::from([(chain.id(), Height::GENESIS)]);
     for (index, path) in stores_in(folder, dir) {
         blocks.extend(open_store(folder, index, path, Store::verify)?.blocks);
     }
@@ -241,7 +240,7 @@ impl PeerStore {
             }
         }
         let files = store.files()?.into_iter().map(|it| (it.name.as_str().to_owned(), it.hash));
-        let files = files.collect_set();
+        let files = files.collect::<BTreeSet<_>>();
         let path = path.to_owned();
         Ok(Self { store, path, acknowledged, blocks, contacts, files, entrusted, engine })
     }

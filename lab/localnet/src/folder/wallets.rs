@@ -12,7 +12,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Address, KdfCost, KeyFile, KeyFileError, SecretKey, encrypt_key};
 use synod_machine::{Bytes, text};
 use unicode_normalization::UnicodeNormalization as _;
@@ -82,7 +81,7 @@ impl Wallets {
             let stem = name.to_str().and_then(|name| name.strip_suffix(".json"));
             names.extend(stem.filter(|stem| check_name(stem).is_ok()).map(str::to_owned));
         }
-        names.shared_sort();
+        names.sort();
         Ok(names)
     }
 
@@ -132,7 +131,9 @@ impl Wallets {
     /// The name of the wallet with each address. Wallets that cannot be read are left out.
     pub fn names_by_address(&self) -> BTreeMap<Address, String> {
         let names = self.names().unwrap_or_default().into_iter();
-        names.filter_map(|name| Some((self.load(&name).ok()?.address, name))).collect_map()
+        names
+            .filter_map(|name| Some((self.load(&name).ok()?.address, name)))
+            .collect::<BTreeMap<_, _>>()
     }
 
     /// Stores a key as a new wallet, encrypted with `passphrase`.

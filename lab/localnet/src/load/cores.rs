@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use synod_collections::Collect;
 use synod_load::LoadProgress;
 
 use crate::description::NodeId;
@@ -60,7 +59,7 @@ impl CoreWatch {
     fn read(&self) -> Reading {
         let usages = processes::usage_of(&self.network, &self.network.indices()).into_iter();
         let waits = usages.filter_map(|(index, usage)| Some((index, usage.core_wait?)));
-        Reading { at: Instant::now(), waits: waits.collect_map() }
+        Reading { at: Instant::now(), waits: waits.collect::<BTreeMap<_, _>>() }
     }
 }
 

@@ -6,7 +6,6 @@ use std::pin::pin;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
-use synod_collections::{Collect, SharedSort};
 use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder, Tx};
 use synod_load::{LoadPlan, OwnCoin, group};
 use synod_node::api::client::{Client, ClientError};
@@ -117,7 +116,7 @@ fn choose_groups(
                 .enumerate(),
         );
     }
-    coins.shared_sort_by_key(|(rank, coin)| (*rank, coin.wallet));
+    coins.sort_by_key(|(rank, coin)| (*rank, coin.wallet));
     // Leave one in ten of a wallet's UTXOs for other transactions during the load, if the remaining
     // UTXOs suffice.
     let groups =
@@ -221,7 +220,7 @@ fn unspent_everywhere(
     let mut coins: Vec<Vec<CoinInfo>> = lists.iter().map(|info| info.coins.clone()).collect();
     for (payer, other) in others.flat_map(|infos| infos.into_iter().enumerate()) {
         let is_unspent: BTreeMap<OutPoint, bool> =
-            other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect_map();
+            other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect();
         // A node that is behind does not have the newest UTXOs yet.
         let is_new = |coin: &CoinInfo| coin.height.is_none_or(|height| height > other.height);
         coins[payer].retain(|coin| {

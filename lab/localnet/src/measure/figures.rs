@@ -1,9 +1,8 @@
 //! Fills a [`RunLog`] from a real run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use synod_collections::Collect;
 use synod_ledger::{Address, Height};
 use synod_load::scenario::Sightings;
 use synod_machine::{PeerId, Time};
@@ -62,7 +61,7 @@ impl<'a> WindowCounters<'a> {
             by_era.iter().for_each(|(_, counters)| total.add(counters));
         }
         let makers = run.network.nodes().iter().map(|(id, node)| (node.miner, id.peer()));
-        Self { total, by_era, meter, makers: makers.collect_map() }
+        Self { total, by_era, meter, makers: makers.collect::<BTreeMap<_, _>>() }
     }
 }
 
@@ -124,7 +123,7 @@ fn with_counters(mut log: RunLog, counters: &Counters) -> RunLog {
 }
 
 fn blocks(seen: &Sightings, makers: &BTreeMap<Address, PeerId>) -> Vec<LoggedBlock> {
-    let main = seen.main_chain().map(|(id, _)| id).collect_set();
+    let main = seen.main_chain().map(|(id, _)| id).collect::<BTreeSet<_>>();
     let mut blocks = Vec::new();
     for (id, block) in seen.blocks.iter().filter(|(_, block)| block.height > 0) {
         let mut logged = LoggedBlock::default();

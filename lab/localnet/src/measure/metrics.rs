@@ -1,6 +1,5 @@
 //! The columns of experiments with real nodes.
 
-use synod_collections::SharedSort;
 use synod_experiment::Experiment;
 use synod_experiment::record::{chain_metrics, with_searches};
 use synod_experiment::summary::Metric;
@@ -16,9 +15,7 @@ pub(super) fn of_scenarios(experiment: &Experiment) -> Vec<Metric> {
 /// The metrics of chains: the [`LEADING`] ones, and then the others.
 fn of_chains(experiment: &Experiment) -> Vec<Metric> {
     let mut metrics: Vec<_> = chain_metrics(experiment).filter(|it| it.is_real()).collect();
-    metrics.shared_sort_by_key(|metric| {
-        LEADING.iter().position(|it| it == metric).unwrap_or(usize::MAX)
-    });
+    metrics.sort_by_key(|metric| LEADING.iter().position(|it| it == metric).unwrap_or(usize::MAX));
     metrics.into_iter().map(Metric::of).collect()
 }
 

@@ -1,8 +1,8 @@
 //! Runs a scenario on real nodes from its beginning to its end, with its checks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
 use synod_scenario::measure::Stall;
@@ -107,7 +107,7 @@ async fn shortfall(run: &RunningScenario<'_>, height: u64) -> Option<String> {
     let running: Vec<_> = honest.map(|(_, peer)| peer).filter(|peer| peer.pid.is_some()).collect();
     let full =
         || running.iter().map(|it| it.status.as_ref()).filter(|it| it.is_none_or(|it| !it.light));
-    let tips = full().map(|status| status.map(|status| status.tip)).collect_set();
+    let tips = full().map(|status| status.map(|status| status.tip)).collect::<BTreeSet<_>>();
     let has_work = run.network.description().chain.consensus.about().is_final()
         && run.now() < run.plan.stop.time
         && full().flatten().any(|status| status.mempool.payments > 0);

@@ -3,7 +3,6 @@
 use std::cell::Cell;
 use std::cmp::Reverse;
 
-use synod_collections::SharedSort as _;
 use synod_ledger::{Address, Amount, PaymentBuilder, PaymentError, Tx};
 use synod_node::api::types::CoinInfo;
 
@@ -74,7 +73,7 @@ async fn spendable_coins<'a>(
         let utxos = peer.utxos(wallet.secret.address(), inputs_max(peer)).await?.utxos;
         coins.extend(utxos.into_iter().filter(is_spendable).map(|coin| (wallet, coin)).enumerate());
     }
-    coins.shared_sort_by_key(|(turn, (_, coin))| (Reverse(coin.amount), *turn));
+    coins.sort_by_key(|(turn, (_, coin))| (Reverse(coin.amount), *turn));
     Ok(coins.into_iter().map(|(_, coin)| coin).collect())
 }
 

@@ -7,7 +7,6 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::pin::Pin;
 
-use synod_collections::Collect;
 use synod_ledger::{
     Amount, Coin, INPUTS_MAX, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
 };
@@ -244,7 +243,7 @@ impl Spender<'_> {
     /// The funds that stay in the wallet after `tx`.
     fn remainder(&self, tx: &Tx, unspent: &[CoinInfo], reserved: &Reserved) -> Remainder {
         let owner = self.wallet.secret.address();
-        let spent = spent_coins(tx).collect_set();
+        let spent = spent_coins(tx).into_iter().collect::<BTreeSet<_>>();
         let mut remainder = Remainder::default();
         for coin in unspent.iter().filter(|coin| !spent.contains(&outpoint(coin))) {
             remainder.count(coin, !reserved.is_free(&owner, coin));

@@ -16,7 +16,6 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use serde::{Deserialize, Serialize};
-use synod_collections::SharedSort;
 use synod_experiment::protocols;
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
@@ -180,7 +179,7 @@ pub fn find_peers(dir: &Path) -> Vec<PeerProcess> {
             found.push(PeerProcess { pid: pid.as_u32(), config: config.to_owned() });
         }
     }
-    found.shared_sort_by(|left, right| left.config.cmp(&right.config));
+    found.sort_by(|left, right| left.config.cmp(&right.config));
     found
 }
 

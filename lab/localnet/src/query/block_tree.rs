@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_ledger::BlockId;
 use synod_node::api::types::{NodeStatus, TreeNode, TreeQuery};
 
@@ -106,14 +105,14 @@ impl BlockTree {
     pub fn roots(&self) -> Vec<&TreeBlock> {
         let mut roots = self.all_blocks();
         roots.retain(|block| self.get(&block.node.parent).is_none());
-        roots.shared_sort_by_key(|block| (block.node.height, block.node.id));
+        roots.sort_by_key(|block| (block.node.height, block.node.id));
         roots
     }
 }
 
 fn highest_first<'a>(blocks: impl Iterator<Item = &'a TreeBlock>) -> Vec<&'a TreeBlock> {
     let mut blocks: Vec<&TreeBlock> = blocks.collect();
-    blocks.shared_sort_by_key(|block| (Reverse(block.node.height), block.node.id));
+    blocks.sort_by_key(|block| (Reverse(block.node.height), block.node.id));
     blocks
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_collections::Collect;
 use synod_consensus::engine;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::client::Client;
@@ -32,7 +31,12 @@ pub(crate) async fn find_among(nodes: &[(&Client, &Status)]) -> Option<String> {
         let headers =
             timeout(ANSWER_TIME_MAX, client.headers(BlockRef::Height(height))).await.ok()?.ok()?;
         let other = headers.iter().find(|header| header.is_final && header.id != id)?;
-        Some(describe(height, &[(id, names), (other.id, vec![&*highest.name])].collect_map()))
+        Some(describe(
+            height,
+            &[(id, names), (other.id, vec![&*highest.name])]
+                .into_iter()
+                .collect::<BTreeMap<_, _>>(),
+        ))
     });
     join_all(checks).await.into_iter().flatten().next()
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status};
 
@@ -165,7 +164,7 @@ async fn cuts(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Faults>
         faults.cut.extend(strangers.map(|other| network.nodes()[*other].peer_id.clone()));
         (index, faults)
     });
-    join_all(cuts).await.collect_map()
+    join_all(cuts).await.into_iter().collect::<BTreeMap<_, _>>()
 }
 
 async fn connections(network: &Network, index: NodeId) -> Connections {
@@ -224,7 +223,7 @@ fn is_one_network(peers: &[&Connections]) -> bool {
         }
     }
     let Some(first) = peers.first() else { return true };
-    let mut reached = [first.peer_id.as_str()].collect_set();
+    let mut reached = BTreeSet::from([first.peer_id.as_str()]);
     let mut to_visit = vec![first.peer_id.as_str()];
     while let Some(peer) = to_visit.pop() {
         for &other in links.get(peer).into_iter().flatten() {

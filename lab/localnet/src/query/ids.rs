@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 
-use synod_collections::SharedSort;
 use synod_ledger::{BlockId, TxId};
 use synod_machine::Bytes;
 use synod_node::api::client::{ApiError, ClientError};
@@ -111,7 +110,7 @@ async fn known_ids(
         known.transactions.extend(transactions);
     }
     fn unique<T: Ord>(ids: &mut Vec<T>) {
-        ids.shared_sort();
+        ids.sort();
         ids.dedup();
     }
     unique(&mut known.blocks);

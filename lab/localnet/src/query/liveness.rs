@@ -9,7 +9,6 @@ use std::fmt;
 use std::time::Duration;
 
 use futures::future::join_all;
-use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_consensus::engine::{Makers, Role, ValidatorId};
 use synod_ledger::{Amount, Height};
@@ -176,7 +175,7 @@ pub(crate) fn sides(
 ) -> Vec<Vec<NodeId>> {
     let full = running.iter().filter(|index| !description.nodes[**index].light);
     let faults = full.map(|index| (*index, states[index].faults().clone()));
-    partition::sides(&description.nodes, &faults.collect_map())
+    partition::sides(&description.nodes, &faults.collect::<BTreeMap<_, _>>())
 }
 
 /// Why the network cannot make blocks, or `None` if it can. A stopped network is judged as
@@ -216,7 +215,10 @@ pub(crate) async fn stall_without(
 /// The nodes that have a hash rate.
 pub(crate) fn mining_nodes(network: &Network) -> Vec<NodeId> {
     let config = |index| Some((index, Config::load(&network.config_path(index)).ok()?));
-    miners(network.description(), &network.indices().into_iter().filter_map(config).collect_map())
+    miners(
+        network.description(),
+        &network.indices().into_iter().filter_map(config).collect::<BTreeMap<_, _>>(),
+    )
 }
 
 /// The nodes that make blocks while they run, as far as `statuses` show.
@@ -267,7 +269,7 @@ async fn minters(
 async fn statuses(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Status> {
     let ask =
         async |index: &NodeId| Some((*index, reach::reach(network, *index).await.ok()?.status));
-    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect_map()
+    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect::<BTreeMap<_, _>>()
 }
 
 /// The time until the first node can make a block, if all nodes must wait for their clocks for

@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use synod_collections::SharedSort as _;
-
 use crate::description::NodeId;
 use crate::error::LocalnetError;
 use crate::network::Network;
@@ -118,7 +116,7 @@ fn unless_absent<T>(
 }
 
 fn latest(mut lines: Vec<LogLine>, lines_max: usize) -> Vec<LogLine> {
-    lines.shared_sort_by_key(|line| line.time.clone());
+    lines.sort_by_key(|line| line.time.clone());
     lines.split_off(lines.len().saturating_sub(lines_max))
 }
 

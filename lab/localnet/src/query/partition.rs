@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::{Collect, SharedSort};
 use synod_node::api::types::Faults;
 
 use crate::description::{NodeId, Nodes};
@@ -59,7 +58,7 @@ pub(crate) fn groups<T: Copy + Ord>(
     members: impl Iterator<Item = T>,
     are_linked: impl Fn(T, T) -> bool,
 ) -> Vec<Vec<T>> {
-    let mut rest: BTreeSet<T> = members.collect_set();
+    let mut rest: BTreeSet<T> = members.collect();
     let mut groups = Vec::new();
     while let Some(first) = rest.pop_first() {
         let mut group = vec![first];
@@ -71,7 +70,7 @@ pub(crate) fn groups<T: Copy + Ord>(
             rest = others;
             visited += 1;
         }
-        group.shared_sort();
+        group.sort();
         groups.push(group);
     }
     groups

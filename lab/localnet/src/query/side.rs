@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use synod_collections::{Collect, SharedSort as _};
 use synod_consensus::engine::ValidatorId;
 use synod_node::api::types::{Faults, Shape, Status};
 
@@ -48,7 +47,7 @@ pub async fn acting(network: &Network) -> Result<Side, LocalnetError> {
         return Err(LocalnetError::NoPeerAnswers { last: "only light clients run".to_owned() });
     }
     if !network.description().is_on_demand() {
-        sides.shared_sort_by_key(|side| Reverse(side.peers.len()));
+        sides.sort_by_key(|side| Reverse(side.peers.len()));
     }
     let with_quorum = sides.iter().position(|side| side.check_quorum(network).is_ok());
     let side = sides.swap_remove(with_quorum.unwrap_or(0));
@@ -74,7 +73,11 @@ pub async fn acting_at(network: &Network, node: NodeId) -> Result<Side, Localnet
 /// Returns all sides, starting with the side of the first node that answers. It is an error if no
 /// node answers.
 pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, LocalnetError> {
-    let answers = network.indices().into_iter().zip(reach::reach_all(network).await?).collect_map();
+    let answers = network
+        .indices()
+        .into_iter()
+        .zip(reach::reach_all(network).await?)
+        .collect::<BTreeMap<_, _>>();
     let reached: Vec<(NodeId, &ReachablePeer)> = answers
         .iter()
         .filter_map(|(index, answer)| Some((*index, answer.as_ref().ok()?)))
@@ -83,7 +86,7 @@ pub(crate) async fn reach_sides(network: &Network) -> Result<Vec<Side>, Localnet
         let faults = peer.client.faults().await.map_err(|error| peer.error(error))?;
         Ok::<_, LocalnetError>((*index, faults))
     }));
-    let faults: BTreeMap<NodeId, Faults> = faults.await?.collect_map();
+    let faults: BTreeMap<NodeId, Faults> = faults.await?.into_iter().collect();
     let chain = &network.description().chain;
     let limit = match network.description().is_on_demand() {
         true => FOLLOW_TIME_MAX,

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::{join, join_all};
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults, Status, ViolationInfo};
 
@@ -192,7 +191,7 @@ pub async fn joined(network: &Network, asked: &[NodeId]) -> Vec<JoinedNode> {
     let lists =
         asked.iter().take(ASKED_MAX).map(async |index| network.client(*index).peers().await);
     let own: BTreeSet<&str> =
-        network.nodes().ever().map(|(_, peer)| peer.peer_id.as_str()).collect_set();
+        network.nodes().ever().map(|(_, peer)| peer.peer_id.as_str()).collect();
     let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
     for other in join_all(lists).await.into_iter().flatten().flatten() {
         let ConnectedPeer { peer_id, address, agent, height, .. } = other;

@@ -1,9 +1,9 @@
 //! Lists a node's latest transactions, or an address's transactions from the node's index.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_ledger::{Address, Height, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::types::{
@@ -278,7 +278,8 @@ impl ListedTransaction {
         height: Option<Height>,
         payment: PaymentInfo,
     ) -> Self {
-        let owners = payment.inputs.iter().map(|input| input.key.address()).collect_set();
+        let owners =
+            payment.inputs.iter().map(|input| input.key.address()).collect::<BTreeSet<_>>();
         let from = Vec::from_iter(owners);
         Self { id, status, height, inputs: payment.inputs.len(), from, outputs: payment.outputs }
     }

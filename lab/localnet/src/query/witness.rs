@@ -16,7 +16,6 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use synod_collections::SharedSort;
 use synod_consensus::engine::{self, About};
 use synod_load::ChainRank;
 use synod_node::api::client::Client;
@@ -189,7 +188,7 @@ async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError>
             None => break,
         }
     }
-    answers.shared_sort_by_key(|(index, _)| *index);
+    answers.sort_by_key(|(index, _)| *index);
     Ok(answers.into_iter().map(|(_, answer)| answer).collect())
 }
 

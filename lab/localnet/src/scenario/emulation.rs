@@ -1,10 +1,10 @@
 //! The settings that a node reads from its network when it starts or reloads: the other nodes, and
 //! the links that the scenario or the regions define.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_machine::Rng;
 use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
@@ -30,9 +30,12 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
     let mut emulation = Emulation::default();
     let Some((index, _)) = found else { return Ok(emulation) };
     let nodes = &description.nodes;
-    emulation.names =
-        nodes.ever().map(|(_, it)| (it.peer_id.clone(), it.name.clone())).collect_map();
-    emulation.removed = nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
+    emulation.names = nodes
+        .ever()
+        .map(|(_, it)| (it.peer_id.clone(), it.name.clone()))
+        .collect::<BTreeMap<_, _>>();
+    emulation.removed =
+        nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect::<BTreeSet<_>>();
     if description.has_scenario {
         let (scenario, plan) = super::stored_plan(dir)?;
         let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);
@@ -54,7 +57,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         emulation.routes = routes(nodes, index, &regions, (&links, &model), 0);
     }
     emulation.routes.members =
-        nodes.ever().filter_map(|(_, it)| it.peer_id.parse().ok()).collect_set();
+        nodes.ever().filter_map(|(_, it)| it.peer_id.parse().ok()).collect::<BTreeSet<_>>();
     Ok(emulation)
 }
 

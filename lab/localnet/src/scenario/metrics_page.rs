@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::Collect;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
 use synod_scenario::measure::{NodeUsage, ProcessUsage, RunLog};
@@ -79,7 +78,9 @@ pub(super) fn node_usage(page: &str) -> NodeUsage {
 pub(super) fn received(page: &str) -> BTreeMap<String, u64> {
     let counters = page.lines().filter_map(parse_counter);
     let received = counters.filter(|counter| counter.name == "synod_messages_received_total");
-    received.filter_map(|it| Some(((*it.labels.get("kind")?).to_owned(), it.value))).collect_map()
+    received
+        .filter_map(|it| Some(((*it.labels.get("kind")?).to_owned(), it.value)))
+        .collect::<BTreeMap<_, _>>()
 }
 
 fn sent_of_kind<'a>(sample: &'a mut Counters, kind: &str) -> &'a mut MessageCount {
@@ -105,7 +106,8 @@ fn parse_counter(line: &str) -> Option<Counter<'_>> {
     let (name, labels) = head.split_once('{').unwrap_or((head, ""));
     // The labels used here contain no commas or quotation marks.
     let labels = labels.trim_end_matches('}').split(',').filter_map(|label| label.split_once('='));
-    let labels = labels.map(|(key, value)| (key, value.trim_matches('"'))).collect_map();
+    let labels =
+        labels.map(|(key, value)| (key, value.trim_matches('"'))).collect::<BTreeMap<_, _>>();
     Some(Counter { name, labels, value })
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_load::scenario::{Clock, Sightings, Users, follow, lock};
 use synod_machine::{PeerId, Rng, Time};
@@ -51,7 +50,7 @@ pub(crate) struct RunningScenario<'a> {
 /// stops at time 0 is left out, because it would make blocks while the other nodes start.
 pub fn first_peers(plan: &ScenarioPlan) -> Vec<NodeId> {
     let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
-    let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect_set();
+    let mut late: BTreeSet<PeerId> = offline.chain(&plan.absent).copied().collect();
     for action in plan.actions.iter().take_while(|action| action.at() == Span::ZERO) {
         if matches!(action, Action::Crash { .. } | Action::Wipe { .. }) {
             late.extend(action.peers());

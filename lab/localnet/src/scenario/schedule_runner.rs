@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use futures::future::join_all;
-use synod_collections::Collect;
 use synod_load::scenario::{Clock, Sightings, lock};
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
@@ -47,7 +46,7 @@ pub(crate) struct ScheduleRunner {
 impl ScheduleRunner {
     /// Creates a runner. `started` lists the running nodes.
     pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[NodeId]) -> Self {
-        let started = started.iter().copied().collect_set();
+        let started = started.iter().copied().collect::<BTreeSet<_>>();
         Self {
             clock,
             meter,

@@ -3,7 +3,6 @@
 //! Nothing is deleted from the removed node, so an interrupted handover can simply be repeated.
 
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_dht::content::hash_of;
 use synod_node::api::types::{DrainQuery, ItemInfo, NewItem};
 
@@ -105,7 +104,7 @@ async fn overlay_successors(
 ) -> Vec<ReachablePeer> {
     let is_removed_node = |peer: &ReachablePeer| peer.name == network.nodes()[removed_node].name;
     let mut sides = overlays::overlay_sides(network, &[staying, &[removed_node]].concat()).await;
-    sides.shared_sort_by_key(|side| (side.iter().any(is_removed_node), side.len()));
+    sides.sort_by_key(|side| (side.iter().any(is_removed_node), side.len()));
     let mut successors = Vec::new();
     while successors.is_empty()
         && let Some(side) = sides.pop()
@@ -136,7 +135,7 @@ async fn hand_on_file(
 ) -> Result<String, LocalnetError> {
     let content =
         removed_node.client.item(&file.hash).await.map_err(|error| removed_node.error(error))?;
-    successors.shared_sort_by_key(|successor| (successor.peer.status.light, successor.files.len()));
+    successors.sort_by_key(|successor| (successor.peer.status.light, successor.files.len()));
     let mut reason = "none is running that is not a saboteur".to_owned();
     for successor in successors {
         match store_copy(successor, file, &content).await {
@@ -180,7 +179,7 @@ async fn hand_on_ledger(mut items: Vec<ItemInfo>, mut successors: Vec<Holdings>)
     let holds =
         |successor: &Holdings, item: &ItemInfo| successor.ledger.binary_search(item).is_ok();
     successors.retain(|successor| !successor.peer.status.light);
-    successors.shared_sort_by_key(|successor| successor.ledger.len());
+    successors.sort_by_key(|successor| successor.ledger.len());
     items.retain(|item| {
         successors.iter().filter(|successor| holds(successor, item)).count() < LEDGER_HOLDERS_MIN
     });

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use serde::Serialize;
-use synod_collections::SharedSort;
 use synod_dht::OverlayKind;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
 use synod_node::config::SABOTEUR;
@@ -151,6 +150,6 @@ pub fn edges(
             OverlayEdge { overlay, role, from: from.clone(), to }
         }));
     }
-    edges.shared_sort();
+    edges.sort();
     edges
 }

@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex};
 use std::{fs, io};
 
 use nix::sys::signal::Signal;
-use synod_collections::Collect;
 use tokio::runtime::Handle;
 
 use crate::control::down::{self, StoppedPeers};
@@ -212,7 +211,11 @@ impl Share {
 
     fn states(&self) -> BTreeMap<NodeId, PeerState> {
         let Ok(network) = self.with(&[]) else { return BTreeMap::new() };
-        network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect_map()
+        network
+            .own(&network.indices())
+            .into_iter()
+            .map(|it| (it, network.state(it)))
+            .collect::<BTreeMap<_, _>>()
     }
 
     /// The network for queries. Fails unless all of `peers` are on this machine.
@@ -273,7 +276,7 @@ impl Share {
 
     fn ports(&self, mut wanted: Vec<u16>, reserved: Vec<u16>) -> Result<Vec<u16>, LocalnetError> {
         machines::check_memory(wanted.len() / 2)?;
-        let mut reserved = reserved.collect_set();
+        let mut reserved = reserved.into_iter().collect::<BTreeSet<_>>();
         let mut taken = BTreeSet::new();
         for port in &mut wanted {
             while !taken.insert(*port)

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use synod_collections::Collect;
 use synod_consensus::Chain;
 use synod_consensus::eras::{self, StoreSummary, Terminal, TerminalError};
 use synod_ledger::{Address, Amount, BlockId, Height};
@@ -250,12 +249,14 @@ fn find_block(stores: &[StoreSummary], text: &str) -> Result<BlockId, SwitchErro
     let full = stores.iter().filter(|store| !store.is_light());
     let is_height = |it: &u64| it.to_string() == text && text.len() <= HEIGHT_DIGITS_MAX;
     let found: BTreeSet<BlockId> = match text.parse().ok().filter(is_height) {
-        Some(height) => full.filter_map(|store| store.block_at(Height(height))).collect_set(),
+        Some(height) => {
+            full.filter_map(|store| store.block_at(Height(height))).collect::<BTreeSet<_>>()
+        }
         None => {
             let beginning = text.parse::<IdBeginning>().map_err(|it| refuse(it.to_string()))?;
             let (lowest, highest) = beginning.range();
             let ids = full.flat_map(StoreSummary::blocks).map(|(id, _)| id);
-            ids.filter(|id| (lowest..=highest).contains(&id.0)).collect_set()
+            ids.filter(|id| (lowest..=highest).contains(&id.0)).collect::<BTreeSet<_>>()
         }
     };
     match Vec::from_iter(found)[..] {

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::SharedSort;
 use synod_ledger::BlockId;
 use synod_localnet::query::block_tree::{BlockTree, TreeBlock};
 use synod_node::api::types::{EraInfo, NodeStatus, TreeNode};
@@ -31,7 +30,7 @@ pub(super) fn draw(tree: &BlockTree, eras: &[EraInfo]) -> String {
     // An engine that chooses the head may leave the heaviest branch.
     let followers = |id: &BlockId| tree.get(id).map_or(0, |block| block.active_at.len());
     for siblings in children.values_mut() {
-        siblings.shared_sort_by_key(|id| {
+        siblings.sort_by_key(|id| {
             (followers(id) > 0, branch_weights.get(id).cloned(), followers(id), *id)
         });
     }

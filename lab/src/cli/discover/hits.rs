@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::SharedSort;
 use synod_node::api::types::ItemInfo;
 use synod_text::list;
 
@@ -30,7 +29,7 @@ pub(super) fn table(
     for ((name, hash, bytes), Sources { providers, modes }) in items {
         let mut providers = Vec::from_iter(providers);
         // peer9 comes before peer10.
-        providers.shared_sort_by_key(|name| (name.len(), *name));
+        providers.sort_by_key(|name| (name.len(), *name));
         let is_in_all = rows.len() > 1 && modes.len() == rows.len();
         let modes = if is_in_all { "all".to_owned() } else { Vec::from_iter(modes).join(", ") };
         table.add_row([name.clone(), short(hash), bytes.to_string(), providers.join(", "), modes]);

@@ -1,6 +1,7 @@
 //! `synod find --trace`: tells the hops of a search in the terms of its protocol.
 
-use synod_collections::{Collect as _, SharedSort as _};
+use std::collections::BTreeSet;
+
 use synod_dht::Id;
 use synod_dht::OverlayKind;
 use synod_localnet::search::trace::{ChordEntry, Hop, Outcome, Reason, Trace, ring_share};
@@ -42,7 +43,7 @@ fn opening(mode: OverlayKind, trace: &Trace) -> String {
         let duplicates = queries().filter(|hop| hop.outcome == Outcome::Duplicate).count();
         format!(
             "{searcher}'s query reaches {} in {} ({}).",
-            counted(new.map(|hop| &hop.to).collect_set().len(), noun),
+            counted(new.map(|hop| &hop.to).collect::<BTreeSet<_>>().len(), noun),
             counted(queries().count(), "message"),
             counted(duplicates, "duplicate")
         )
@@ -85,7 +86,7 @@ fn waves_table(shell: Shell, mut hops: Vec<&Hop>) -> String {
     let mut table = shell.table(&header);
     // An expanding ring floods again and again, and each flood begins with a first wave.
     for flood in hops.chunk_by_mut(|last, next| next.hop != Some(1) || last.at_ms == next.at_ms) {
-        flood.shared_sort_by_key(|hop| hop.hop);
+        flood.sort_by_key(|hop| hop.hop);
     }
     for copies in hops.chunk_by(|one, other| one.from == other.from && one.at_ms == other.at_ms) {
         let took_ms = copies.iter().filter_map(|hop| hop.took_ms).reduce(f64::max);

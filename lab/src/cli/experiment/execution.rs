@@ -1,11 +1,11 @@
 //! Executes the runs of an experiment, on this machine or on a cluster.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_collections::Collect;
 use synod_experiment::folder::{ExperimentFolder, file_digest, now};
 use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
@@ -133,7 +133,7 @@ pub(super) fn run_all(
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     if execution.real.is_some() {
         let scenarios = cells.iter().filter_map(|cell| cell.scenario());
-        for approximation in scenarios.flat_map(real::approximations).collect_set() {
+        for approximation in scenarios.flat_map(real::approximations).collect::<BTreeSet<_>>() {
             write_remark("note", &format!("real nodes only approximate {approximation}"));
         }
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
-use synod_collections::Collect;
 use synod_experiment::effort::Forecast;
 use synod_experiment::folder::ExperimentFolder;
 use synod_experiment::grid::GridCell;
@@ -43,7 +42,10 @@ impl<'a> ExperimentProgress<'a> {
             shell,
             bar: shell.bar(runs.len() as u64),
             folder,
-            cells: runs.iter().map(|(cell, _)| (&cell.values[..], *cell)).collect_map(),
+            cells: runs
+                .iter()
+                .map(|(cell, _)| (&cell.values[..], *cell))
+                .collect::<BTreeMap<_, _>>(),
             forecast: Forecast::new(folder.experiment(), platform, pending.map(|(cell, _)| *cell)),
             start: Instant::now(),
             total: None,

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::SharedSort as _;
 use synod_dht::Id;
 use synod_dht::OverlayKind;
 use synod_localnet::search::content::search_modes;
@@ -169,7 +168,7 @@ impl Tables<'_> {
 
     fn by_id(&self) -> Vec<&OverlaysInfo> {
         let mut nodes = Vec::from_iter(self.nodes);
-        nodes.shared_sort_by_key(|node| node.own.id);
+        nodes.sort_by_key(|node| node.own.id);
         nodes
     }
 
@@ -184,7 +183,7 @@ impl Tables<'_> {
     /// The names of nodes whose order means nothing, with peer2 before peer10.
     fn sorted_names(&self, nodes: &[NodeRef]) -> String {
         let mut names = Vec::from_iter(nodes.iter().map(|node| self.name(node)));
-        names.shared_sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
+        names.sort_by(|one, other| (one.len(), one).cmp(&(other.len(), other)));
         names_or_dash(names)
     }
 }

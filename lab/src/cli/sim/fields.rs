@@ -1,6 +1,5 @@
 //! `--set`: gives fields of a scenario other values, as an edit of its file would.
 
-use synod_collections::SharedSort;
 use synod_experiment::overrides::{get, put, tagged_table};
 use synod_scenario::Scenario;
 use toml::{Table, Value};
@@ -28,7 +27,7 @@ pub(super) fn set(
     let mut notes = Vec::new();
     // A table and its kind are set before the fields in it, which they would otherwise replace.
     let mut fields = Vec::from_iter(fields);
-    fields.shared_sort_by_key(|(field, _)| tagged_table(field).unwrap_or(field).split('.').count());
+    fields.sort_by_key(|(field, _)| tagged_table(field).unwrap_or(field).split('.').count());
     for (field, text) in fields {
         let refusal =
             |expected| CommandError::usage(format!("`--set {field:.80}`: expected {expected}"));

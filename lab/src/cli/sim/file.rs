@@ -6,7 +6,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use synod_collections::SharedSort;
 use synod_dht::OverlayKind;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_experiment::protocols;
@@ -214,7 +213,7 @@ impl ScenarioFile {
         });
         let mut paths = paths.collect::<Result<Vec<_>, _>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));
-        paths.shared_sort();
+        paths.sort();
         paths.iter().map(|path| Self::read(path, &Overrides::default())).collect()
     }
 

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_collections::{Collect, SharedSort};
 use synod_experiment::protocols;
 use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
@@ -125,7 +124,7 @@ impl RunReport {
                 .schedule
                 .iter()
                 .flat_map(|it| it.messages.clone())
-                .collect_set(),
+                .collect::<BTreeSet<_>>(),
             failed: None,
             outcome: None,
             stalled: None,
@@ -424,7 +423,7 @@ fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {
     let reaches = spread.reach_mean.iter().filter(|(_, secs)| secs.is_finite());
     let mut reaches: Vec<(u32, f64)> =
         reaches.filter_map(|(share, secs)| Some((share.parse().ok()?, *secs))).collect();
-    reaches.shared_sort_by_key(|(share, _)| *share);
+    reaches.sort_by_key(|(share, _)| *share);
     if !reaches.is_empty() {
         let reaches = reaches.iter().map(|(share, secs)| format!("{share} % after {secs:.3}"));
         lines.push(format!(

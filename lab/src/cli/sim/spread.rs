@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use synod_collections::SharedSort;
 use synod_plots::{Plot, Series};
 use synod_scenario::{Found, Trial};
 use synod_sim::World;
@@ -15,7 +14,7 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     let trial = world.experiment();
     let mut blocks: Vec<&Found> = trial.observed().main_chain().into_iter().skip(1).collect();
     blocks.retain(|block| block.reached_at[0].is_some());
-    blocks.shared_sort_by_key(|block| block.waited / block.reached);
+    blocks.sort_by_key(|block| block.waited / block.reached);
     let block = *blocks.get(blocks.len() / 2)?;
     let regions = trial.scenario_plan().links.regions();
     let name_of =

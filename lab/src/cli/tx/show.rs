@@ -6,7 +6,6 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use serde_json::{Value, json};
-use synod_collections::SharedSort;
 use synod_ledger::{Address, Tx};
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::fork::Fork;
@@ -253,7 +252,7 @@ fn content_lines(info: &TransactionInfo, wallets: &BTreeMap<Address, String>) ->
 /// Lists a few nodes, and counts the rest.
 fn list(mut names: Vec<&str>) -> String {
     // Of two numbered names, the shorter one has the lower number.
-    names.shared_sort_by_key(|name| (name.len(), *name));
+    names.sort_by_key(|name| (name.len(), *name));
     match names.split_at_checked(NAMES_MAX) {
         Some((first, rest)) if !rest.is_empty() => {
             format!("{} and {} more", first.join(", "), rest.len())

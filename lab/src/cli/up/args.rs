@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use synod_collections::SharedSort;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
 use synod_dht::OverlayKind;
@@ -367,7 +366,7 @@ fn parse_kinds<T: Copy + Ord>(
             }
         }
     }
-    kinds.shared_sort();
+    kinds.sort();
     kinds.dedup();
     Ok(KindList(kinds))
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use synod_collections::SharedSort;
 use synod_localnet::attack::{AttackStep, running_attacker};
 use synod_localnet::control::journal;
 use synod_localnet::description::NodeId;
@@ -135,7 +134,7 @@ impl RealNetwork {
             until_ms = until_ms.max(self.now_ms() - delay_ms);
             let mut due: Vec<_> =
                 lock(inbox).extract_if(.., |observed| observed.time_ms <= until_ms).collect();
-            due.shared_sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
+            due.sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
             for observed in due {
                 self.write(observed);
             }

@@ -1,8 +1,8 @@
 //! The simulator as the backend of an attack.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::engine::{About, Makers};
 use synod_consensus::{Command as ReplicaCommand, PowRule, Record, Replica, TxStatus};
 use synod_ledger::{Address, SharedHeader, Tx};
@@ -60,7 +60,7 @@ pub fn planned_power(plan: &ScenarioPlan) -> Vec<u64> {
         return plan.power.clone();
     }
     let balances = plan.chain.genesis().balances.iter();
-    let stakes = balances.map(|it| (it.address, it.stake.0)).collect_map();
+    let stakes = balances.map(|it| (it.address, it.stake.0)).collect::<BTreeMap<_, _>>();
     let stake = |node| stakes.get(&signer(peer(node)).address()).copied().unwrap_or(0);
     (0..plan.power.len()).map(stake).collect()
 }

@@ -6,7 +6,6 @@
 
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_consensus::engine::Faults;
 use synod_text::counted;
 
@@ -65,7 +64,7 @@ fn unit(target: &Target) -> &'static str {
 fn colluders(target: &Target, count: usize) -> Vec<usize> {
     let mut colluders = target.possible_colluders();
     colluders.truncate(count);
-    colluders.shared_sort();
+    colluders.sort();
     colluders
 }
 
@@ -217,7 +216,7 @@ fn far_side(target: &Target, colluders: &[usize]) -> Vec<usize> {
         spare = left.unwrap_or(spare);
         left.is_some()
     });
-    far.shared_sort();
+    far.sort();
     far
 }
 

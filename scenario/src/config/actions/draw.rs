@@ -1,6 +1,6 @@
 //! Draws the nodes that an action names.
 
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use super::Action;
 use crate::config::{PeerSelection, ScenarioError};
@@ -19,7 +19,7 @@ impl Action {
         if matches!(self, Self::Link { .. }) && named.len() != 2 {
             return Err(ScenarioError::field(field, "the two nodes of a link", named.len()));
         }
-        if field == "sides" && named.iter().collect_set().len() < named.len() {
+        if field == "sides" && named.iter().collect::<BTreeSet<_>>().len() < named.len() {
             return Err(ScenarioError::field(
                 field,
                 "each node on one side",

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Deserialize;
-use synod_collections::SharedSort;
 use synod_consensus::Chain;
 use synod_consensus::engine::params_of;
 use synod_machine::{PeerId, Time};
@@ -82,7 +81,7 @@ impl Saturation {
         let leader = leader(first, last);
         let kinds = shares.chunk_by(|one, other| one.resource == other.resource);
         let mut busy = Vec::from_iter(kinds.map(|shares| busiest(world, shares, leader)));
-        busy.shared_sort_by(|one, other| other.share.total_cmp(&one.share));
+        busy.sort_by(|one, other| other.share.total_cmp(&one.share));
 
         let mut blocks = world.experiment().observed().main_chain().split_off(1);
         blocks.retain(|block| (first.at..=last.at).contains(&block.at));

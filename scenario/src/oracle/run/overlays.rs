@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use synod_collections::{Collect, SharedSort};
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_dht::overlay::PROVIDER_INTERVAL;
@@ -184,7 +183,7 @@ fn check_ended(world: &World<Trial>) -> CheckResult {
 /// Checks the predecessor and all successors of each node.
 fn check_ring(host: &OverlayHost, net: &NetOf<Trial>) -> CheckResult {
     let mut ring: Vec<Node> = net.peers().map(|peer| host.node(peer)).collect();
-    ring.shared_sort();
+    ring.sort();
     for (index, node) in ring.iter().enumerate() {
         let Some(chord) = routing(net, node.peer).and_then(|it| it.chord()) else { continue };
         let others = || ring[index + 1..].iter().chain(&ring[..index]).copied();
@@ -237,12 +236,12 @@ fn must_reach(
         OverlayKind::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
         OverlayKind::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
     };
-    net.peers().filter(|_| is_exhaustive).collect_set()
+    net.peers().filter(|_| is_exhaustive).collect::<BTreeSet<_>>()
 }
 
 /// The nodes within so many hops of one.
 fn within(hops: usize, from: PeerId, next: &BTreeMap<PeerId, Vec<PeerId>>) -> BTreeSet<PeerId> {
-    let mut reached = [from].collect_set();
+    let mut reached = BTreeSet::from([from]);
     let mut queue = VecDeque::from([(from, 0)]);
     while let Some((peer, distance)) = queue.pop_front().filter(|(_, distance)| *distance < hops) {
         let new = next.get(&peer).into_iter().flatten().filter(|other| reached.insert(**other));

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_consensus::engine::{Faults, Role, ValidatorId};
 use synod_consensus::{Chain, Replica};
 use synod_ledger::TxId;
@@ -136,15 +135,15 @@ fn has_enough_leaders(plan: &ScenarioPlan, is_live: impl Fn(PeerId) -> bool) -> 
 pub(crate) fn has_enough_leaders_after_healing(plan: &ScenarioPlan) -> bool {
     let wipes = plan.actions.iter().filter(|action| matches!(action, Action::Wipe { .. }));
     let wipes = wipes.filter(|action| Time(action.at().nanos()) >= plan.era_start());
-    let wiped: BTreeSet<PeerId> = wipes.flat_map(Action::peers).collect_set();
+    let wiped: BTreeSet<PeerId> = wipes.flat_map(Action::peers).collect();
     has_enough_leaders(plan, |peer| !plan.adversaries.contains_key(&peer) && !wiped.contains(&peer))
 }
 
 /// The nodes that have any fault after all actions but the last.
 fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
-    let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect_set();
+    let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect();
     lasting.extend(plan.churn.iter().map(|(peer, _)| *peer));
-    let mut down: BTreeSet<PeerId> = plan.absent.iter().copied().collect_set();
+    let mut down: BTreeSet<PeerId> = plan.absent.iter().copied().collect();
     let mut paused = BTreeSet::new();
     let mut cut = BTreeSet::new();
     let actions = &plan.actions;
@@ -164,5 +163,5 @@ fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
             },
         }
     }
-    [lasting, down, paused, cut].into_iter().flatten().collect_set()
+    [lasting, down, paused, cut].into_iter().flatten().collect::<BTreeSet<_>>()
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use synod_collections::Collect;
 use synod_consensus::Replica;
 use synod_ledger::{Block, BlockId, Height, SharedHeader};
 use synod_machine::{PeerId, Time};
@@ -69,7 +68,7 @@ impl Finality {
         Self {
             peers: vec![PeerFinality::default(); count as usize],
             full: plan.full_count() as usize,
-            faulty: plan.adversaries.keys().copied().collect_set(),
+            faulty: plan.adversaries.keys().copied().collect::<BTreeSet<_>>(),
             validators: plan.validators(),
             chain: Vec::new(),
             grown_at: Time::ZERO,
@@ -144,7 +143,7 @@ impl Finality {
                 self.dropped.get_or_insert(reason);
             }
         }
-        self.faulty = plan.adversaries.keys().copied().collect_set();
+        self.faulty = plan.adversaries.keys().copied().collect::<BTreeSet<_>>();
         self.validators = plan.validators();
         if plan.blocks_above().is_none() {
             self.times.get_or_insert_default();

@@ -4,8 +4,7 @@
 //! is farther from itself than from another.
 
 use std::borrow::Cow;
-
-use synod_collections::Collect;
+use std::collections::BTreeSet;
 
 use super::{FORMAT, LATENCY_WORDS, is_name};
 use crate::choices::HEADER;
@@ -106,7 +105,7 @@ impl Shape<'_> {
             return Ok((Layout::Pairs, true));
         }
         let may_be_pairs = columns == 3 && !top[0].is_empty() && body.iter().all(is_pair);
-        let labels = top.iter().filter(|cell| is_whole(cell)).collect_set();
+        let labels = top.iter().filter(|cell| is_whole(cell)).collect::<BTreeSet<_>>();
         if columns > 1 && labels.len() == columns && rows == columns + 1 {
             return match (has_low_diagonal(rest), has_low_diagonal(sample)) {
                 (true, false) => Ok(self.square(true)),

@@ -1,7 +1,5 @@
 //! The transactions that Alice and Bob run in turn.
 
-use synod_collections::SharedSort;
-
 use super::CLIENTS;
 use super::true_time::{Timestamp, clocks};
 use crate::prelude::*;
@@ -68,7 +66,7 @@ fn worst_order(setup: &Setup) -> Result<Vec<Id>, Mistake> {
     let mut leaders: Vec<Id> = (CLIENTS..setup.nodes).collect();
     // Without a list, these two are p2 and p3.
     if !clocks.is_empty() {
-        leaders.shared_sort_by_key(|leader| -clocks[leader - CLIENTS]);
+        leaders.sort_by_key(|leader| -clocks[leader - CLIENTS]);
         leaders[1..].rotate_right(1);
     }
     Ok(leaders)

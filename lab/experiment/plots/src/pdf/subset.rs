@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use pdf_writer::types::{CidFontType, FontFlags, SystemInfo, UnicodeCmap};
 use pdf_writer::{Name, Pdf, Rect, Ref, Str};
 use subsetter::GlyphRemapper;
-use synod_collections::SharedSort;
 
 use crate::font;
 
@@ -33,7 +32,7 @@ impl Subset {
             [1, 2, 3, 4, 5].map(|offset| Ref::new(id.get() + offset));
         let mut letters: Vec<(u16, char)> =
             self.codes.iter().map(|(letter, code)| (*code, *letter)).collect();
-        letters.shared_sort();
+        letters.sort();
         let name = format!("{}+{}", self.tag(), font::NAME);
         let name = Name(name.as_bytes());
 

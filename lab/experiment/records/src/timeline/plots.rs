@@ -1,6 +1,7 @@
 //! The plots and the table of timelines.
 
-use synod_collections::{Collect, SharedSort};
+use std::collections::BTreeSet;
+
 use synod_plots::{Plot, Series};
 
 use super::{Counts, EraSpan, Step, Timeline};
@@ -85,9 +86,9 @@ impl Timeline {
 pub fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     let length = timelines.iter().map(|(_, it)| it.step_for(POINTS_MAX)).max().unwrap_or(1);
     let mut faults = Vec::from_iter(timelines.iter().flat_map(|(_, timeline)| timeline.marks()));
-    faults.shared_sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
+    faults.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
     faults.dedup();
-    let kinds = faults.iter().map(|(_, kind)| kind.as_str()).collect_set();
+    let kinds = faults.iter().map(|(_, kind)| kind.as_str()).collect::<BTreeSet<_>>();
     let gaps = Vec::from_iter(timelines.iter().flat_map(|(_, timeline)| timeline.pauses()));
     let key = if gaps.is_empty() { "" } else { "; grey: synod's own pause" };
     let plot = |what: &str, y: &str, value: fn(&Step) -> Option<f64>| {
@@ -134,6 +135,6 @@ pub fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
 fn positive_values(plot: &Plot) -> Vec<f64> {
     let points = plot.series.iter().flat_map(|series| &series.line);
     let mut values = Vec::from_iter(points.map(|(_, y)| *y).filter(|y| *y > 0.0));
-    values.shared_sort_by(f64::total_cmp);
+    values.sort_by(f64::total_cmp);
     values
 }

@@ -1,6 +1,5 @@
 //! The main figure: each case in a row, and a panel for each metric.
 
-use synod_collections::SharedSort;
 use synod_experiment::summary::{CellSummary, Metric, Summary};
 use synod_experiment::words::{self, title};
 use synod_plots::labels::{engine_index, group_of, styles_of};
@@ -37,7 +36,7 @@ pub(super) fn cases(summary: &Summary) -> Vec<(&CellSummary, Row)> {
         group: if has_engines { group_of(labels[index]) } else { 0 },
     };
     let mut cases = Vec::from_iter(cells.iter().copied().zip(cells.iter().enumerate().map(row)));
-    cases.shared_sort_by_key(|(_, row)| row.group);
+    cases.sort_by_key(|(_, row)| row.group);
     cases
 }
 

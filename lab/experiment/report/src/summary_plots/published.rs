@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_collections::Collect;
 use synod_experiment::answer::{ComparedPoint, PointVerdict, Reproduction, with_label};
 use synod_experiment::summary::{Axis, CellSummary, Metric, Summary};
 use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker};
@@ -21,7 +20,7 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
         let Some(along) = saturated.or(last).filter(|_| !groups.is_empty()) else { continue };
         let curve_of = |labels: &[String]| with_label(labels, along, "");
         let points = groups.iter().flat_map(|group| &group.points);
-        let published = points.map(|point| curve_of(&point.cell)).collect_set();
+        let published = points.map(|point| curve_of(&point.cell)).collect::<BTreeSet<_>>();
         let mut seen = BTreeSet::new();
         let mut curves = Vec::from_iter(summary.cells.iter().map(|cell| curve_of(&cell.values)));
         curves.retain(|curve| seen.insert(curve.clone()));

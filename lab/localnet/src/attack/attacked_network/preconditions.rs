@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use synod_collections::Collect;
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
@@ -22,7 +21,8 @@ impl AttackedNetwork {
     /// Refuses a network in which a node listens on or bootstraps from an address that is neither
     /// loopback nor one of its machines.
     pub(super) fn check_addresses(&self) -> Result<(), LocalnetError> {
-        let machines = self.network.nodes().values().map(|it| Some(it.ip())).collect_set();
+        let machines =
+            self.network.nodes().values().map(|it| Some(it.ip())).collect::<BTreeSet<_>>();
         let is_foreign =
             |address: &&_| !is_loopback(address) && !machines.contains(&ip_of(address));
         for index in self.network.indices() {
@@ -155,7 +155,7 @@ impl AttackedNetwork {
                 peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>(),
             );
         }
-        let mut reached: BTreeSet<&String> = links.keys().take(1).collect_set();
+        let mut reached: BTreeSet<&String> = links.keys().take(1).collect();
         let mut queue: Vec<&String> = reached.iter().copied().collect();
         while let Some(peer) = queue.pop() {
             let neighbours = links[peer]

@@ -2,7 +2,6 @@
 //! overlays.
 
 use futures::future::join_all;
-use synod_collections::SharedSort;
 use synod_dht::Id;
 use synod_dht::OverlayKind;
 use synod_dht::kademlia::NODES_MAX;
@@ -30,7 +29,7 @@ pub(super) async fn obstacle(
     sybils: &[Member],
 ) -> Result<Option<String>, LocalnetError> {
     let mut ring: Vec<&Member> = honest.iter().chain(sybils).collect();
-    ring.shared_sort_by_key(|member| member.id);
+    ring.sort_by_key(|member| member.id);
     let answers = join_all(ring.iter().map(|member| member.client.overlays())).await;
     let mut sybil_peer_ids = Vec::new();
     for (index, answer) in answers.into_iter().enumerate() {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::{Collect, SharedSort};
 use synod_node::api::types::{ClockError, Faults, Shape};
 use synod_scenario::config::{Action, Direction, PeerSelection};
 use synod_sim::model::{Rate, Span};
@@ -75,7 +74,7 @@ impl<'a> Effect<'a> {
                 .iter()
                 .map(|(index, node)| (index, node.peer_id.as_str()))
                 .collect(),
-            named: indices_in(action).collect_set(),
+            named: indices_in(action).into_iter().collect::<BTreeSet<_>>(),
             has_gossipsub: description.deployment.gossip == Gossip::Gossipsub,
             now_unix_ms: now_unix_ms(),
         }
@@ -196,7 +195,7 @@ fn reconnect(faults: &mut Faults) {
 /// Adds ids to a list, and keeps the list sorted and free of duplicates.
 fn add(list: &mut Vec<String>, ids: &[&str]) {
     list.extend(ids.iter().map(|id| (*id).to_owned()));
-    list.shared_sort();
+    list.sort();
     list.dedup();
 }
 

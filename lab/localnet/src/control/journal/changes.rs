@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use synod_collections::Collect;
 use synod_node::api::types::{Faults, Shape};
 use synod_node::fault_files::FaultChange;
 use synod_peer::Behaviour;
@@ -65,7 +64,7 @@ pub(crate) fn actions(peers: &Nodes, index: NodeId, change: &FaultChange) -> Vec
 }
 
 fn cut_ids(faults: &Faults) -> BTreeSet<&String> {
-    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect_set()
+    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect::<BTreeSet<_>>()
 }
 
 #[cfg(test)]

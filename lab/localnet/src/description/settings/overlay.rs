@@ -1,7 +1,6 @@
 //! Sets the overlays' parameters, using the names that they have in a scenario.
 
 use serde_json::Value;
-use synod_collections::SharedSort;
 use synod_node::config::Defence;
 
 use super::Settings;
@@ -16,7 +15,7 @@ impl Settings {
             self.defences.retain(|other| *other != defence);
             if value == Some(&Value::Bool(true)) {
                 self.defences.push(defence);
-                self.defences.shared_sort();
+                self.defences.sort();
             }
         } else if let Some(value) = value {
             self.overlay.insert(name.to_owned(), value.clone());

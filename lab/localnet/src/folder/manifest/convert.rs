@@ -1,6 +1,5 @@
 //! Converts between a manifest and the description of its network.
 
-use synod_collections::SharedSort;
 use synod_ledger::Genesis;
 
 use super::{Layout, Manifest, PeerEntry, RemovedEntry, SCHEMA};
@@ -35,7 +34,7 @@ impl Manifest {
             return Err("`peers` must have at least one node");
         }
         let mut removed = Vec::from_iter(&self.removed);
-        removed.shared_sort_by_key(|it| it.index);
+        removed.sort_by_key(|it| it.index);
         let end = self.peers.len() + removed.len();
         let has_duplicate = removed.windows(2).any(|pair| pair[0].index == pair[1].index);
         if has_duplicate || removed.iter().any(|it| it.index.0 >= end) {

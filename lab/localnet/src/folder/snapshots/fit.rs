@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use synod_collections::SharedSort;
 use synod_ledger::Height;
 use synod_node::api::types::Faults;
 use synod_node::fault_files;
@@ -111,7 +110,7 @@ fn holders_of_tip(
             holders.push(index);
         }
     }
-    holders.shared_sort_by_key(|index| {
+    holders.sort_by_key(|index| {
         let cuts = if validators.is_empty() { 0 } else { faults[index].cut.len() };
         (folder.nodes()[*index].light, was_down(folder, about, *index), cuts, *index)
     });

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use futures::future::join_all;
-use synod_collections::{Collect, SharedSort};
 use synod_ledger::Height;
 use synod_load::ChainRank;
 use synod_node::api::client::ClientError;
@@ -111,10 +110,10 @@ pub(super) async fn cut_far_ends(
 /// Returns a node's links that either end has cut, expressed as faults of that node alone.
 async fn cuts_of(network: &Network, index: NodeId) -> Faults {
     let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
-    let all: BTreeMap<NodeId, Faults> = join_all(all).await.collect_map();
+    let all: BTreeMap<NodeId, Faults> = join_all(all).await.into_iter().collect();
     let id = &network.nodes()[index].peer_id;
     let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
-        let mut ids: BTreeSet<String> = own.iter().cloned().collect_set();
+        let mut ids: BTreeSet<String> = own.iter().cloned().collect();
         let others = all.iter().filter(|(_, faults)| far_end(faults).contains(id));
         ids.extend(others.map(|(other, _)| network.nodes()[*other].peer_id.clone()));
         for (_, removed) in network.nodes().removed() {
@@ -164,7 +163,7 @@ async fn find_contacts(
         side.members.iter().map(async |&it| Some((it, reach::reach(network, it).await.ok()?)));
     let mut full = Vec::from_iter(join_all(asked).await.into_iter().flatten());
     full.retain(|(_, peer)| !peer.status.light);
-    full.shared_sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
+    full.sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
     let place = if side.is_apart() { format!(" on the side of {name}") } else { String::new() };
     let Some((node, best)) = full.first() else {
         return refuse(format!(

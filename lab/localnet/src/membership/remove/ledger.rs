@@ -9,7 +9,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use synod_collections::SharedSort;
 use synod_ledger::{BlockId, Height, Tx};
 use synod_load::ChainRank;
 use synod_node::api::client::{ClientError, ErrorCode};
@@ -78,7 +77,7 @@ impl Successors {
         let has_removed_node = |side: &[ReachablePeer]| {
             side.iter().any(|peer| peer.name == network.nodes()[removed_node].name)
         };
-        sides.shared_sort_by_key(|side| (!has_removed_node(side), Reverse(side.len())));
+        sides.sort_by_key(|side| (!has_removed_node(side), Reverse(side.len())));
         let is_successor = |peer: &ReachablePeer| {
             let rank = ChainRank::of(&peer.status);
             let stays = network.find(&peer.name).is_ok_and(|index| plan.staying.contains(&index));

@@ -22,7 +22,6 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use synod_collections::{Collect, SharedSort};
 use synod_files::{IGNORE_FILE, remove_all, sync};
 use synod_node::api::TOKEN_FILE;
 use synod_node::config::RunFile;
@@ -133,7 +132,7 @@ pub(crate) fn peers_in(dir: &Path) -> Result<Vec<String>, LocalnetError> {
         names.extend(entry.map_err(failed)?.file_name().into_string().ok());
     }
     names.retain(|name| is_peer_name(name));
-    names.shared_sort_by_key(|name| (name.len(), name.clone()));
+    names.sort_by_key(|name| (name.len(), name.clone()));
     Ok(names)
 }
 
@@ -263,7 +262,7 @@ fn restore(folder: &Path, machine: &str, archive: &Path) -> Result<(), LocalnetE
 /// Writes the files of an archive to a new folder, and syncs them.
 fn extract(archive: &Path, folder: &Path) -> io::Result<()> {
     fs::create_dir_all(folder.join(DATA))?;
-    let mut folders = [folder.join(DATA)].collect_set();
+    let mut folders = BTreeSet::from([folder.join(DATA)]);
     for_each_entry(archive, |name, entry| {
         let kind = entry.header().entry_type();
         let is_expected = (kind.is_file() || kind.is_gnu_sparse())

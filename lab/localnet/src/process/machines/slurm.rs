@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use synod_collections::SharedSort;
 use synod_experiment::slurm::{SlurmCluster, SlurmJob};
 use synod_text::escape;
 
@@ -52,7 +51,7 @@ pub(crate) fn launch(
             }
         }
         if !sessions.is_empty() && missing.is_empty() {
-            sessions.shared_sort_by_key(|it| names.lines().position(|name| name == it.machine));
+            sessions.sort_by_key(|it| names.lines().position(|name| name == it.machine));
             return Ok(sessions);
         }
         if Instant::now() >= query_at {
@@ -162,7 +161,7 @@ fn own_address(machine: &str) -> Result<IpAddr, LocalnetError> {
     arguments.push(format!("--nodes={}", variable("SLURM_JOB_NODELIST")));
     let table = SlurmCluster::default().output_of("sinfo", &arguments).map_err(failure)?;
     let mut rows: Vec<_> = table.lines().filter_map(|line| line.split_once(' ')).collect();
-    rows.shared_sort_by_key(|(name, _)| *name != machine);
+    rows.sort_by_key(|(name, _)| *name != machine);
     let submitter = variable("SLURM_SUBMIT_HOST");
     let hosts = rows.into_iter().map(|(_, host)| host.trim()).chain([submitter.as_str()]);
     let addresses = hosts.flat_map(|host| (host, 0).to_socket_addrs()).flatten();

@@ -7,7 +7,7 @@
 mod login;
 mod payload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -19,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use synod_collections::Collect;
 
 use self::login::{Login, Turn};
 use self::payload::Payload;
@@ -59,7 +58,7 @@ impl<'a> Launcher<'a> {
         hosts: &[Host],
     ) -> Result<Self, LocalnetError> {
         let mut payloads = BTreeMap::new();
-        for named in hosts.iter().map(|host| &host.program).collect_set() {
+        for named in hosts.iter().map(|host| &host.program).collect::<BTreeSet<_>>() {
             let payload = match named {
                 Some(path) => Payload::named(path, own)?,
                 None => Payload::own(own)?,

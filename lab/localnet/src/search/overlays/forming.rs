@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_collections::{Collect, SharedSort};
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::QUORUM;
 use synod_node::api::types::{NodeRef, OverlaysInfo};
@@ -140,7 +139,7 @@ fn unformed(members: &[OverlaysInfo], expects_tables: bool) -> Vec<OverlayKind> 
 fn is_formed(mode: OverlayKind, mut members: Vec<&OverlaysInfo>, expects_tables: bool) -> bool {
     match mode {
         OverlayKind::Chord => {
-            members.shared_sort_by_key(|member| member.own.id);
+            members.sort_by_key(|member| member.own.id);
             let mut pairs = members.iter().zip(members.iter().cycle().skip(1));
             pairs.all(|(member, next)| {
                 member.chord.as_ref().is_some_and(|chord| {
@@ -195,7 +194,7 @@ fn is_connected(mode: OverlayKind, members: &[&OverlaysInfo]) -> bool {
         mode == OverlayKind::Superpeer && member.superpeer.as_ref().is_some_and(|it| !it.superpeer)
     };
     let routers = Vec::from_iter(members.iter().filter(|member| !is_leaf(member)));
-    let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect_map();
+    let indices: BTreeMap<_, usize> = routers.iter().map(|it| it.own.id).zip(0..).collect();
     let mut links = BTreeSet::new();
     for (index, router) in routers.iter().enumerate() {
         let entries = table_entries(router).into_iter().filter(|entry| entry.overlay == mode);

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_collections::SharedSort;
 use synod_dht::OverlayKind;
 use synod_node::api::types::OverlaysInfo;
 
@@ -61,7 +60,7 @@ fn has_ownerless_zone(members: &[OverlaysInfo]) -> bool {
     let mut known = members.iter().flat_map(|member| member.added_tables.values().flatten());
     let has_external_nodes = known.any(|node| members.iter().all(|member| member.own != *node));
     let mut zones = Vec::from_iter(members.iter().flat_map(|member| &member.zones));
-    zones.shared_sort();
+    zones.sort();
     // Two nodes may have taken over the same keys.
     zones.dedup_by(|inner, outer| inner.starts_with(outer.as_str()));
     let owned: u128 = zones.iter().map(|bits| ALL_KEYS >> bits.len().min(64)).sum();

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use synod_collections::{Collect as _, SharedSort as _};
 use synod_dht::Id;
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::attribution::explores;
@@ -127,7 +126,7 @@ impl Log {
         let own = Vec::from_iter(all().filter(|message| self.is_own(message)));
         let is_query = |step| matches!(step, SearchStep::Query | SearchStep::Walk);
         let queries: BTreeSet<u32> =
-            own.iter().filter(|it| is_query(it.facts.step)).map(|it| it.facts.number).collect_set();
+            own.iter().filter(|it| is_query(it.facts.step)).map(|it| it.facts.number).collect();
         let belongs = |message: &&TracedMessage| match message.facts.step {
             SearchStep::Check | SearchStep::Hit | SearchStep::Query | SearchStep::Walk => {
                 queries.contains(&message.facts.number)
@@ -142,7 +141,7 @@ impl Log {
             SearchStep::Plugin => true,
         };
         let mut messages = Vec::from_iter(all().filter(belongs).cloned());
-        messages.shared_sort_by(|one, other| one.time_ms().total_cmp(&other.time_ms()));
+        messages.sort_by(|one, other| one.time_ms().total_cmp(&other.time_ms()));
         let began_ms = messages.first().map_or(0.0, TracedMessage::time_ms);
         for message in &mut messages {
             message.sent_ms = message.sent_ms.map(|time_ms| span_ms(began_ms, time_ms));

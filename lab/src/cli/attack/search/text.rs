@@ -1,9 +1,9 @@
 //! Tells the result of a search: what was found, how it works, and what a defence can change.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_attack_search::{Attack, Diagnosis, Estimate, Findings, Goal, Rival, Violation};
-use synod_collections::Collect;
 use synod_consensus::engine::{ValidatorId, params_of};
 use synod_experiment::answer::describe_network;
 use synod_experiment::protocols;
@@ -129,7 +129,7 @@ pub(super) fn story(cast: &[String], moves: &[String], scenario: &Scenario) -> V
     let mut lines = cast.to_vec();
     lines.extend(moves.iter().zip(1..).map(|(sentence, number)| format!("{number}. {sentence}")));
     let engine = scenario.chain.engine.about().name;
-    for name in scenario.schedule.iter().flat_map(|it| &it.behaviour).collect_set() {
+    for name in scenario.schedule.iter().flat_map(|it| &it.behaviour).collect::<BTreeSet<_>>() {
         let does = adversaries::describe(engine, name);
         lines.extend(does.map(|does| format!("The adversary `{name}`: {does}")));
     }

@@ -1,6 +1,5 @@
 //! The findings of any simulated attack, as a table and as a plot.
 
-use synod_collections::SharedSort;
 use synod_experiment::attack::confirmations_needed;
 use synod_plots::{Plot, Point, Series};
 use synod_scenario::attack::{Finding, Findings, Measure, Parameter, PlotAxis};
@@ -115,7 +114,7 @@ pub(super) fn plot(attack: &str, found: &Findings) -> Plot {
             series[index].points.push(point);
         }
     }
-    series.iter_mut().for_each(|it| it.line.shared_sort_by(|one, other| one.0.total_cmp(&other.0)));
+    series.iter_mut().for_each(|it| it.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
     let is_success = model.measure == Measure::Success;
     if !is_success {
         let line = vec![(0.0, 0.0), (0.5, 0.5)];
