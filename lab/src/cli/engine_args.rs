@@ -1,6 +1,5 @@
 //! The options for an engine, which `synod up` and `synod switch` share.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
@@ -133,7 +132,7 @@ pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
     params
         .iter()
         .map(|(name, text)| (name.replace('-', "_"), json(text)))
-        .collect::<BTreeMap<_, _>>()
+        .collect()
 }
 
 /// Like [`EngineArgs::read_stakes`], for parameters whose paths start at `folder`.
