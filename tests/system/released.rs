@@ -161,6 +161,7 @@ fn kill_migration(peer: &Path) {
     for (point, is_replaced) in [
         ("store/drafted", false),
         ("store/upgraded", true),
+        ("store/migrated", true),
         ("store/log-replayed", true),
         ("store/log-begun", true),
         ("store/schema-raised", true),

@@ -1,7 +1,9 @@
 //! Brings the tables of an earlier schema into today's layout, when a store is opened. No other
 //! module knows an earlier layout of the tables.
 //!
-//! All steps are one transaction, so a crash leaves the store as it was, or migrated.
+//! All steps are one transaction, so a crash leaves the store as it was, or migrated. The schema
+//! is raised only when the next log begins, because it also says how the old log is read. Until
+//! then, the steps are repeated and find nothing to move.
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use synod_consensus::Record as ReplicaRecord;
@@ -33,11 +35,14 @@ pub(super) fn migrate(tables: &Tables) -> Result<(), StoreError> {
     let transaction = tables.begin()?;
     if schema == SCHEMA_WITH_COIN_RECORDS {
         move_coins(tables, &transaction)?;
+        // This step must not be repeated, and such a store has no log.
+        identity::write_schema(&transaction)?;
     }
     move_tx_index(&transaction)?;
     move_payments(tables, &transaction)?;
-    identity::write_schema(&transaction)?;
-    transaction.commit().map_err(storage)
+    transaction.commit().map_err(storage)?;
+    synod_crash::point("store/migrated");
+    Ok(())
 }
 
 fn move_coins(tables: &Tables, transaction: &WriteTransaction) -> Result<(), StoreError> {

@@ -84,6 +84,10 @@ impl Tables {
                 None => drop(meta.remove(META_LOG).map_err(storage)?),
             }
             drop(meta);
+            // The new log follows the rules of today's schema.
+            if log.is_some() {
+                identity::write_schema(&transaction)?;
+            }
             transaction.commit().map_err(storage)
         })
     }
