@@ -236,7 +236,7 @@ impl Light {
             return out.reject(from, Reject::TooMany);
         }
         match message {
-            // Votes are for validators only, but earlier releases send `Hello` to all.
+            // A light client follows certificates, and needs neither votes nor signals.
             Message::Agreement(_) => {}
             Message::Other(signal) if signal.is_signal() => {}
             // A light client never requests blocks or transactions.

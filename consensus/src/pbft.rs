@@ -74,7 +74,7 @@ pub use self::commit::Commit;
 pub(crate) use self::engine::PbftEngine;
 use self::log::Log;
 pub(crate) use self::message::PROTOCOL_KINDS;
-pub use self::message::{Hello, Message, PROOFS_BYTES_MAX};
+pub use self::message::{Message, PROOFS_BYTES_MAX};
 pub use self::new_view::{NewView, choose_orders};
 pub(crate) use self::parameters::PbftParameters;
 pub use self::params::{Params, Settings};
@@ -404,8 +404,6 @@ impl<P: Proposal> Agreement<P> {
             Message::Commit(commit) => self.on_commit(from, commit, out),
             Message::Decided { base, proposal } => self.on_decided(from, base, proposal, out),
             Message::Fetch { height, id } => self.on_fetch(from, height, &id, out),
-            // Earlier releases send it. The host knows better who the peer is.
-            Message::Hello { .. } => {}
             Message::Mark(reply) => self.on_mark(from, &reply, out),
             Message::NewView(new_view) => self.on_new_view(from, new_view, out),
             Message::PrePrepare { order, proposal } => {

@@ -45,8 +45,8 @@ pub enum Forgery {
     Easy,
     /// The block's time is one millisecond too far in the future.
     Future,
-    /// A neighbour repeats the greeting of a validator, as validators of the first release sent it.
-    /// Only on chains of validators.
+    /// A neighbour repeats a message that a validator of pBFT has signed, to pass as that
+    /// validator.
     Greeting,
     /// The block's target claims 65,536 times the required work.
     Hard,

@@ -199,7 +199,6 @@ impl<P: Equivocable> MessageRewriter<P> {
                 Message::Decided { base, proposal: proposal.clone() }
             }
             Message::Fetch { .. }
-            | Message::Hello { .. }
             | Message::Mark(_)
             | Message::Proposal(_)
             | Message::Recall { .. }

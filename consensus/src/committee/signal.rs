@@ -1,7 +1,6 @@
 //! The messages of the replicas themselves, on a chain with validators.
 //!
-//! They travel as those of a plugin engine, under a tag that no engine has. An earlier release
-//! drops them without blaming the sender.
+//! They travel as those of a plugin engine, under a tag that no engine has.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::Payload;

@@ -193,11 +193,9 @@ impl<'a> Context<'a> {
         self.requests.push(Request::PostponeDownloads(until));
     }
 
-    /// Refuses a message of another engine. Votes are ignored, because earlier releases send some
-    /// to all peers.
+    /// Refuses a message of another engine.
     pub(crate) fn refuse(&mut self, from: PeerId, message: &Message) {
         match message {
-            Message::Agreement(_) => {}
             Message::Evidence(_) => self.out.reject(from, Reject::BlockEvidenceOff),
             _ => self.out.reject(from, Reject::Unsolicited),
         }

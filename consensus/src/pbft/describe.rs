@@ -75,7 +75,6 @@ impl<P> Message<P> {
             Self::Prepare(it) => vote(it.body().0.view, it.body().0.height),
             Self::ViewChange(it) => format!("to view {}", it.body().view),
             Self::Checkpoint(_)
-            | Self::Hello { .. }
             | Self::Mark(_)
             | Self::Proposal(_)
             | Self::Recall { .. }

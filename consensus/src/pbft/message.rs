@@ -1,8 +1,8 @@
 //! Messages between replicas.
 
 use serde::{Deserialize, Serialize};
-use synod_ledger::{BlockId, ChainId, Height, digest};
-use synod_machine::{Bytes, Reject, Wire};
+use synod_ledger::{BlockId, Height};
+use synod_machine::Wire;
 
 use super::checkpoint::Checkpoint;
 use super::commit::Commit;
@@ -10,28 +10,10 @@ use super::new_view::NewView;
 use super::pre_prepare::PrePrepare;
 use super::prepare::Prepare;
 use super::recovery::{RecoveryPoint, RecoveryReply};
-use super::signed::{Signed, Statement};
+use super::signed::Signed;
 use super::status::ReplicaStatus;
-use super::types::{Decision, Proposal, ValidatorId, VotingRules};
+use super::types::{Decision, Proposal};
 use super::view_change::ViewChange;
-
-/// A validator's introduction on a new connection, as earlier releases send it. It is ignored,
-/// because another peer could repeat it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Hello {
-    /// A number that the validator draws at each start.
-    pub salt: u64,
-}
-
-impl Statement for Hello {
-    fn digest(&self, chain: ChainId) -> Bytes<32> {
-        digest("hello", &(chain, self))
-    }
-
-    fn check_content(&self, _: ValidatorId, _: &VotingRules) -> Result<(), Reject> {
-        Ok(())
-    }
-}
 
 /// A message between replicas.
 ///
@@ -56,13 +38,6 @@ pub enum Message<P> {
         height: Height,
         /// The proposal's id.
         id: BlockId,
-    },
-    /// The sender introduces itself as a validator. Earlier releases send this, and it is ignored.
-    Hello {
-        /// The signed introduction.
-        hello: Signed<Hello>,
-        /// Whether the receiver should introduce itself, too.
-        asks: bool,
     },
     /// The response to `Recall`: the sender's last decision. The paper's REPLY-STABLE (TOCS 2002,
     /// section 4.3.2).
@@ -101,7 +76,7 @@ pub enum Message<P> {
 /// with a decision and 16 prepared certificates of 6 kB.
 pub const PROOFS_BYTES_MAX: usize = 9 << 20;
 
-/// The kinds of the papers' messages. The others move blocks, or are ignored.
+/// The kinds of the papers' messages. The others move blocks.
 pub(crate) const PROTOCOL_KINDS: [&str; 10] = [
     "checkpoint",
     "commit",
@@ -124,7 +99,6 @@ impl<P: Proposal> Wire for Message<P> {
             Self::Commit(_) => "commit",
             Self::Decided { .. } => "decided",
             Self::Fetch { .. } => "fetch",
-            Self::Hello { .. } => "hello",
             Self::Mark(_) => "mark",
             Self::NewView(_) => "new_view",
             Self::PrePrepare { .. } => "pre_prepare",
@@ -152,7 +126,6 @@ impl<P: Proposal> Wire for Message<P> {
             | Self::Commit(_)
             | Self::Decided { .. }
             | Self::Fetch { .. }
-            | Self::Hello { .. }
             | Self::Mark(_)
             | Self::NewView(_)
             | Self::Prepare(_)

@@ -224,7 +224,7 @@ impl<P: Proposal> Agreement<P> {
         let connections = self.connections.values();
         connections
             .filter_map(|connection| Some((connection.validator?, connection.stable)))
-            .collect::<BTreeMap<_, _>>()
+            .collect()
     }
 
     /// Sends the first decisions above `decided`, the last height that the peer has decided, with

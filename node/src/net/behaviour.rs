@@ -305,25 +305,16 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
     }
 }
 
-/// The version of the messages between peers. Raise it when older programs would misunderstand or
-/// punish newer ones. Version 1, of release 157a69d, had validators that introduced themselves by a
-/// message. Version 2 had provider records without signatures. Version 3, of release e1e7bd6,
-/// gossiped decided blocks and relayed no votes. Version 5 adds `Withdraw`, which only the mesh
-/// sends, so networks with other gossip remain open to older programs.
-///
-/// An engine whose own messages have changed adds its revision, as in `4r1`.
+/// The version of the messages between peers. Raise it whenever their encoding or meaning changes.
+/// Nodes with different versions refuse each other.
+const MESSAGES_VERSION: u32 = 6;
+
+/// The version in the handshake. An engine whose own messages have changed adds its revision, as in
+/// `6r1`.
 pub(super) fn messages_version(config: &NetConfig) -> String {
-    let version = match config.gossip {
-        GossipKind::Mesh => "5",
-        GossipKind::Chord
-        | GossipKind::Flood
-        | GossipKind::Gossipsub
-        | GossipKind::Kadcast
-        | GossipKind::Plumtree => "4",
-    };
     match config.engine_version {
-        0 => version.to_owned(),
-        revision => format!("{version}r{revision}"),
+        0 => MESSAGES_VERSION.to_string(),
+        revision => format!("{MESSAGES_VERSION}r{revision}"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Messages that only a neighbour can send, because they depend on the connection.
 
-use synod_consensus::pbft::{self, Hello, Signed, ValidatorId, ValidatorIdentity};
+use synod_consensus::pbft::{self, Checkpoint, Signed, ValidatorId, ValidatorIdentity};
 use synod_consensus::{ChainTip, Message, Replica};
 use synod_ledger::{BlockId, BlockNode, Header, Height, Seal, SharedHeader, U256};
 use synod_machine::{Bytes, PeerId};
@@ -8,8 +8,8 @@ use synod_machine::{Bytes, PeerId};
 use crate::payer::signer;
 use crate::plan::validator_nodes::ValidatorNodes;
 
-/// A greeting of a validator other than `sender`. Validators of the first release signed greetings,
-/// which anybody can repeat. `None` if the chain has no validators.
+/// A harmless message that a validator other than `sender` has signed: its checkpoint of the era's
+/// first block. `None` if the chain has no validators.
 pub(crate) fn repeated_greeting(
     replica: &Replica,
     nodes: &ValidatorNodes,
@@ -21,8 +21,8 @@ pub(crate) fn repeated_greeting(
     let others: Vec<ValidatorId> = validators.filter(|id| nodes.node_of(*id) != sender).collect();
     let id = others[(draw % others.len() as u64) as usize];
     let identity = ValidatorIdentity { id, secret: signer(nodes.node_of(id)) };
-    let hello = Signed::new(rules, &identity, Hello { salt: draw });
-    Some(Message::Agreement(pbft::Message::Hello { hello, asks: false }))
+    let first = Checkpoint { height: rules.first_height, id: rules.genesis };
+    Some(Message::Agreement(pbft::Message::Checkpoint(Signed::new(rules, &identity, first))))
 }
 
 /// A branch that is not worth its memory: copies of the first headers of a replica's era, with

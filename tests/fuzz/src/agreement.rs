@@ -1,7 +1,7 @@
 //! Samples of the messages and records of PBFT validators.
 
 use synod_consensus::pbft::{
-    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare,
+    Checkpoint, Commit, Decision, Message, NewView, Order, PrePrepare, Prepare,
     PreparedCertificate, Record, RecoveryPoint, RecoveryReply, ReplicaStatus, Signed, Statement,
     ValidatorId, View, ViewChange,
 };
@@ -61,7 +61,6 @@ pub fn messages() -> Vec<Message<Block>> {
         Message::Decided { base: decision(), proposal: Some(block()) },
         Message::Decided { base: decision(), proposal: None },
         Message::Fetch { height, id },
-        Message::Hello { hello: signed(Hello { salt: 1 << 40 }), asks: true },
         Message::Mark(signed(RecoveryReply { salt: 1 << 40, base: decision() })),
         Message::NewView(new_view()),
         Message::PrePrepare { order: signed(PrePrepare(order())), proposal: block() },

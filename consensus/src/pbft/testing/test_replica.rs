@@ -305,7 +305,7 @@ impl TestReplica {
                 format!("decided {}{}{with_proposal}", self.letter_of(base.id), base.height.0)
             }
             Message::Fetch { height, id } => format!("fetch {}{}", self.letter_of(*id), height.0),
-            Message::Hello { .. } | Message::Recall { .. } | Message::Status(_) => return None,
+            Message::Recall { .. } | Message::Status(_) => return None,
             Message::Mark(reply) => format!("last decision {}", reply.body().base.height.0),
             Message::NewView(new_view) => {
                 let orders =

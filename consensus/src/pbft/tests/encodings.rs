@@ -10,7 +10,7 @@ use synod_machine::Bytes;
 use crate::pbft::testing::test_replica::test_proposal;
 use crate::pbft::testing::{GENESIS, TestProposal};
 use crate::pbft::{
-    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare,
+    Checkpoint, Commit, Decision, Message, NewView, Order, PrePrepare, Prepare,
     PreparedCertificate, Proposal, Record, RecoveryPoint, RecoveryReply, ReplicaStatus, Signed,
     Statement, ValidatorId, View, ViewChange,
 };
@@ -64,7 +64,6 @@ fn messages() -> Vec<Message<TestProposal>> {
         Message::Decided { base: decision(), proposal: Some(a()) },
         Message::Decided { base: decision(), proposal: None },
         Message::Fetch { height, id },
-        Message::Hello { hello: signed(Hello { salt: 7 }), asks: true },
         Message::Mark(signed(RecoveryReply { salt: 7, base: decision() })),
         Message::NewView(new_view()),
         Message::PrePrepare { order: signed(PrePrepare(order())), proposal: a() },
@@ -100,7 +99,6 @@ fn the_wire_format_of_messages_is_stable() {
         "decided cfe4cd53",
         "decided 56d6da2f",
         "fetch ffe76102",
-        "hello 897d4f9c",
         "mark 735820a1",
         "new_view d1cd7673",
         "pre_prepare b4a2e550",

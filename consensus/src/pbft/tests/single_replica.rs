@@ -11,8 +11,8 @@ use synod_machine::{Bytes, Input, Out, PeerId, Protocol, Reject, Time};
 use crate::pbft::testing::test_replica::{TestReplica, change, genesis, test_proposal};
 use crate::pbft::testing::{GENESIS, TestProposal, rules, secret, settings};
 use crate::pbft::{
-    Agreement, Checkpoint, Command, Commit, Decision, Hello, Message, NewView, PIPELINE_DEPTH_MAX,
-    Params, PrePrepare, Prepare, Proposal, Signed, VALIDATORS_MAX, ValidatorId, Validators,
+    Agreement, Checkpoint, Command, Commit, Decision, Message, NewView, PIPELINE_DEPTH_MAX, Params,
+    PrePrepare, Prepare, Proposal, Signed, VALIDATORS_MAX, ValidatorId, Validators,
     ValidatorsError, View, ViewChange,
 };
 
@@ -510,11 +510,11 @@ fn messages_from_a_closed_connection_are_ignored() {
 
 /// `TestReplica` checks that each broadcast goes to all other validators and to nobody else.
 #[test]
-fn a_stranger_that_repeats_a_validators_hello_gets_no_votes() {
+fn a_stranger_that_repeats_a_validators_checkpoint_gets_no_votes() {
     let (mut replica, [a]) = TestReplica::with_chain(1, ['A']);
     replica.step(Input::PeerUp(PeerId(9)));
-    let hello = replica.sign(0, Hello { salt: 1 });
-    assert_eq!(replica.receive(9, Message::Hello { hello, asks: true }), NOTHING);
+    let checkpoint = replica.sign(0, Checkpoint { height: Height::GENESIS, id: GENESIS });
+    assert_eq!(replica.receive(9, Message::Checkpoint(checkpoint)), NOTHING);
     replica.pre_prepare(0, &a);
     assert_eq!(replica.validate(&a).last().map(String::as_str), Some("all: prepare v0 A1"));
 }

@@ -13,7 +13,8 @@ use synod_ledger::{
 };
 
 use crate::pbft::{
-    self, Decision, Hello, Signed, ValidatorId, ValidatorIdentity, View, ViewChange, VotingRules,
+    self, Checkpoint, Decision, Signed, ValidatorId, ValidatorIdentity, View, ViewChange,
+    VotingRules,
 };
 use crate::testing::test_peer::{P1, P2, P3, P4, TestPeer, TestReplica, Tested};
 use crate::testing::{Branch, chain_with, claim_with_work, coin, hash, headers, key, params, pay};
@@ -309,15 +310,13 @@ fn a_client_asks_the_primary_then_all_validators_and_accepts_f_plus_one_equal_re
 }
 
 #[test]
-fn a_stranger_that_repeats_a_validators_hello_gets_no_payments() {
+fn a_stranger_that_repeats_a_validators_checkpoint_gets_no_payments() {
     let chain = chain();
     let (mut node, tx) = client(&chain);
-    let hello = Signed::new(&rules(&chain), &identity(3), Hello { salt: 1 });
+    let first = Checkpoint { height: Height::GENESIS, id: chain.block().id() };
+    let checkpoint = Signed::new(&rules(&chain), &identity(3), first);
     node.connect(P4);
-    assert!(
-        node.receive(P4, Message::Agreement(pbft::Message::Hello { hello, asks: false }))
-            .is_empty()
-    );
+    assert!(node.receive(P4, Message::Agreement(pbft::Message::Checkpoint(checkpoint))).is_empty());
     node.submit(&tx);
     node.wait(Duration::from_millis(500));
     assert_eq!(node.fire(Timer::Refresh)[..2], TO_ALL);

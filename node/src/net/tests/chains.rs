@@ -180,7 +180,7 @@ async fn a_stranger_is_served_but_is_not_a_peer() {
         }
     };
     timeout(TIMEOUT, exchange).await.expect("the node serves strangers");
-    assert_eq!(observed.version, Some(format!("/synod/{GENESIS}/gossipsub/4")));
+    assert_eq!(observed.version, Some(format!("/synod/{GENESIS}/gossipsub/6")));
     assert_eq!(observed.found_peers, BTreeSet::from([first.peer(), second.peer()]));
     assert_eq!(observed.received_messages, [b"news"]);
 
