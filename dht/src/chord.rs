@@ -71,8 +71,8 @@ enum RequestKind {
     CheckFinger,
     /// `Fetch` a replica's entries, for the lookup with this id.
     Fetch(u32),
-    /// `Store` entries that are handed over. The number is the index of their key in the batch.
-    HandOver(u8),
+    /// `Store` entries that are handed over.
+    HandOver,
     /// `Offer` keys that the node may lack.
     Offer,
     /// `Ping` the owner of a key, for the lookup with this id.
@@ -288,7 +288,7 @@ impl Chord {
                 RequestKind::Stabilise => return self.stabilise(now, request.node, 1, out),
                 RequestKind::CheckFinger
                 | RequestKind::Fetch(_)
-                | RequestKind::HandOver(_)
+                | RequestKind::HandOver
                 | RequestKind::Offer
                 | RequestKind::ReadRepair
                 | RequestKind::Step(_)
@@ -314,7 +314,7 @@ impl Chord {
             RequestKind::Fetch(lookup) | RequestKind::Store(lookup) => {
                 self.on_replica_failed(now, lookup, node, is_unanswered, out);
             }
-            RequestKind::HandOver(index) => self.on_handed_over(now, index, false, out),
+            RequestKind::HandOver => self.on_handed_over(now, out),
             RequestKind::Offer => self.abort_transfer(now, out),
             RequestKind::PingOwner(lookup) | RequestKind::Step(lookup) => {
                 self.on_step_failed(now, lookup, node, is_unanswered, out);

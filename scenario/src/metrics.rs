@@ -206,7 +206,7 @@ impl Figures {
         self.by_metric
             .iter()
             .filter_map(|(id, figure)| Some((id.spec().name, figure.ok()?)))
-            .collect::<BTreeMap<_, _>>()
+            .collect()
     }
 
     /// The reasons by the names of the metrics that were not measured.
@@ -214,7 +214,7 @@ impl Figures {
         self.by_metric
             .iter()
             .filter_map(|(id, figure)| Some((id.spec().name, figure.err()?)))
-            .collect::<BTreeMap<_, _>>()
+            .collect()
     }
 }
 

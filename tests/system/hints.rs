@@ -9,7 +9,7 @@ use crate::support::program;
 fn suggestions_in_errors_notes_and_results_repeat_the_directory() {
     let mut net = NetDir::new();
     net.path.set_file_name("it's a $net");
-    let dir = r"--dir 'it'\''s a $net'";
+    let dir = r#"--dir "it's a "'$net'"#;
     let shell = |line: &str| {
         let mut shell = Command::new("sh");
         shell.args(["-c", &format!("synod() {{ \"$0\" \"$@\"; }}\n{line} 2>&1")]).arg(program());
@@ -22,7 +22,7 @@ fn suggestions_in_errors_notes_and_results_repeat_the_directory() {
         ("@ status", "`synod up @` creates one"),
         ("up --nodes 2 --mine on-demand --detach @", "\n  synod status @\n"),
         ("wallet show nobody @", "`synod wallet list @`"),
-        ("wallet show nobody --json @", "`synod wallet list --dir 'it'"),
+        ("wallet show nobody --json @", r#"`synod wallet list --dir \"it's"#),
         ("stake show @", "`synod switch pos @` changes"),
         ("up --consensus pbft @", "`synod switch pbft @` changes"),
         ("sim run nothing @", "`synod sim list`"),

@@ -3,7 +3,6 @@
 //! Each has a type of [`Parameters`], as plugin engines have. In a genesis they are fields of
 //! the engine's struct, beside those that follow from the network.
 
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use serde::Serialize;
@@ -59,9 +58,7 @@ pub fn params_of(genesis: &Genesis) -> EngineFields {
 fn fields_in<P: Parameters>(params: &impl Serialize) -> EngineFields {
     let table = serde_json::to_value(params).expect("a genesis can be written as JSON");
     let names = fields_of(&P::default()).into_keys();
-    names
-        .filter_map(|name| table.get(&name).map(|value| (name, value.clone())))
-        .collect::<BTreeMap<_, _>>()
+    names.filter_map(|name| table.get(&name).map(|value| (name, value.clone()))).collect()
 }
 
 #[cfg(test)]

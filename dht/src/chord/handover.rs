@@ -35,9 +35,6 @@ pub(super) struct Handover {
     batch: Vec<Id>,
     /// The number of pages of entries that were sent and not confirmed yet.
     unconfirmed: u16,
-    /// One bit for each key of the batch, which is set if the receiver has not stored all its
-    /// entries.
-    refused: u32,
     /// The beginning of the arc that is searched for misplaced keys, while the search is in
     /// progress.
     misplaced_from: Option<Id>,
@@ -193,14 +190,13 @@ impl Chord {
             self.handover.batch = batch;
             return self.abort_transfer(now, out);
         }
-        self.handover.refused = 0;
-        for (index, &key) in (0_u8..).zip(&batch).filter(|(index, _)| wanted >> index & 1 == 1) {
+        for (_, &key) in (0_u8..).zip(&batch).filter(|(index, _)| wanted >> index & 1 == 1) {
             let pages: Vec<Vec<Entry>> =
                 self.store.get(key).chunks(ENTRIES_MAX).map(<[Entry]>::to_vec).collect();
             for entries in pages {
                 self.handover.unconfirmed += 1;
                 let store = |number| Message::Store { number, key, entries };
-                self.send_request(now, request.node, RequestKind::HandOver(index), out, store);
+                self.send_request(now, request.node, RequestKind::HandOver, out, store);
             }
         }
         self.handover.batch = batch;
@@ -209,16 +205,8 @@ impl Chord {
         }
     }
 
-    /// The receiver has stored or refused the entries of the batch's key at `index`, or did not
-    /// answer.
-    pub(super) fn on_handed_over(
-        &mut self,
-        now: Time,
-        index: u8,
-        is_stored: bool,
-        out: &mut Out<Self>,
-    ) {
-        self.handover.refused |= u32::from(!is_stored) << index;
+    /// The receiver has stored or refused a page of entries, or did not answer.
+    pub(super) fn on_handed_over(&mut self, now: Time, out: &mut Out<Self>) {
         self.handover.unconfirmed = self.handover.unconfirmed.saturating_sub(1);
         if self.handover.unconfirmed == 0 {
             self.end_batch(now, out);

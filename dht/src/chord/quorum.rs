@@ -225,16 +225,13 @@ impl Chord {
         out: &mut Out<Self>,
     ) {
         let is_store = |kind| {
-            matches!(
-                kind,
-                RequestKind::HandOver(_) | RequestKind::ReadRepair | RequestKind::Store(_)
-            )
+            matches!(kind, RequestKind::HandOver | RequestKind::ReadRepair | RequestKind::Store(_))
         };
         let Some(request) = self.requests.take(number, from, is_store) else {
             return out.reject(from, Reject::Unsolicited);
         };
-        if let RequestKind::HandOver(index) = request.kind {
-            self.on_handed_over(now, index, kept, out);
+        if matches!(request.kind, RequestKind::HandOver) {
+            self.on_handed_over(now, out);
         } else if let RequestKind::Store(id) = request.kind {
             self.set_reply(id, request.node, write_reply(kept));
             self.check_quorum(now, id, out);

@@ -141,11 +141,11 @@ impl ContentRouting {
             Dht::Chord => &self.chord()?.store,
             Dht::Kademlia => &self.kademlia()?.store,
         };
-        Some(store.keys().flat_map(|key| {
-            // An entry without a value is a withdrawal.
-            let records = store.get(key).iter().filter(|entry| !entry.value.is_empty());
-            records.map(move |entry| (key, entry.publisher))
-        }))
+        Some(
+            store
+                .keys()
+                .flat_map(|key| store.get(key).iter().map(move |entry| (key, entry.publisher))),
+        )
     }
 
     /// Returns the number of nodes at which this peer stores each of its provider records.

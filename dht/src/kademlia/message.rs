@@ -57,7 +57,8 @@ pub struct StoredEntry {
     pub entry: Entry,
     /// The number of closest nodes that must store the entry.
     pub replicas: u8,
-    /// The time in seconds until the entry expires, unless it is published again.
+    /// The time in seconds for which the sender keeps the entry, or 0 from its publisher. It is
+    /// not signed, so the receiver goes by the time of publication.
     pub secs: u32,
 }
 

@@ -282,7 +282,7 @@ impl Kademlia {
         if ends_early(&read) && !entries.is_empty() && !self.defences().detection {
             return out.emit(Event::Got {
                 query,
-                result: without_withdrawals(entries),
+                result: for_host(entries),
                 cost: Cost::default(),
             });
         }
@@ -331,7 +331,7 @@ impl Kademlia {
         if let Some(node) = closest_without {
             entries.iter().for_each(|entry| self.replicate(now, node, key, entry, out));
         }
-        out.emit(Event::Got { query, result: without_withdrawals(entries), cost });
+        out.emit(Event::Got { query, result: for_host(entries), cost });
     }
 
     /// Ends a read after its lookup. Returns the latest entry of each publisher, and sends it to
@@ -361,7 +361,7 @@ impl Kademlia {
                 latest.iter().filter(|stored| !replied.iter().any(|old| old.entry == stored.entry));
             missing.for_each(|entry| self.replicate(now, node, lookup.target(), entry, out));
         }
-        without_withdrawals(latest)
+        for_host(latest)
     }
 
     /// Stores a value on its replicas.
@@ -458,9 +458,8 @@ fn lookup_result(lookup: &Lookup) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the entries for the host, without those that their publishers have withdrawn.
-fn without_withdrawals(entries: Vec<StoredEntry>) -> Result<Vec<Entry>, Failure> {
-    let entries = entries.into_iter().map(|stored| stored.entry);
-    let entries: Vec<Entry> = entries.filter(|entry| !entry.value.is_empty()).collect();
+/// Returns the entries for the host. A read without any has failed.
+fn for_host(entries: Vec<StoredEntry>) -> Result<Vec<Entry>, Failure> {
+    let entries: Vec<Entry> = entries.into_iter().map(|stored| stored.entry).collect();
     if entries.is_empty() { Err(Failure::NotFound) } else { Ok(entries) }
 }

@@ -18,9 +18,9 @@ use super::Id;
 pub struct Entry {
     /// The publisher's identifier.
     pub publisher: Id,
-    /// The version; a publisher increases it with each write under this key.
+    /// The time of its publication, in nanoseconds. A later entry replaces an earlier one.
     pub version: u64,
-    /// The value, at most [`ENTRY_BYTES_MAX`] bytes long. An empty value withdraws the entry.
+    /// The value, at most [`ENTRY_BYTES_MAX`] bytes long.
     #[serde(with = "serde_bytes")]
     pub value: Vec<u8>,
 }

@@ -1,6 +1,5 @@
 //! The parameters that all ordering protocols share, and the limits that follow from them.
 
-use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use core::fmt;
@@ -118,7 +117,7 @@ impl Policy {
             ("timeouts_grow".into(), self.timeouts_grow.into()),
             ("wait_for_disconnected".into(), self.waits_for_disconnected.into()),
         ];
-        fields.into_iter().collect::<BTreeMap<_, _>>()
+        fields.into_iter().collect()
     }
 
     fn new(

@@ -149,7 +149,7 @@ fn earlier_voters(
         .filter(|(other, _)| *other == link)
         .flat_map(|(_, votes)| votes)
         .map(|(by, _)| by)
-        .collect::<BTreeSet<_>>()
+        .collect()
 }
 
 /// The checkpoint of an epoch on the chain that ends with `tip`.

@@ -293,7 +293,7 @@ fn check_names(
     joiner: char,
     count_max: usize,
 ) -> Result<(), String> {
-    if names.len() > count_max || names.into_iter().collect::<BTreeSet<_>>().len() < names.len() {
+    if names.len() > count_max || names.iter().collect::<BTreeSet<_>>().len() < names.len() {
         return Err(format!("`{field}` may have at most {count_max} entries, and each only once"));
     }
     let is_plain = |name: &str| {

@@ -206,7 +206,7 @@ impl Run {
             changes: history.moves.to_vec(),
             counts: history.counts.clone(),
             kinds: traffic.iter().map(|it| it.kind).collect(),
-            sent: traffic.iter().map(|it| (it.kind, it.sent.messages)).collect::<BTreeMap<_, _>>(),
+            sent: traffic.iter().map(|it| (it.kind, it.sent.messages)).collect(),
             events: world.net().stats().events,
             end: world.net().now(),
             ..Self::default()

@@ -29,9 +29,10 @@ pub(crate) fn apply(load: &mut LoadConfig, end: Span) {
     let step = step(load, end);
     load.rate = Some(rate_of(0));
     for number in 1..STEPS {
-        let mut change = RateChange::default();
-        change.at = Span::from_nanos(load.from.nanos() + step.nanos() * u64::from(number));
-        change.rate = rate_of(number);
+        let change = RateChange {
+            at: Span::from_nanos(load.from.nanos() + step.nanos() * u64::from(number)),
+            rate: rate_of(number),
+        };
         load.changes.push(change);
     }
 }

@@ -98,7 +98,7 @@ fn estimates(
             two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
         Some((metric.clone(), sample.widened(of_runs, doubt)))
     };
-    metrics.into_iter().filter_map(estimate_of).collect::<BTreeMap<_, _>>()
+    metrics.into_iter().filter_map(estimate_of).collect()
 }
 
 /// See [`CellSummary::latencies`]. Transactions that were never confirmed keep the share below 1.
@@ -122,10 +122,7 @@ fn simulated(records: &[&RunRecord], doubt: f64) -> BTreeMap<String, Estimate> {
     for (name, value) in records.iter().flat_map(|record| &record.simulated) {
         values.entry(name).or_default().push(*value);
     }
-    values
-        .into_iter()
-        .map(|(name, values)| (name.clone(), estimate(&values, doubt)))
-        .collect::<BTreeMap<_, _>>()
+    values.into_iter().map(|(name, values)| (name.clone(), estimate(&values, doubt))).collect()
 }
 
 /// The reasons of the runs for each metric that is not among the cell's `figures`.

@@ -108,7 +108,7 @@ impl JoinTarget {
             gossip: description.deployment.gossip,
             payments: description.chain.payments,
             overlays: network.description().overlays_config(),
-            reserved_ports: network.nodes().ports().collect::<BTreeSet<_>>(),
+            reserved_ports: network.nodes().ports().collect(),
         })
     }
 

@@ -129,10 +129,7 @@ pub(super) fn fields(params: &[(String, String)]) -> EngineFields {
     let json = |text: &str| {
         serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks")
     };
-    params
-        .iter()
-        .map(|(name, text)| (name.replace('-', "_"), json(text)))
-        .collect()
+    params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))).collect()
 }
 
 /// Like [`EngineArgs::read_stakes`], for parameters whose paths start at `folder`.

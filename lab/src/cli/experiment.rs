@@ -376,7 +376,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     }
     command.extend(args.grid.hosts.iter().map(|file| format!(" --hosts {}", quote_path(file))));
     for AxisValues { axis, values } in &args.grid.only {
-        command += &format!(" --only {}", quote(format!("{axis}={}", values.join(","))));
+        command += &format!(" --only {}={}", quote(axis), quote(values.join(",")));
     }
     command.extend(args.grid.repetitions.map(|count| format!(" --repetitions {count}")));
     command.extend(args.grid.precision.map(|precision| format!(" --precision {}", precision.0)));

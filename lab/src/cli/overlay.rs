@@ -129,11 +129,7 @@ async fn update_height(network: &Network, peer: &mut ConnectedPeer) {
 fn peer_names(context: &Context) -> BTreeMap<String, String> {
     let Ok(network) = context.network() else { return BTreeMap::new() };
     // Routing tables may still have a node that was removed.
-    network
-        .nodes()
-        .ever()
-        .map(|(_, node)| (node.peer_id.clone(), node.name.clone()))
-        .collect::<BTreeMap<_, _>>()
+    network.nodes().ever().map(|(_, node)| (node.peer_id.clone(), node.name.clone())).collect()
 }
 
 fn table_text(

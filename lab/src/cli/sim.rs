@@ -79,7 +79,7 @@ impl Overrides {
         let peers = self.peers.map_or_else(String::new, |peers| format!(" --nodes {peers}"));
         let codec = if self.codec { " --codec" } else { "" };
         let set = self.set.iter().map(|(field, value)| {
-            format!(" --set {}", crate::quote::quote(format!("{field}={value}")))
+            format!(" --set {}={}", crate::quote::quote(field), crate::quote::quote(value))
         });
         format!("{peers}{codec}{}", set.collect::<String>())
     }

@@ -227,9 +227,7 @@ impl Command {
             Self::Restart { .. } => vec![crash(peers.clone()), Action::Start { at, peers }],
             Self::Resume { .. } => vec![Action::Resume { at, peers }],
             Self::Switch { ref engine } => {
-                let mut switch = Switch::default();
-                switch.at = at;
-                switch.engine = Some(engine.clone());
+                let switch = Switch { at, engine: Some(engine.clone()), ..Switch::default() };
                 vec![Action::Switch(Box::new(switch))]
             }
             Self::Attack { .. }

@@ -186,7 +186,7 @@ impl Driver {
         }
         nodes.extend(routing.added_searches().iter().flat_map(|added| added.neighbours()));
         let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();
-        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect::<BTreeSet<_>>()
+        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect()
     }
 }
 

@@ -28,14 +28,16 @@ pub(super) fn params(
 ) -> Result<Parts, StartError> {
     let key = public_key(identity);
     let seed = seed_of(identity);
-    let mut parts = Parts::default();
-    parts.behaviour = match config.adversary.as_deref() {
-        Some(GRINDER) => synod_peer::Behaviour::Grind,
-        Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
-        Some(SABOTEUR) => synod_peer::Behaviour::Sabotage,
-        Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
-        // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
-        _ => synod_peer::Behaviour::Honest,
+    let mut parts = Parts {
+        behaviour: match config.adversary.as_deref() {
+            Some(GRINDER) => synod_peer::Behaviour::Grind,
+            Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
+            Some(SABOTEUR) => synod_peer::Behaviour::Sabotage,
+            Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
+            // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
+            _ => synod_peer::Behaviour::Honest,
+        },
+        ..Parts::default()
     };
     let neighbours = neighbours::Params {
         own: PublicIdentity(Bytes(key)),

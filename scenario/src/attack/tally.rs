@@ -47,7 +47,7 @@ impl Tally {
     pub(super) fn of_race(depth: Option<u64>, blocks: u64) -> Self {
         Self {
             delivered: 1,
-            depths: depth.map(|depth| (depth, 1)).into_iter().collect::<BTreeMap<_, _>>(),
+            depths: depth.map(|depth| (depth, 1)).into_iter().collect(),
             attacker_blocks: blocks,
             attacker_blocks_lost: if depth.is_some() { 0 } else { blocks },
             ..Self::default()

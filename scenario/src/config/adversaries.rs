@@ -78,7 +78,7 @@ impl ValidatorBehaviour {
 
     fn name(self) -> String {
         let Self::Other(name) = self else {
-            return serde_json::to_value(&self)
+            return serde_json::to_value(self)
                 .ok()
                 .and_then(|name| Some(name.as_str()?.to_owned()))
                 .unwrap_or_default();

@@ -74,7 +74,7 @@ impl Twins {
         let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
             twins_in(&plan.adversaries).partition(|peer| plan.validators().contains(*peer));
         Self {
-            originals: copies.into_iter().zip(originals).collect::<BTreeMap<_, _>>(),
+            originals: copies.into_iter().zip(originals).collect(),
             rng: Rng::new(plan.seed, 0, "twins"),
             is_stopped: false,
         }

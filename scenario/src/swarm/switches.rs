@@ -211,9 +211,7 @@ impl SwitchGenerator<'_> {
     fn faulty_from(&self, at: Span) -> BTreeSet<PeerId> {
         let later = self.scenario.actions.iter().filter(|action| action.at() >= at);
         let wipes = later.filter(|action| matches!(action, Action::Wipe { .. }));
-        peers_of(&self.scenario.adversaries)
-            .chain(wipes.flat_map(Action::peers))
-            .collect::<BTreeSet<_>>()
+        peers_of(&self.scenario.adversaries).chain(wipes.flat_map(Action::peers)).collect()
     }
 
     /// The number of full nodes. A light client comes after them.

@@ -22,9 +22,8 @@ const EXCEPTIONS: [(OverlayKind, &str, &str); 2] = [
 
 /// The settings of `synod compare search`.
 fn results(mode: OverlayKind, peers: u32, popularity: f64) -> SearchResults {
-    let mut settings = ComparisonSettings::default();
-    settings.redundancy = Some(1);
-    settings.ttl = 32;
+    let settings =
+        ComparisonSettings { redundancy: Some(1), ttl: 32, ..ComparisonSettings::default() };
     let config = ComparisonConfig { popularity, ..ComparisonConfig::new(mode, peers, 500, 1) };
     run(&config, settings, &|| false).expect("nothing stops it").searches
 }

@@ -54,6 +54,6 @@ impl Crdt for Register {
             .iter()
             .filter(|(_, later)| later.is_empty())
             .map(|(Write(value), _)| *value)
-            .collect::<BTreeSet<_>>()
+            .collect()
     }
 }

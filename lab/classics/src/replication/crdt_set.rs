@@ -57,7 +57,7 @@ impl Crdt for Set {
     }
 
     fn value(&self) -> BTreeSet<u8> {
-        self.tags.iter().map(|(element, _)| *element).collect::<BTreeSet<_>>()
+        self.tags.iter().map(|(element, _)| *element).collect()
     }
 
     fn defined(updates: &[(Update, Vec<Update>)]) -> BTreeSet<u8> {
@@ -65,6 +65,6 @@ impl Crdt for Set {
             Update::Add(element) if !later.contains(&Update::Remove(element)) => Some(element),
             Update::Add(_) | Update::Remove(_) => None,
         };
-        updates.iter().filter_map(survivor).collect::<BTreeSet<_>>()
+        updates.iter().filter_map(survivor).collect()
     }
 }

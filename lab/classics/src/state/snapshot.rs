@@ -151,7 +151,7 @@ impl<M: Money> Process for Bank<M> {
         Self {
             money: M::new(cx.me, cx.setup),
             recorded: None,
-            open: cx.others().collect::<BTreeSet<_>>(),
+            open: cx.others().collect(),
             under_way: Vec::new(),
         }
     }

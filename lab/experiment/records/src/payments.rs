@@ -96,8 +96,7 @@ mod tests {
 
     #[test]
     fn each_transaction_has_a_line_with_the_escaped_labels_of_its_run() {
-        let mut node = NodeCosts::default();
-        node.region = Some("a,b".to_owned());
+        let node = NodeCosts { region: Some("a,b".to_owned()), ..NodeCosts::default() };
         let earlier = RunRecord {
             cell: vec!["=a,b".to_owned()],
             seed: 7,

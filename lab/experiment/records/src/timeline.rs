@@ -208,9 +208,11 @@ mod tests {
             tx.committed = committed.map(time);
             tx
         };
-        let mut log = RunLog::default();
-        log.window = time(window_ms.start)..time(window_ms.end);
-        log.transactions = Some(times.iter().map(logged).collect());
+        let log = RunLog {
+            window: time(window_ms.start)..time(window_ms.end),
+            transactions: Some(times.iter().map(logged).collect()),
+            ..RunLog::default()
+        };
         Timeline::of(&log)
     }
 
@@ -237,13 +239,15 @@ mod tests {
         let mut tx = LoggedTx::default();
         tx.submitted = Some(Time::ZERO);
         tx.committed = Some(Time::from_secs(3));
-        let mut log = RunLog::default();
-        log.window = Time::ZERO..Time::from_secs(4);
-        log.transactions = Some(vec![tx]);
-        log.eras = vec![
-            LoggedEra::new(1, "pow", Time::ZERO),
-            LoggedEra::new(2, "pos", Time::from_secs(2)),
-        ];
+        let mut log = RunLog {
+            window: Time::ZERO..Time::from_secs(4),
+            transactions: Some(vec![tx]),
+            eras: vec![
+                LoggedEra::new(1, "pow", Time::ZERO),
+                LoggedEra::new(2, "pos", Time::from_secs(2)),
+            ],
+            ..RunLog::default()
+        };
         log.eras[0].span.end = Time::from_secs(1);
         let timeline = Timeline::of(&log);
         let expected = ["0,1,1,0,0,2,2,,1,pow,0", "1,1,0,0,0,,,,1,pow,1", "2,1,0,0,0,,,,2,pos,0"];

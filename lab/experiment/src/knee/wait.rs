@@ -139,9 +139,10 @@ pub(super) mod tests {
             tx
         };
         let times = (0..).map(|number| f64::from(number) / attempt.rate);
-        let mut log = RunLog::default();
-        log.transactions = Some(times.take_while(|it| at(*it) < attempt.end).map(logged).collect());
-        log
+        RunLog {
+            transactions: Some(times.take_while(|it| at(*it) < attempt.end).map(logged).collect()),
+            ..RunLog::default()
+        }
     }
 
     /// A server that commits 100 transactions a second, each 2 s after its turn. It refuses those
@@ -159,8 +160,7 @@ pub(super) mod tests {
                     transactions.push(tx);
                 }
             }
-            let mut log = RunLog::default();
-            log.transactions = Some(transactions);
+            let log = RunLog { transactions: Some(transactions), ..RunLog::default() };
             Ok(Waits::of(&log, end))
         }
     }

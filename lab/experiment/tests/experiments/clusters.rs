@@ -101,7 +101,7 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     let script =
         fs::read_to_string(folder.path().join("slurm.sh")).expect("the job's script was written");
     let call = format!(
-        "exec '/opt/it'\\''s synod' run --resume {} --part \"$SLURM_ARRAY_TASK_ID/8\" \
+        "exec \"/opt/it's synod\" run --resume {} --part \"$SLURM_ARRAY_TASK_ID/8\" \
          --jobs 1\n",
         synod_text::escape::shell(&path)
     );

@@ -237,8 +237,10 @@ impl LoadTally {
             tx.client_latency = confirmed.map(|at| at.saturating_duration_since(accepted.due));
             tx
         };
-        let mut log = RunLog::default();
-        log.transactions = Some(self.accepted.iter().map(logged).collect());
+        let mut log = RunLog {
+            transactions: Some(self.accepted.iter().map(logged).collect()),
+            ..RunLog::default()
+        };
         log.eras.clone_from(&self.eras);
         log
     }

@@ -289,13 +289,16 @@ impl<'a> Host<'a> {
     async fn look(&self, node: usize) -> Result<NodeState, LocalnetError> {
         let client = self.client(node);
         let status = client.status().await.map_err(|error| self.error(node, error))?;
-        let mut state = NodeState::default();
-        state.node = node;
-        state.tip = status.tip;
-        state.height = status.height.0;
-        state.weight = work(&status);
-        state.conflict =
-            status.violation.map(|it| it.blocks.iter().map(|block| self.votes(block)).collect());
+        let mut state = NodeState {
+            node,
+            tip: status.tip,
+            height: status.height.0,
+            weight: work(&status),
+            conflict: status
+                .violation
+                .map(|it| it.blocks.iter().map(|block| self.votes(block)).collect()),
+            ..NodeState::default()
+        };
         let Some(pair) = &self.pair else { return Ok(state) };
         let standings = tokio::try_join!(
             standing(&client, pair.payment.id()),

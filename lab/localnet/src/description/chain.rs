@@ -1,6 +1,5 @@
 //! The chain of a network: its engine, its ledger and its first wallets.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use synod_consensus::PaymentRoute;
@@ -100,7 +99,7 @@ impl ChainDescription {
         };
         let defaults = defaults.iter().map(|&(name, value)| (name.to_owned(), value.into()));
         let set = self.params.iter().map(|(name, value)| (name.replace('-', "_"), value.clone()));
-        defaults.chain(set).collect::<BTreeMap<_, _>>()
+        defaults.chain(set).collect()
     }
 }
 

@@ -23,10 +23,8 @@ pub type OverlayFields = BTreeMap<String, Value>;
 
 /// Checks that a devnet has this parameter, and that the value, if given, has the right type.
 pub fn check_overlay_param(name: &str, value: Option<&Value>) -> Result<(), String> {
-    let mut all = OverlaysConfig::default();
     // These two fields are serialised only if they are set.
-    all.detection = true;
-    all.regions = true;
+    let all = OverlaysConfig { detection: true, regions: true, ..OverlaysConfig::default() };
     let mut known = fields(&all);
     for (field, remedy) in [
         ("doubling", "real nodes start at once; `synod node add` lets a network grow"),
@@ -66,8 +64,10 @@ impl Overlays {
     /// The parameters in `config` that these overlays use and that belong in a node's
     /// `[overlays.params]`. Defaults are left out.
     pub(super) fn params_in(&self, config: &OverlaysConfig, gossip: Gossip) -> OverlayFields {
-        let mut usual = OverlaysConfig::default();
-        usual.successors = Wiring::usual_successors(config.replicas);
+        let usual = OverlaysConfig {
+            successors: Wiring::usual_successors(config.replicas),
+            ..OverlaysConfig::default()
+        };
         let usual = fields(&usual);
         let mut params = fields(config);
         params.retain(|name, value| {

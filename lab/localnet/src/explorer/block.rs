@@ -241,7 +241,7 @@ impl Header {
                 .flat_map(|copy| &copy.children)
                 .copied()
                 .collect::<BTreeSet<_>>(),
-            siblings: siblings.iter().map(|sibling| sibling.id).collect::<BTreeSet<_>>(),
+            siblings: siblings.iter().map(|sibling| sibling.id).collect(),
             fork: Fork::of(id, at_height),
         })
     }

@@ -111,7 +111,7 @@ impl<T> Page<T> {
 impl TransactionRow {
     /// The addresses of the receivers that the row lists.
     pub(super) fn receivers(&self) -> BTreeSet<Address> {
-        self.to.iter().map(|receiver| receiver.owner.address).collect::<BTreeSet<_>>()
+        self.to.iter().map(|receiver| receiver.owner.address).collect()
     }
 }
 

@@ -373,7 +373,7 @@ impl Verdict {
             status: outcome_among(&info, sightings),
             block: info.block.zip(info.height).map(|(id, height)| BlockName { height, id }),
             confirmations: info.confirmations,
-            rivals: info.conflicts.iter().map(|conflict| conflict.id).collect::<BTreeSet<_>>(),
+            rivals: info.conflicts.iter().map(|conflict| conflict.id).collect(),
             conflicted_parent: info.conflicted_parent,
             taken_back: taken_back
                 .map(|it| BlockName { height: it.height, id: it.block })

@@ -99,9 +99,11 @@ pub(super) fn has_stakers(era: &EraState) -> bool {
 fn switch_to(before: &EraState, era: &EraState) -> Result<Switch, LocalnetError> {
     let EraState { genesis, description } = era;
     let chain = description.chain_config()?;
-    let mut switch = Switch::default();
-    switch.engine = Some(genesis.engine.as_str().to_owned());
-    switch.params = params_of(genesis);
+    let mut switch = Switch {
+        engine: Some(genesis.engine.as_str().to_owned()),
+        params: params_of(genesis),
+        ..Switch::default()
+    };
     switch.params.retain(|_, value| !value.is_null());
     // Without the parameter, validators would keep their stakes.
     if EngineType::named(genesis.engine.as_str()).is_ok_and(EngineType::weighs_stakes)

@@ -131,9 +131,7 @@ impl Wallets {
     /// The name of the wallet with each address. Wallets that cannot be read are left out.
     pub fn names_by_address(&self) -> BTreeMap<Address, String> {
         let names = self.names().unwrap_or_default().into_iter();
-        names
-            .filter_map(|name| Some((self.load(&name).ok()?.address, name)))
-            .collect::<BTreeMap<_, _>>()
+        names.filter_map(|name| Some((self.load(&name).ok()?.address, name))).collect()
     }
 
     /// Stores a key as a new wallet, encrypted with `passphrase`.

@@ -126,12 +126,13 @@ fn blocks(seen: &Sightings, makers: &BTreeMap<Address, PeerId>) -> Vec<LoggedBlo
     let main = seen.main_chain().map(|(id, _)| id).collect::<BTreeSet<_>>();
     let mut blocks = Vec::new();
     for (id, block) in seen.blocks.iter().filter(|(_, block)| block.height > 0) {
-        let mut logged = LoggedBlock::default();
-        logged.found = block.found_at;
-        logged.height = Height(block.height);
-        logged.is_on_chain = main.contains(id);
-        logged.transactions = block.payments.len();
-        logged.maker = block.rewarded.and_then(|address| makers.get(&address).copied());
+        let logged = LoggedBlock {
+            found: block.found_at,
+            height: Height(block.height),
+            is_on_chain: main.contains(id),
+            transactions: block.payments.len(),
+            maker: block.rewarded.and_then(|address| makers.get(&address).copied()),
+        };
         blocks.push(logged);
     }
     blocks

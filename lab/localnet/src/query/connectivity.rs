@@ -164,7 +164,7 @@ async fn cuts(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Faults>
         faults.cut.extend(strangers.map(|other| network.nodes()[*other].peer_id.clone()));
         (index, faults)
     });
-    join_all(cuts).await.into_iter().collect::<BTreeMap<_, _>>()
+    join_all(cuts).await.into_iter().collect()
 }
 
 async fn connections(network: &Network, index: NodeId) -> Connections {

@@ -269,7 +269,7 @@ async fn minters(
 async fn statuses(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Status> {
     let ask =
         async |index: &NodeId| Some((*index, reach::reach(network, *index).await.ok()?.status));
-    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect::<BTreeMap<_, _>>()
+    join_all(indices.iter().map(ask)).await.into_iter().flatten().collect()
 }
 
 /// The time until the first node can make a block, if all nodes must wait for their clocks for

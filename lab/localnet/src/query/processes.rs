@@ -112,7 +112,7 @@ pub fn failures(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Failu
     };
     let others = network.ask_each::<BTreeMap<_, _>>(&stopped, Request::Failures);
     let others = others.unwrap_or_default().into_iter().flatten();
-    network.own(&stopped).into_iter().filter_map(failure).chain(others).collect::<BTreeMap<_, _>>()
+    network.own(&stopped).into_iter().filter_map(failure).chain(others).collect()
 }
 
 /// The size of a node's store.
@@ -133,7 +133,7 @@ pub(crate) fn usage_of(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId
     let usage = |index| Some((index, ResourceUsage::of(network.state(index).pid()?)?));
     let others = network.ask_each::<BTreeMap<_, _>>(&network.within_reach(indices), Request::Usage);
     let others = others.unwrap_or_default().into_iter().flatten();
-    network.own(indices).into_iter().filter_map(usage).chain(others).collect::<BTreeMap<_, _>>()
+    network.own(indices).into_iter().filter_map(usage).chain(others).collect()
 }
 
 /// A node's log that is read while it grows.

@@ -69,13 +69,9 @@ impl ReachablePeer {
     }
 
     async fn merkle_root(&self, block: BlockRef) -> Result<Bytes<32>, ClientError> {
-        let headers = match self.client.headers(block).await {
-            // A node of an earlier release does not serve headers, so fall back to the whole block.
-            Err(ClientError::Api(_)) => Vec::new(),
-            headers => headers?,
-        };
-        match headers.first() {
+        match self.client.headers(block).await?.first() {
             Some(header) => Ok(header.root),
+            // The node answers for the block with the reason why it has no header.
             None => Ok(self.client.block(block).await?.root),
         }
     }

@@ -54,8 +54,7 @@ pub(crate) fn sent(page: &str) -> MessageCount {
 
 /// What a node has used, according to its `/metrics` page, without its processor time.
 pub(super) fn node_usage(page: &str) -> NodeUsage {
-    let mut usage = NodeUsage::default();
-    usage.sent = sent(page);
+    let mut usage = NodeUsage { sent: sent(page), ..NodeUsage::default() };
     for Counter { name, value, .. } in page.lines().filter_map(parse_counter) {
         match name {
             "synod_messages_received_total"
@@ -78,9 +77,7 @@ pub(super) fn node_usage(page: &str) -> NodeUsage {
 pub(super) fn received(page: &str) -> BTreeMap<String, u64> {
     let counters = page.lines().filter_map(parse_counter);
     let received = counters.filter(|counter| counter.name == "synod_messages_received_total");
-    received
-        .filter_map(|it| Some(((*it.labels.get("kind")?).to_owned(), it.value)))
-        .collect::<BTreeMap<_, _>>()
+    received.filter_map(|it| Some(((*it.labels.get("kind")?).to_owned(), it.value))).collect()
 }
 
 fn sent_of_kind<'a>(sample: &'a mut Counters, kind: &str) -> &'a mut MessageCount {
@@ -170,14 +167,14 @@ impl Counters {
 
     /// The resource usage of processes whose running times add up to `peer_seconds`.
     pub(crate) fn usage(&self, peer_seconds: f64) -> ProcessUsage {
-        let mut usage = ProcessUsage::default();
-        usage.peer_seconds = peer_seconds;
-        usage.cpu_seconds = self.cpu_seconds;
-        usage.core_wait_seconds = self.core_wait.map(CoreWait::excess_seconds);
-        usage.memory_peak_bytes = self.memory_peak_bytes;
-        usage.wire_bytes = self.wire_bytes;
-        usage.signatures = self.signatures;
-        usage
+        ProcessUsage {
+            peer_seconds,
+            cpu_seconds: self.cpu_seconds,
+            core_wait_seconds: self.core_wait.map(CoreWait::excess_seconds),
+            memory_peak_bytes: self.memory_peak_bytes,
+            wire_bytes: self.wire_bytes,
+            signatures: self.signatures,
+        }
     }
 }
 /// The kind of a gossipsub message with a block, which libp2p's metrics count.

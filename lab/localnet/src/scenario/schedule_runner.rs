@@ -174,9 +174,10 @@ async fn standings(network: &Network, plan: &ScenarioPlan) -> Vec<(PeerId, Stand
         let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
         let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());
         let peer = index.peer();
-        let mut standing = Standing::default();
-        standing.leader = leader.map(|index| index.peer());
-        standing.stake = stakes.get(&signer(peer).address()).copied().unwrap_or_default();
+        let standing = Standing {
+            leader: leader.map(|index| index.peer()),
+            stake: stakes.get(&signer(peer).address()).copied().unwrap_or_default(),
+        };
         Some((peer, standing))
     });
     join_all(standings).await.into_iter().flatten().collect()

@@ -211,11 +211,7 @@ impl Share {
 
     fn states(&self) -> BTreeMap<NodeId, PeerState> {
         let Ok(network) = self.with(&[]) else { return BTreeMap::new() };
-        network
-            .own(&network.indices())
-            .into_iter()
-            .map(|it| (it, network.state(it)))
-            .collect::<BTreeMap<_, _>>()
+        network.own(&network.indices()).into_iter().map(|it| (it, network.state(it))).collect()
     }
 
     /// The network for queries. Fails unless all of `peers` are on this machine.

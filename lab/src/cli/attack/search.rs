@@ -206,7 +206,7 @@ impl SearchArgs {
         command.extend(self.byzantine.map(|count| format!(" --byzantine {count}")));
         command += &format!(" --tries {tries} --seed {seed}");
         for (field, value) in &self.set {
-            command += &format!(" --set {}", quote(format!("{field}={value}")));
+            command += &format!(" --set {}={}", quote(field), quote(value));
         }
         command
     }

@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn the_help_has_every_parameter_with_its_default() {
-        let usual = serde_json::to_value(&OverlaysConfig::default()).expect("a table");
+        let usual = serde_json::to_value(OverlaysConfig::default()).expect("a table");
         for (name, value) in usual.as_object().expect("a table") {
             if check_overlay_param(name, None).is_err() || name == "replicas" {
                 continue;

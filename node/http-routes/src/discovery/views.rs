@@ -68,8 +68,7 @@ fn node_refs<'a>(names: &dyn PeerNames, nodes: impl IntoIterator<Item = &'a Node
 }
 
 fn chord_info(names: &dyn PeerNames, chord: &Chord) -> ChordInfo {
-    // An entry without a value withdraws a record.
-    let records = chord.keys().flat_map(|key| chord.entries(key)).filter(|it| !it.value.is_empty());
+    let records = chord.keys().flat_map(|key| chord.entries(key));
     ChordInfo {
         member: chord.is_member(),
         predecessor: chord.predecessor().and_then(|node| node_ref(names, node)),

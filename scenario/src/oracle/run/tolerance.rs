@@ -163,5 +163,5 @@ fn faulty_peers(plan: &ScenarioPlan) -> BTreeSet<PeerId> {
             },
         }
     }
-    [lasting, down, paused, cut].into_iter().flatten().collect::<BTreeSet<_>>()
+    [lasting, down, paused, cut].into_iter().flatten().collect()
 }

@@ -68,7 +68,7 @@ impl Finality {
         Self {
             peers: vec![PeerFinality::default(); count as usize],
             full: plan.full_count() as usize,
-            faulty: plan.adversaries.keys().copied().collect::<BTreeSet<_>>(),
+            faulty: plan.adversaries.keys().copied().collect(),
             validators: plan.validators(),
             chain: Vec::new(),
             grown_at: Time::ZERO,

@@ -25,7 +25,7 @@ fn write(genesis: &Genesis) -> String {
     if coins <= COINS_MAX {
         let total: u64 = genesis.balances.iter().map(|balance| balance.amount.0).sum();
         assert_eq!(
-            synod_ledger::State::genesis(&genesis).supply().0,
+            synod_ledger::State::genesis(genesis).supply().0,
             total,
             "the supply must equal the balances"
         );

@@ -74,7 +74,7 @@ impl<'a> Effect<'a> {
                 .iter()
                 .map(|(index, node)| (index, node.peer_id.as_str()))
                 .collect(),
-            named: indices_in(action).into_iter().collect::<BTreeSet<_>>(),
+            named: indices_in(action).into_iter().collect(),
             has_gossipsub: description.deployment.gossip == Gossip::Gossipsub,
             now_unix_ms: now_unix_ms(),
         }

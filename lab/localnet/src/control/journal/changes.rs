@@ -64,7 +64,7 @@ pub(crate) fn actions(peers: &Nodes, index: NodeId, change: &FaultChange) -> Vec
 }
 
 fn cut_ids(faults: &Faults) -> BTreeSet<&String> {
-    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect::<BTreeSet<_>>()
+    faults.cut.iter().chain(&faults.lost_to).chain(&faults.lost_from).collect()
 }
 
 #[cfg(test)]

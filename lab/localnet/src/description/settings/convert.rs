@@ -3,8 +3,6 @@
 //! Settings count only the nodes that a network was created with, even if some were removed since.
 //! The command that created a network therefore still works after the network has grown or shrunk.
 
-use std::collections::BTreeMap;
-
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_scenario::config::{expand_stakes, takes_stakes};
 
@@ -123,7 +121,7 @@ impl Description {
         let mut settings = Settings {
             nodes: founders,
             light: (0..founders).rev().take_while(|index| nodes[NodeId(*index)].light).count(),
-            adversaries: nodes.ever().filter_map(adversary).collect::<BTreeMap<_, _>>(),
+            adversaries: nodes.ever().filter_map(adversary).collect(),
             validators: chain.validators_wanted,
             name: chain.name,
             consensus: chain.consensus,
