@@ -1,5 +1,5 @@
-//! What an ordering protocol of your own needs. `synod new engine --ordering` creates a crate with one, and
-//! `docs/how-to/write-an-ordering-protocol.md` explains it. Begin at [`Ordering`].
+//! What an ordering protocol of your own needs. `synod new engine --ordering` creates a crate
+//! with one, and `docs/how-to/write-an-ordering-protocol.md` explains it. Begin at [`Ordering`].
 
 pub use synod_ordering::{
     About, Content, Family, Mischief, Ordered, Ordering, Parameters, Portrait, Profile, Quorum,

@@ -86,7 +86,8 @@ pub enum EngineError {
     },
     /// The program has no engine of this name.
     #[error(
-        "unknown engine `{got}`; this program has {expected}, and `--protocol FILE` loads one of your own"
+        "unknown engine `{got}`; this program has {expected}, and `--protocol FILE` loads one of \
+         your own"
     )]
     Unknown {
         /// The names of the program's engines.

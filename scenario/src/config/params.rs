@@ -8,7 +8,8 @@ use super::{ChainConfig, EngineConfig, ScenarioError};
 
 impl ChainConfig {
     /// The same chain, whose [`params`](Self::params) have moved to the fields of
-    /// [`engine`](Self::engine), except the stakes. A parameter that both set differently is an error.
+    /// [`engine`](Self::engine), except the stakes. A parameter that both set differently is an
+    /// error.
     pub fn with_params_in_place(&self) -> Result<Self, ScenarioError> {
         let mut chain = Self { params: EngineFields::new(), ..self.clone() };
         if self.params.is_empty() {

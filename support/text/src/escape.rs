@@ -145,7 +145,7 @@ pub fn shell(argument: impl AsRef<OsStr>) -> String {
     let argument = argument.as_ref();
     match argument.to_str().filter(|text| !text.contains(is_control)) {
         Some(text) => shlex::try_quote(text).expect("NUL is a control character").into_owned(),
-        // Within ordinary quotes, these bytes would reach the terminal. bash and zsh read this form.
+        // In ordinary quotes, these bytes would reach the terminal. bash and zsh read this form.
         None => format!("$'{}'", argument.as_bytes().escape_ascii()),
     }
 }

@@ -1,5 +1,5 @@
-//! Takes over a revert that an earlier release has begun. That release named the snapshot in a file,
-//! instead of copying it first.
+//! Takes over a revert that an earlier release has begun. That release named the snapshot in a
+//! file, instead of copying it first.
 
 use std::path::Path;
 
