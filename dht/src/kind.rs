@@ -127,23 +127,41 @@ impl OverlayKind {
 
     /// Reads a list of distributed hash tables, for serde's `deserialize_with`.
     pub fn dhts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Self>, D::Error> {
-        let names = Vec::<String>::deserialize(deserializer)?;
-        names.iter().map(|name| Self::among(&Self::DHTS, name)).collect()
+        deserializer.deserialize_seq(Among(&Self::DHTS))
     }
 
     /// Reads a list of unstructured searches and plugins, for serde's `deserialize_with`.
     pub fn searches<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Self>, D::Error> {
-        let names = Vec::<String>::deserialize(deserializer)?;
-        let known = Self::with_plugins(&Self::SEARCHES);
-        names.iter().map(|name| Self::among(&known, name)).collect()
+        deserializer.deserialize_seq(Among(&Self::with_plugins(&Self::SEARCHES)))
+    }
+}
+
+/// Reads one of these overlays, or as a visitor a list of them. A name is refused while it is read,
+/// so that the error has its position.
+#[derive(Clone, Copy)]
+struct Among<'a>(&'a [OverlayKind]);
+
+impl<'de> de::DeserializeSeed<'de> for Among<'_> {
+    type Value = OverlayKind;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<OverlayKind, D::Error> {
+        let name = String::deserialize(deserializer)?;
+        OverlayKind::on_nodes(&name).filter(|kind| self.0.contains(kind)).ok_or_else(|| {
+            let known = Vec::from_iter(self.0.iter().map(|kind| format!("`{kind}`"))).join(", ");
+            de::Error::custom(format!("unknown variant `{name}`, expected one of {known}"))
+        })
+    }
+}
+
+impl<'de> de::Visitor<'de> for Among<'_> {
+    type Value = Vec<OverlayKind>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a sequence")
     }
 
-    /// The error is the one that a derived `Deserialize` gives.
-    fn among<E: de::Error>(known: &[Self], name: &str) -> Result<Self, E> {
-        Self::on_nodes(name).filter(|kind| known.contains(kind)).ok_or_else(|| {
-            let labels = Vec::from_iter(known.iter().map(|kind| format!("`{}`", kind.label())));
-            E::custom(format!("unknown variant `{name}`, expected one of {}", labels.join(", ")))
-        })
+    fn visit_seq<A: de::SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        core::iter::from_fn(|| list.next_element_seed(self).transpose()).collect()
     }
 }
 
@@ -184,7 +202,7 @@ impl Serialize for OverlayKind {
 
 impl<'de> Deserialize<'de> for OverlayKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Self::among(&Self::all(), &String::deserialize(deserializer)?)
+        de::DeserializeSeed::deserialize(Among(&Self::all()), deserializer)
     }
 }
 

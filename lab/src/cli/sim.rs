@@ -202,7 +202,7 @@ mod tests {
                 set: vec![("links.delay".into(), "1 s".into())]
             }
             .options(),
-            " --nodes 7 --codec --set 'links.delay=1 s'"
+            " --nodes 7 --codec --set links.delay='1 s'"
         );
     }
 }

@@ -183,7 +183,6 @@ mod tests {
     use synod_ledger::TxId;
     use synod_machine::{Bytes, Key};
 
-    use super::super::tables::RECORDS;
     use super::super::tests::{folder_with_store, identity, rng};
     use super::super::{Store, Write};
     use super::*;
@@ -193,18 +192,10 @@ mod tests {
     }
 
     #[test]
-    fn the_log_and_the_records_of_older_programs_behave_like_one_map() {
+    fn the_log_behaves_like_a_map() {
         let (_folder, path) = folder_with_store();
         let mut store = Store::open(&path, &identity()).expect("reopened");
-        let mut model: BTreeMap<Key, Vec<u8>> =
-            (0..100).map(|number| (key(2 * number), vec![7; 50])).collect();
-        let transaction = store.tables.begin().expect("the store is writable");
-        for (key, bytes) in &model {
-            let mut records = transaction.open_table(RECORDS).expect("the table exists");
-            records.insert(&key.to_bytes(), bytes.as_slice()).expect("the table is writable");
-        }
-        transaction.commit().expect("the store is writable");
-
+        let mut model: BTreeMap<Key, Vec<u8>> = BTreeMap::new();
         let mut rng = rng(1);
         for round in 0..100 {
             let mut writes = Vec::new();

@@ -187,7 +187,9 @@ fn a_leaf_reports_why_a_search_has_failed() {
     let out = sent(&mut peer, NOW, find(3));
     let [(_, Message::Query { id, .. })] = out[..] else { panic!("{out:?}") };
     step(&mut peer, NOW, message_from(1, Message::Hit { id, hops: 0, hits: vec![] }));
-    let out = step(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(3))));
+    // A peer that has just started would ask again, because the network may still be forming.
+    let formed = NOW + Duration::from_secs(100);
+    let out = step(&mut peer, formed, Input::Timer(Timer::Search(QueryId(3))));
     assert!(last(&out).ends_with("result: Err(NotFound) }"), "{out:?}");
 }
 

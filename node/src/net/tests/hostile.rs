@@ -27,7 +27,7 @@ async fn peer_with_gossip(node: &Node) -> (libp2p_stream::Control, libp2p_stream
         .expect("the TCP configuration is valid")
         .with_behaviour(|key| HostileBehaviour {
             identify: identify::Behaviour::new(identify::Config::new(
-                format!("/synod/{GENESIS}/gossipsub/4"),
+                format!("/synod/{GENESIS}/gossipsub/6"),
                 key.public(),
             )),
             streams: libp2p_stream::Behaviour::new(),

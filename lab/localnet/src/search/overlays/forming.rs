@@ -268,7 +268,7 @@ mod tests {
     fn each_other_overlay_is_awaited_until_it_reaches_the_last_peer() {
         let chord = |next: &[u8]| {
             let successors = nodes(next);
-            json!({ "member": true, "successors": successors, "fingers": [], "keys": 0 })
+            json!({ "member": true, "successors": successors, "fingers": [], "keys": 0, "records": 0 })
         };
         let kademlia = |known: &[u8]| {
             let buckets = [json!({ "prefix": 0, "nodes": nodes(known) })];
