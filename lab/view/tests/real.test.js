@@ -51,7 +51,7 @@ test("faults and chain: a partition by clicks is seen in the status, forks the c
   await press(page, "Cut off");
   await until("the sides are apart", async () => (await connections()) === "2,2,2,1,1");
   await sees(page, "#facts", "peer4, peer5 cut off");
-  await sees(page, "#pressed", "synod fault partition peer4,peer5");
+  await sees(page, "#pressed", "synod fault partition 'peer4,peer5'");
   await page.locator("#tree .fork").nth(1).waitFor();
   await press(page, "Heal all");
   await sees(page, "#story", /dropped \d+ blocks? for a heavier branch/);
