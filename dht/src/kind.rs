@@ -5,11 +5,11 @@
 //! JSON. The [labels](OverlayKind::label) mean the same in both.
 
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt;
+use core::{fmt, iter};
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use serde::de::{self, DeserializeSeed, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::added;
 use crate::content_routing::{Dht, Message, SearchMode};
@@ -127,41 +127,55 @@ impl OverlayKind {
 
     /// Reads a list of distributed hash tables, for serde's `deserialize_with`.
     pub fn dhts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Self>, D::Error> {
-        deserializer.deserialize_seq(Among(&Self::DHTS))
+        deserializer.deserialize_seq(ListOf(&Self::DHTS))
     }
 
     /// Reads a list of unstructured searches and plugins, for serde's `deserialize_with`.
     pub fn searches<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Self>, D::Error> {
-        deserializer.deserialize_seq(Among(&Self::with_plugins(&Self::SEARCHES)))
+        deserializer.deserialize_seq(ListOf(&Self::with_plugins(&Self::SEARCHES)))
     }
 }
 
-/// Reads one of these overlays, or as a visitor a list of them. A name is refused while it is read,
-/// so that the error has its position.
+/// Reads the name of one of these overlays. It refuses others while they are read, so that the
+/// error has their position.
 #[derive(Clone, Copy)]
-struct Among<'a>(&'a [OverlayKind]);
+struct OneOf<'a>(&'a [OverlayKind]);
 
-impl<'de> de::DeserializeSeed<'de> for Among<'_> {
+impl<'de> DeserializeSeed<'de> for OneOf<'_> {
     type Value = OverlayKind;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<OverlayKind, D::Error> {
-        let name = String::deserialize(deserializer)?;
-        OverlayKind::on_nodes(&name).filter(|kind| self.0.contains(kind)).ok_or_else(|| {
+        deserializer.deserialize_str(self)
+    }
+}
+
+impl Visitor<'_> for OneOf<'_> {
+    type Value = OverlayKind;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a string")
+    }
+
+    fn visit_str<E: de::Error>(self, name: &str) -> Result<OverlayKind, E> {
+        OverlayKind::on_nodes(name).filter(|kind| self.0.contains(kind)).ok_or_else(|| {
             let known = Vec::from_iter(self.0.iter().map(|kind| format!("`{kind}`"))).join(", ");
-            de::Error::custom(format!("unknown variant `{name}`, expected one of {known}"))
+            E::custom(format!("unknown variant `{name}`, expected one of {known}"))
         })
     }
 }
 
-impl<'de> de::Visitor<'de> for Among<'_> {
+/// Reads a list of such names.
+struct ListOf<'a>(&'a [OverlayKind]);
+
+impl<'de> Visitor<'de> for ListOf<'_> {
     type Value = Vec<OverlayKind>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a sequence")
     }
 
-    fn visit_seq<A: de::SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        core::iter::from_fn(|| list.next_element_seed(self).transpose()).collect()
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        iter::from_fn(|| list.next_element_seed(OneOf(self.0)).transpose()).collect()
     }
 }
 
@@ -202,7 +216,7 @@ impl Serialize for OverlayKind {
 
 impl<'de> Deserialize<'de> for OverlayKind {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        de::DeserializeSeed::deserialize(Among(&Self::all()), deserializer)
+        OneOf(&Self::all()).deserialize(deserializer)
     }
 }
 

@@ -10,7 +10,7 @@ use super::Settings;
 use crate::engine::Parameters;
 
 /// The parameters of PBFT. A new one needs a field, its default, and a line in
-/// [`settings`](Self::settings).
+/// [`Settings::of`].
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PbftParameters {
     /// How long a transaction may wait before the primary is replaced.
