@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use synod_consensus::engine::{Description, Height, PeerId, Time};
 use synod_consensus::{Chain, Command, Event, Limits, Message, Params, Replica, Timer};
-use synod_ledger::{Amount, Engine, EraEntry, PaymentBuilder, SecretKey};
+use synod_ledger::{Amount, Engine, EraEntry, Genesis, PaymentBuilder, RulesVersion, SecretKey};
 use synod_machine::{Bytes, Effect, Input, Out, Protocol, Wire};
 use synod_scenario::Scenario;
 
@@ -77,7 +77,11 @@ fn eras(name: &str) -> (Arc<Chain>, Arc<Chain>) {
         {block_time}"
     );
     let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, Path::new(".")));
-    let mut genesis = plan.expect("the scenario is valid").chain.genesis().clone();
+    let Genesis { name, time_unix_ms, engine, ledger, balances, .. } =
+        plan.expect("the scenario is valid").chain.genesis().clone();
+    // The chain's id seeds Raft's election, which the listener must not win.
+    let mut genesis =
+        Genesis::new(RulesVersion::FIRST, name, time_unix_ms, engine, ledger, balances);
     let validators = match &mut genesis.engine {
         Engine::Other(params) => &mut params.validators,
         Engine::Pbft(params) => &mut params.validators,
