@@ -241,7 +241,10 @@ impl Command {
 
 /// Actions as a scenario file has them, if there are any.
 pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
-    toml::to_string(&BTreeMap::from([("actions", actions)])).ok().filter(|_| !actions.is_empty())
+    if actions.is_empty() {
+        return None;
+    }
+    toml::to_string(&BTreeMap::from([("actions", actions)])).ok()
 }
 
 /// The name of a behaviour in scenarios.

@@ -199,8 +199,8 @@ impl OverlayHost {
     ) {
         let Some(search) = self.searches.all.get_mut(query.0 as usize) else { return };
         let peers = if search.setting.is_some() { Vec::new() } else { peers };
-        let kademlia =
-            routing(net, search.peer).filter(|_| search.mode == OverlayKind::KademliaLab);
+        let is_kademlia = search.mode == OverlayKind::KademliaLab;
+        let kademlia = if is_kademlia { routing(net, search.peer) } else { None };
         let inspection = kademlia.and_then(|it| it.kademlia()?.inspection(search.key));
         let is_alarm = inspection.filter(|it| it.at >= search.at).map(|it| it.is_alarm);
         let took = net.now().since(search.at);

@@ -236,7 +236,7 @@ fn must_reach(
         OverlayKind::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
         OverlayKind::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
     };
-    net.peers().filter(|_| is_exhaustive).collect()
+    if is_exhaustive { net.peers().collect() } else { BTreeSet::new() }
 }
 
 /// The nodes within so many hops of one.

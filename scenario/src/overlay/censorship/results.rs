@@ -60,7 +60,7 @@ impl OverlayHost {
         let key = self.plan.censored_key()?;
         let has_table = modes.iter().any(|mode| mode.table().is_some());
         let ground = || self.sybils.ground.values().filter(|_| has_table);
-        let honest = (0..sybils.start).filter(|_| modes.contains(&OverlayKind::KademliaLab));
+        let honest = if modes.contains(&OverlayKind::KademliaLab) { 0..sybils.start } else { 0..0 };
         let nodes = Vec::from_iter(honest.filter_map(|it| routing(net, PeerId(it))?.kademlia()));
         let clean: Vec<bool> = (nodes.iter().flat_map(|node| node.inspections()))
             .filter(|inspection| inspection.key != key && self.is_clean(inspection.key))
