@@ -152,7 +152,7 @@ impl Serialize for Words {
 impl<'de> Deserialize<'de> for Words {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        // Composing the letters is the sender's job. Words that it has left apart only match less.
+        // The sender normalises the text. Words that are not normalised match fewer items.
         let words = Self::split(&[&text]).map_err(de::Error::custom)?;
         if *words.0 == *text { Ok(words) } else { Err(de::Error::custom(TextError::Form)) }
     }
