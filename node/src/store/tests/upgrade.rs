@@ -5,11 +5,12 @@ use std::path::PathBuf;
 
 use super::{Note, identity, key, put, refusal};
 use crate::store::damage::FirstDamage;
-use crate::store::files::{Layout, builder, layout};
-use crate::store::identity::initialise;
-use crate::store::layer::Layer;
+use crate::store::files::{Layout, builder, layout, open_log};
+use crate::store::identity::{META, META_SCHEMA, initialise};
+use crate::store::layer::{Layer, encode};
+use crate::store::log::FrameId;
 use crate::store::tables::Tables;
-use crate::store::{Store, StoreError, Write};
+use crate::store::{Store, StoreError, Write, log_paths};
 
 /// Larger than a group of pages.
 const BODY_BYTES: usize = 5 << 20;
@@ -43,6 +44,37 @@ fn a_plain_file_is_previewed_as_it_is_and_upgraded_when_it_is_opened() {
     assert_eq!(layout(&path).expect("a store"), Layout::Checked);
     assert_whole(&Store::verify(&path, &identity()).expect("readable"));
     assert_eq!(fs::read_dir(folder.path()).expect("read").count(), 1, "no draft must be left");
+}
+
+#[test]
+fn a_log_of_schema_7_that_has_no_room_for_an_end_mark_is_replayed() {
+    const LOG_BYTES: usize = 128 << 10;
+    // The frame's header and checksum, and the record's tag, key and length.
+    let bytes = vec![0xcd; LOG_BYTES - 28 - 38];
+    let (_folder, path) = plain_store();
+
+    let mut log = open_log(&path).expect("a new log");
+    log.prepare().expect("prepared");
+    let commit = encode([Write::Put { key: key(0x80, 2), bytes: bytes.clone() }]);
+    log.append(FrameId { generation: 2, position: 0 }, &commit).expect("appended");
+    drop(log);
+    let [first_file, _] = log_paths(&path);
+    let frame = fs::read(&first_file).expect("read")[..LOG_BYTES].to_vec();
+    fs::write(&first_file, frame).expect("written");
+
+    let database = builder().open(&path).expect("a database");
+    let tables = Tables::new(database, FirstDamage::default()).expect("readable");
+    tables.write(&Layer::default(), Some(2)).expect("written");
+    let transaction = tables.begin().expect("a transaction");
+    let mut meta = transaction.open_table(META).expect("the table exists");
+    meta.insert(META_SCHEMA, 7_u32.to_le_bytes().as_slice()).expect("written");
+    drop(meta);
+    transaction.commit().expect("committed");
+    drop(tables);
+
+    let store = Store::open(&path, &identity()).expect("upgraded");
+    assert_whole(&store);
+    assert!(store.get(&key(0x80, 2)).expect("read") == Some(bytes));
 }
 
 #[test]
