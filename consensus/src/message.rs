@@ -23,11 +23,11 @@ pub const BLOCKS_MAX: usize = 16;
 /// The maximum number of ids in a locator. An honest locator is shorter at any height, because the
 /// distances between its blocks double after the first ten
 /// ([`BlockTree::locator`](synod_ledger::BlockTree::locator)).
-pub const LOCATOR_MAX: usize = 80;
+pub(crate) const LOCATOR_MAX: usize = 80;
 /// The maximum number of transactions in one `Pool` or `GetPayments` message.
 pub const INVENTORY_MAX: usize = 2_000;
 /// The maximum number of bytes of transactions in one `Payments` or `Batch` message.
-pub const PAYMENTS_BYTES_MAX: usize = 512 * 1024;
+pub(crate) const PAYMENTS_BYTES_MAX: usize = 512 * 1024;
 
 /// The tip of a peer's best chain, as the peer announces it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

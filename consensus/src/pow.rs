@@ -24,7 +24,7 @@ pub use crate::rule::{FUTURE_MIN, HeaderError};
 use crate::rule::{check_successor, era_ancestry};
 
 /// A block must be later than the median time of this many blocks before it, as in Bitcoin.
-pub const MEDIAN_BLOCKS: usize = 11;
+pub(crate) const MEDIAN_BLOCKS: usize = 11;
 
 /// The proof-of-work rule, with the parameters of a chain.
 #[derive(Clone, Debug)]
@@ -167,7 +167,7 @@ impl PowRule {
     }
 
     /// The same weight, computed once for all replicas that share the header.
-    pub fn shared_weight(header: &SharedHeader) -> U256 {
+    pub(crate) fn shared_weight(header: &SharedHeader) -> U256 {
         header.weight(|| Self::weight(header))
     }
 

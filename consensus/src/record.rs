@@ -144,7 +144,7 @@ impl Record {
     }
 
     /// The key of the decided transactions.
-    pub const fn decided_key() -> Key {
+    pub(crate) const fn decided_key() -> Key {
         Key::new(KEYSPACE_DECIDED, Bytes::ZERO)
     }
 
@@ -209,7 +209,7 @@ impl Record {
     }
 
     /// The key of the last block that this node signed with its stake.
-    pub const fn signed_key() -> Key {
+    pub(crate) const fn signed_key() -> Key {
         Key::new(KEYSPACE_SIGNED, Bytes::ZERO)
     }
 
@@ -224,12 +224,12 @@ impl Record {
     }
 
     /// The key of the stakes.
-    pub const fn stakes_key() -> Key {
+    pub(crate) const fn stakes_key() -> Key {
         Key::new(KEYSPACE_STAKES, Bytes::ZERO)
     }
 
     /// The key of the stakes' history.
-    pub const fn stake_history_key() -> Key {
+    pub(crate) const fn stake_history_key() -> Key {
         Key::new(KEYSPACE_STAKE_HISTORY, Bytes::ZERO)
     }
 

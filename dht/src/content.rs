@@ -31,14 +31,14 @@ use crate::search::{Hit, ITEMS_MAX, Item, Question, range_of};
 /// adds or downloads the item.
 pub const CONTENT_BYTES_MAX: u64 = 16 << 20;
 /// The length of each piece but the last, in bytes.
-pub const PIECE_BYTES: usize = 256 << 10;
+pub(crate) const PIECE_BYTES: usize = 256 << 10;
 /// The maximum number of open requests of the host. Further ones fail with [`Failure::Busy`].
 pub const REQUESTS_MAX: usize = 64;
 /// The maximum number of holders that one request of the host contacts.
 pub const HOLDERS_MAX: usize = 32;
 /// The maximum number of pieces that are read for other peers at the same time. Further requests
 /// are answered as if the piece did not exist.
-pub const LOADS_MAX: usize = 256;
+pub(crate) const LOADS_MAX: usize = 256;
 
 /// The time after which a download gives up a holder that has not sent the requested piece.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(5);

@@ -112,7 +112,7 @@ type Request = PendingRequest<RequestKind>;
 pub const HOST_REQUESTS_MAX: usize = 256;
 /// With this many pending requests, a node starts no new operations except a join, and replicates
 /// no entries.
-pub const PENDING_REQUESTS_MAX: usize = 4_096;
+pub(crate) const PENDING_REQUESTS_MAX: usize = 4_096;
 
 impl Kademlia {
     /// Returns the buckets, ordered by the length of the prefix that their contacts share with this

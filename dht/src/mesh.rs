@@ -135,7 +135,7 @@ struct Request {
 pub const WANTED_MAX: usize = IDS_MAX;
 /// The maximum number of `IHAVE` messages that a peer may send in one heartbeat, as in gossipsub
 /// v1.1. The same limit applies to `IWANT` messages.
-pub const LISTS_MAX: u8 = 10;
+pub(crate) const LISTS_MAX: u8 = 10;
 
 impl<T: GossipItem> Mesh<T> {
     /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what

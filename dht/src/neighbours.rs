@@ -47,7 +47,7 @@ pub const ADDRESSES_MAX: usize = 8;
 pub const ADDRESS_BYTES_MAX: usize = 256;
 /// The maximum number of known peers. If there are more, the unconnected peer with the most failed
 /// dials is forgotten, first among those that were never connected: any peer can invent those.
-pub const CONTACTS_MAX: usize = 1_000;
+pub(crate) const CONTACTS_MAX: usize = 1_000;
 
 /// A dial without a result after this time counts as failed.
 const DIAL_TIME_MAX: Duration = Duration::from_secs(15);

@@ -74,7 +74,7 @@ const RETRANSMISSIONS_MAX: u8 = 3;
 
 impl<T: GossipItem> Plumtree<T> {
     /// The neighbours in the tree.
-    pub fn eager_peers(&self) -> impl Iterator<Item = PeerId> + '_ {
+    pub(crate) fn eager_peers(&self) -> impl Iterator<Item = PeerId> + '_ {
         self.links.iter().filter(|(_, link)| link.is_eager).map(|(peer, _)| *peer)
     }
 

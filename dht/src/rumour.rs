@@ -169,10 +169,10 @@ struct StoredRumour<T> {
 }
 
 /// The maximum number of rumours, hot or cold. The oldest are dropped first.
-pub const RUMOURS_MAX: usize = 256;
+pub(crate) const RUMOURS_MAX: usize = 256;
 /// The maximum total size of the rumours, in bytes: 16 blocks of the largest size that a chain may
 /// allow (4 MiB). The oldest rumours are dropped first.
-pub const RUMOURS_BYTES_MAX: usize = 64 << 20;
+pub(crate) const RUMOURS_BYTES_MAX: usize = 64 << 20;
 
 /// The number of rounds for which a cold rumour is kept, because peers that it was announced to may
 /// still request it.

@@ -86,7 +86,7 @@ pub enum Question {
 
 impl Question {
     /// The longest encoding, in bytes.
-    pub const LEN_MAX: usize =
+    pub(crate) const LEN_MAX: usize =
         1 + if Words::LEN_MAX > Name::LEN_MAX { Words::LEN_MAX } else { Name::LEN_MAX };
 
     /// A search for the words of a text. A text without words is an error, because it would match

@@ -75,7 +75,7 @@ impl Orphans {
 
     /// Returns the closest ancestor of `id` that is not in the pool: the block to request next.
     /// Returns `None` if the pool does not contain `id`.
-    pub fn missing_ancestor(&self, id: &BlockId) -> Option<BlockId> {
+    pub(crate) fn missing_ancestor(&self, id: &BlockId) -> Option<BlockId> {
         let mut block = self.get(id)?;
         // The loop ends because a block contains the hash of its parent, so a chain of parents has
         // no cycle.

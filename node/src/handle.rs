@@ -193,7 +193,7 @@ impl<'a> View<'a> {
     /// Replaces the state of a full node that is connecting blocks by the last one for which it was
     /// settled, if there was any since the start. Otherwise queries would see states on the way to
     /// the new tip.
-    pub fn at_last_settled(mut self, last: Option<&'a State>) -> Self {
+    pub(crate) fn at_last_settled(mut self, last: Option<&'a State>) -> Self {
         if let ChainView::Full(full) = &mut self.chain_view
             && !self.settled
         {
@@ -236,7 +236,7 @@ impl View<'_> {
 
     /// The height of the best known header, which is at least the tip's. A longer branch that the
     /// engine has seen and not chosen does not count.
-    pub fn best_header_height(&self) -> Height {
+    pub(crate) fn best_header_height(&self) -> Height {
         if self.chain.chooses_head() && self.settled {
             let unseen = self.tree.tips().filter(|tip| tip.completed().is_none());
             return unseen.map(BlockNode::height).fold(self.height(), Height::max);

@@ -100,7 +100,7 @@ impl Miner {
     }
 
     /// Pauses the threads, or resumes them with the current job.
-    pub fn set_paused(&self, is_paused: bool) {
+    pub(crate) fn set_paused(&self, is_paused: bool) {
         self.shared.change(|work| work.is_paused = is_paused);
     }
 

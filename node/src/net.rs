@@ -460,7 +460,7 @@ impl Network {
     }
 
     /// Draws whether a frame that has arrived from a peer is lost to an injected fault.
-    pub fn loses_frame_from(&self, peer: &PeerId) -> bool {
+    pub(crate) fn loses_frame_from(&self, peer: &PeerId) -> bool {
         self.links.draw_loss(peer)
     }
 

@@ -112,7 +112,7 @@ impl Store {
 
     /// Like [`open`](Self::open), but a new store starts with `first_writes`. A crash cannot leave
     /// a store without them.
-    pub fn open_or_create(
+    pub(crate) fn open_or_create(
         path: &Path,
         identity: &StoreIdentity,
         first_writes: &[Write],

@@ -27,7 +27,7 @@ pub(crate) use self::neighbour::{CheapBranch, repeated_greeting};
 use crate::oracle::headers::{HeaderSummary, median};
 
 /// The sender of forgeries. No simulated node has this number.
-pub const STRANGER: PeerId = PeerId(u32::MAX - 1);
+pub(crate) const STRANGER: PeerId = PeerId(u32::MAX - 1);
 
 /// The rule that a forgery violates.
 #[derive(
@@ -76,7 +76,7 @@ pub enum Forgery {
 }
 
 /// The forged blocks and transactions, in alphabetical order.
-pub const FORGERIES: [Forgery; 15] = [
+pub(crate) const FORGERIES: [Forgery; 15] = [
     Forgery::Claim,
     Forgery::DoubleSpend,
     Forgery::Early,

@@ -248,7 +248,7 @@ pub fn measure(
 ///
 /// # Errors
 /// [`Broken`] if an invariant is violated.
-pub fn measure_with_energy(
+pub(crate) fn measure_with_energy(
     plan: ScenarioPlan,
     params: &MeasureParams,
     energy: &EnergyModel,

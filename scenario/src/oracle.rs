@@ -301,7 +301,7 @@ impl Oracles {
 
     /// Checks the properties that must hold at the end, after all faults have ended and nodes had
     /// time to recover.
-    pub fn check_final(&mut self, world: &World<Trial>) -> CheckResult {
+    pub(crate) fn check_final(&mut self, world: &World<Trial>) -> CheckResult {
         if has_expected_fork(world.experiment()) {
             return self.check(world);
         }

@@ -136,7 +136,7 @@ impl ScenarioPlan {
     }
 
     /// The time from which the metric `recovery_time` counts, if a run has faults.
-    pub fn recovery_start(&self) -> Option<Time> {
+    pub(crate) fn recovery_start(&self) -> Option<Time> {
         let ends_faults = |action: &&Action| action.impact() == Impact::Repairs;
         let is_fault = |action: &&Action| action.impact() == Impact::Interrupts;
         let actions = &self.actions;

@@ -120,7 +120,7 @@ impl<P: Proposal> Agreement<P> {
     /// other proposal.
     ///
     /// `None` if the host has not validated all blocks up to it.
-    pub fn last_ordered(&self) -> Option<BlockId> {
+    pub(crate) fn last_ordered(&self) -> Option<BlockId> {
         self.proposal_parent().map(|(_, id)| id)
     }
 

@@ -59,14 +59,14 @@ impl<P> Record<P> {
     /// The key of the [`Active`](Self::Active) or [`Changing`](Self::Changing) record.
     pub const VIEW: Key = Key::new(KEYSPACE_VIEW, Bytes::ZERO);
     /// The key of the [`Stable`](Self::Stable) record.
-    pub const STABLE: Key = Key::new(KEYSPACE_STABLE, Bytes::ZERO);
+    pub(crate) const STABLE: Key = Key::new(KEYSPACE_STABLE, Bytes::ZERO);
     /// The key of the [`Executed`](Self::Executed) record.
-    pub const EXECUTED: Key = Key::new(KEYSPACE_EXECUTED, Bytes::ZERO);
+    pub(crate) const EXECUTED: Key = Key::new(KEYSPACE_EXECUTED, Bytes::ZERO);
     /// The key of the [`Rejoining`](Self::Rejoining) record.
-    pub const REJOINING: Key = Key::new(KEYSPACE_REJOINING, Bytes::ZERO);
+    pub(crate) const REJOINING: Key = Key::new(KEYSPACE_REJOINING, Bytes::ZERO);
 
     /// The key of the decision at a height.
-    pub fn decided_key(height: Height) -> Key {
+    pub(crate) fn decided_key(height: Height) -> Key {
         Key::new(KEYSPACE_DECIDED, height_name(height))
     }
 
@@ -87,7 +87,7 @@ impl<P> Record<P> {
     }
 
     /// The key of the prepared certificate at a height.
-    pub fn prepared_key(height: Height) -> Key {
+    pub(crate) fn prepared_key(height: Height) -> Key {
         Key::new(KEYSPACE_PREPARED, height_name(height))
     }
 }

@@ -72,7 +72,11 @@ impl PbftRule {
     /// Its time may be at most [`FUTURE_MIN`] ahead of `now`, unless its parent permits no earlier
     /// time. Otherwise one decided block from the future would stop the chain until its time has
     /// come.
-    pub fn check_proposal(parent: &Header, header: &Header, now: Time) -> Result<(), HeaderError> {
+    pub(crate) fn check_proposal(
+        parent: &Header,
+        header: &Header,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         check_child(parent, header)?;
         match &header.seal {
             Seal::Agreed { certificate } if certificate.is_empty() => {}

@@ -119,7 +119,7 @@ impl Validators {
     }
 
     /// f + 1: any group of this many validators includes an honest one.
-    pub fn weak_quorum(&self) -> usize {
+    pub(crate) fn weak_quorum(&self) -> usize {
         self.faulty_max() + 1
     }
 

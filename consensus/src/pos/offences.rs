@@ -25,7 +25,7 @@ impl PosRule {
     /// both.
     ///
     /// `header` must have passed [`check`](Self::check).
-    pub fn find_offence(&self, tree: &BlockTree, header: &Header) -> Option<Evidence> {
+    pub(crate) fn find_offence(&self, tree: &BlockTree, header: &Header) -> Option<Evidence> {
         let other =
             self.find_on_other_branches(tree, header, |other| are_conflicting(other, header))?;
         Some(Evidence::new(Header::clone(other), header.clone()))
@@ -57,7 +57,7 @@ impl PosRule {
 
     /// Searches the whole tree for offences that can still be punished. Returns at most one for
     /// each key.
-    pub fn find_all_offences(&self, tree: &BlockTree) -> Vec<Evidence> {
+    pub(crate) fn find_all_offences(&self, tree: &BlockTree) -> Vec<Evidence> {
         let is_in_era = |header: &&Header| self.era.is_none_or(|era| era.chain == header.chain);
         let headers = || tree.iter().map(BlockNode::header).filter(is_in_era);
         let newest = headers().map(|header| header.height).max().unwrap_or_default();
@@ -132,7 +132,7 @@ impl PendingEvidence {
 
     /// Removes evidence that no later block of this branch can include. If a reorganisation makes
     /// the evidence valid again, the caller must insert it again.
-    pub fn drop_unusable(&mut self, state: &State, rules: &Rules) {
+    pub(crate) fn drop_unusable(&mut self, state: &State, rules: &Rules) {
         self.evidence.retain(|_, evidence| match state.check_evidence(rules, evidence) {
             Ok(_) | Err(EvidenceError::Early { .. }) => true,
             Err(

@@ -36,7 +36,7 @@ impl Entry {
     /// Whether this entry replaces `other`, an entry of the same publisher. Only a publisher that
     /// has lost its disk writes two values with the same version. The greater value then wins, so
     /// that all replicas store the same value.
-    pub fn supersedes(&self, other: &Self) -> bool {
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
         (self.version, &self.value) > (other.version, &other.value)
     }
 }

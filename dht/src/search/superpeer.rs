@@ -109,7 +109,7 @@ pub const REDUNDANCY_MAX: usize = 8;
 /// The greatest `degree` of a superpeer.
 pub const DEGREE_MAX: usize = 64;
 /// The maximum number of superpeers that a peer remembers.
-pub const KNOWN_SUPERPEERS_MAX: usize = 32;
+pub(crate) const KNOWN_SUPERPEERS_MAX: usize = 32;
 /// A leaf or superpeer is dropped after more than this many heartbeats without a message from it.
 const SILENT_HEARTBEATS_MAX: u32 = 3;
 /// The number of refusals between two heartbeats after which a leaf tries another superpeer at
@@ -188,7 +188,7 @@ impl Superpeer {
 
     /// Whether this leaf has superpeers and all of them have confirmed its items. Always true for a
     /// superpeer.
-    pub fn is_registered(&self) -> bool {
+    pub(crate) fn is_registered(&self) -> bool {
         match &self.role {
             Role::Leaf(attachments) => {
                 !attachments.is_empty()

@@ -259,7 +259,7 @@ impl ExperimentFolder {
 
     /// The number of runs that a cell needs: the first stage until that has ended, and then also
     /// the second.
-    pub fn runs_of(
+    pub(crate) fn runs_of(
         &self,
         experiment: &Experiment,
         cell: &GridCell,

@@ -156,7 +156,7 @@ fn skipping_rule<'a>(experiment: &'a Experiment, values: &[String]) -> Option<&'
 }
 
 /// The name of a cell in messages: "engine = pow, peers = 8".
-pub fn cell_name(axes: &[String], values: &[String]) -> String {
+pub(crate) fn cell_name(axes: &[String], values: &[String]) -> String {
     let named: Vec<String> =
         axes.iter().zip(values).map(|(axis, value)| format!("{axis} = {value}")).collect();
     if named.is_empty() { "the only cell".to_owned() } else { named.join(", ") }

@@ -174,7 +174,7 @@ impl Folder {
     }
 
     /// The machine that runs a node; `None` if this process runs the node itself.
-    pub fn machine_of(&self, index: NodeId) -> Option<&str> {
+    pub(crate) fn machine_of(&self, index: NodeId) -> Option<&str> {
         let place = self.nodes().get(index)?.place.as_ref();
         place.filter(|_| self.share_of.is_none()).map(|place| place.machine.as_str())
     }
@@ -244,7 +244,7 @@ impl Folder {
     }
 
     /// Whether a change is committed, but not complete yet.
-    pub fn has_pending_change(&self) -> bool {
+    pub(crate) fn has_pending_change(&self) -> bool {
         self.dir.join(PENDING).exists()
     }
 

@@ -123,7 +123,7 @@ pub async fn run(
 }
 
 /// Like [`run`], for a caller that holds [`lock_changes`](crate::control::change::lock_changes).
-pub async fn run_locked(
+pub(crate) async fn run_locked(
     network: &mut Network,
     lock: &ChangeLock,
     request: &SwitchRequest,

@@ -45,7 +45,7 @@ pub const SABOTEUR: &str = "saboteur";
 pub const SELFISH_MINER: &str = "selfish-miner";
 
 /// The maximum number of miner threads.
-pub const THREADS_MAX: usize = 256;
+pub(crate) const THREADS_MAX: usize = 256;
 
 /// A node's configuration file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

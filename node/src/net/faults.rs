@@ -116,7 +116,7 @@ impl Faults {
 
     /// Whether the node's behaviour is to pass on no blocks and transactions by gossip. The peer
     /// sees to that itself, unless the gossip is gossipsub.
-    pub fn withholds_gossip(&self) -> bool {
+    pub(crate) fn withholds_gossip(&self) -> bool {
         matches!(self.behaviour, Some(Behaviour::Hoard | Behaviour::Mute))
     }
 

@@ -33,7 +33,7 @@ impl Store {
     }
 
     /// The indexed transactions from `first` to `last` in order, at most `count_max`.
-    pub fn txs_between(
+    pub(crate) fn txs_between(
         &self,
         first: &Bytes<32>,
         last: &Bytes<32>,

@@ -104,7 +104,7 @@ pub(super) fn rounded_gamma(case: &Case) -> f64 {
 }
 
 /// The maximum of α. With one half or more, the pool's lead would grow without bound.
-pub const ALPHA_MAX: f64 = 0.49;
+pub(crate) const ALPHA_MAX: f64 = 0.49;
 /// The maximum number of blocks per run.
 pub const BLOCKS_MAX: u64 = 20_000;
 /// The maximum number of runs per cell.

@@ -317,7 +317,7 @@ impl Trial {
     }
 
     /// The nodes that were Byzantine at some time, including the plan's Byzantine validators.
-    pub fn dishonest(&self) -> impl Iterator<Item = PeerId> + '_ {
+    pub(crate) fn dishonest(&self) -> impl Iterator<Item = PeerId> + '_ {
         self.dishonest.keys().chain(self.plan.adversaries.keys()).copied()
     }
 

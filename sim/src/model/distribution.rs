@@ -145,7 +145,7 @@ impl Distribution {
     /// # Panics
     ///
     /// Unless `p` is at least 0 and below 1.
-    pub fn quantile_secs(&self, p: f64) -> f64 {
+    pub(crate) fn quantile_secs(&self, p: f64) -> f64 {
         assert!((0.0..1.0).contains(&p), "a quantile must be at least 0 and below 1, not {p}");
         match *self {
             Self::Constant { value } => value.secs(),
@@ -173,7 +173,7 @@ impl Distribution {
     /// # Panics
     ///
     /// If the mean is infinite, or unless `p` is at least 0 and below 1.
-    pub fn length_biased_quantile_secs(&self, p: f64) -> f64 {
+    pub(crate) fn length_biased_quantile_secs(&self, p: f64) -> f64 {
         assert!((0.0..1.0).contains(&p), "a quantile must be at least 0 and below 1, not {p}");
         assert!(
             self.mean_secs().is_finite(),

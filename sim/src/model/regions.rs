@@ -141,7 +141,7 @@ impl Regions {
     }
 
     /// The mean one-way latency between two regions.
-    pub fn mean_latency(&self, from: u8, to: u8) -> Span {
+    pub(crate) fn mean_latency(&self, from: u8, to: u8) -> Span {
         let [from, to] = [from, to].map(usize::from);
         self.one_way(f64::midpoint(self.latency_ms[from][to], self.latency_ms[to][from]))
     }

@@ -32,7 +32,7 @@ pub fn records(results: &Results) -> String {
 
 /// The records of all runs as JSON, one line per run, without the transactions. `cell` has the
 /// labels on the axes as text, and `values` has numbers where the axis has numbers.
-pub fn json_lines(results: &Results) -> String {
+pub(crate) fn json_lines(results: &Results) -> String {
     let axes = &results.experiment.axes;
     let mut text = String::new();
     for record in &results.records {

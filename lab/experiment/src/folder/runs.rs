@@ -75,7 +75,7 @@ impl ExperimentFolder {
     }
 
     /// Saves the outcome of a run unless the run already has one. Returns whether it was saved.
-    pub fn save_if_absent(
+    pub(crate) fn save_if_absent(
         &self,
         cell: &GridCell,
         seed: u64,

@@ -213,7 +213,7 @@ impl CoinPool {
     }
 
     /// Records an unanswered transaction: its outputs can be spent only after it is confirmed.
-    pub fn add_uncertain(&mut self, created: CreatedCoins) {
+    pub(crate) fn add_uncertain(&mut self, created: CreatedCoins) {
         self.received.insert(created.received.point.tx, created.received);
         self.add_uncertain_coin(created.change);
     }
@@ -267,7 +267,7 @@ impl CoinPool {
     }
 
     /// The number of this client's transactions that wait for a block.
-    pub fn unconfirmed_payments(&self) -> usize {
+    pub(crate) fn unconfirmed_payments(&self) -> usize {
         self.received.len()
     }
 }

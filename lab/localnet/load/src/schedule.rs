@@ -37,7 +37,11 @@ impl Schedule {
 
     /// The numbers of the transactions that the client with index `client` sends, in order.
     /// `clients` is the number of clients.
-    pub fn of_client(&self, client: usize, clients: usize) -> impl Iterator<Item = u64> + use<> {
+    pub(crate) fn of_client(
+        &self,
+        client: usize,
+        clients: usize,
+    ) -> impl Iterator<Item = u64> + use<> {
         assert!(client < clients, "the client's index must be less than the number of clients");
         (client as u64..self.count).step_by(clients)
     }

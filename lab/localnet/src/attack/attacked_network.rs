@@ -265,7 +265,7 @@ impl AttackedNetwork {
     }
 
     /// The attacker's wallet.
-    pub const fn attacker_wallet(&self) -> &UnlockedWallet {
+    pub(crate) const fn attacker_wallet(&self) -> &UnlockedWallet {
         &self.roles.attacker
     }
 
@@ -310,7 +310,10 @@ impl AttackedNetwork {
 
     /// Selects nodes other than the merchant's, in order, until together they have at least `share`
     /// of all stake. Returns their numbers and their actual share.
-    pub async fn peers_with_stake(&self, share: f64) -> Result<(Vec<usize>, f64), LocalnetError> {
+    pub(crate) async fn peers_with_stake(
+        &self,
+        share: f64,
+    ) -> Result<(Vec<usize>, f64), LocalnetError> {
         let mut numbers = Vec::new();
         let mut selected_stake = 0;
         let mut selected_share = 0.0;
@@ -352,7 +355,7 @@ impl AttackedNetwork {
     }
 
     /// A node's stake as `witness` reports it.
-    pub async fn stake_reported_by(
+    pub(crate) async fn stake_reported_by(
         &self,
         witness: usize,
         number: usize,
@@ -363,7 +366,7 @@ impl AttackedNetwork {
     }
 
     /// Waits until `node` is connected to all `full_peers`.
-    pub async fn wait_until_connected(
+    pub(crate) async fn wait_until_connected(
         &self,
         name: &str,
         node: &Client,

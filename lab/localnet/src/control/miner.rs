@@ -285,7 +285,7 @@ pub(crate) fn check_keys_may_travel(network: &Network) -> Result<(), LocalnetErr
 
 /// Deletes the keys of all wallets except `kept` from a node's data folder. Errors are ignored,
 /// because a leftover key has no effect on the node.
-pub fn remove_other_keys(data: &Path, kept: &Address) {
+pub(crate) fn remove_other_keys(data: &Path, kept: &Address) {
     for name in keys_in(data).filter(|name| *name != stake_key::file_name(kept)) {
         let _ = fs::remove_file(data.join(name));
     }

@@ -51,7 +51,7 @@ impl Description {
     }
 
     /// The overlays of the network, which all nodes join.
-    pub fn overlays_config(&self) -> OverlaysConfig {
+    pub(crate) fn overlays_config(&self) -> OverlaysConfig {
         let Overlays { dht, replicas, defences, search, .. } = &self.overlays;
         let address = |server| self.addresses(server).into_iter().next();
         let index = self.index_servers().into_iter().filter_map(address);

@@ -144,7 +144,7 @@ impl Nodes {
     }
 
     /// The number of nodes that the network was created with. They have the first indices.
-    pub fn founder_count(&self) -> usize {
+    pub(crate) fn founder_count(&self) -> usize {
         self.ever.iter().take_while(|node| !node.is_added).count()
     }
 

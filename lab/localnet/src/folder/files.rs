@@ -33,7 +33,7 @@ pub(crate) fn local_folder() -> Result<PathBuf, LocalnetError> {
 }
 
 /// Like [`write()`], but only the file's owner may read the file, and git ignores it.
-pub fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
+pub(crate) fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
     hide_from_git(path)?;
     write_with_mode(path, bytes, PRIVATE_MODE)
 }

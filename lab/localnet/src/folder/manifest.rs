@@ -25,7 +25,7 @@ use crate::folder::names::PENDING;
 pub const SCHEMA: u32 = 1;
 
 /// The manifest's name in a network's directory.
-pub const MANIFEST: &str = "net.toml";
+pub(crate) const MANIFEST: &str = "net.toml";
 
 /// Reads the description of the network in `dir`; `None` if there is no network.
 pub fn load(dir: &Path) -> Result<Option<Description>, LocalnetError> {

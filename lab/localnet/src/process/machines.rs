@@ -126,7 +126,7 @@ impl Machines {
 }
 
 /// The address from which this machine reaches another one. Nothing is sent.
-pub fn own_address_towards(other: IpAddr) -> io::Result<IpAddr> {
+pub(crate) fn own_address_towards(other: IpAddr) -> io::Result<IpAddr> {
     let any: IpAddr =
         if other.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind((any, 0))?;

@@ -20,7 +20,10 @@ impl ReachablePeer {
     }
 
     /// The id of the only transaction whose id starts with `beginning`.
-    pub async fn transaction_id(&self, beginning: &IdBeginning) -> Result<TxId, LocalnetError> {
+    pub(crate) async fn transaction_id(
+        &self,
+        beginning: &IdBeginning,
+    ) -> Result<TxId, LocalnetError> {
         match beginning.whole() {
             Some(id) => Ok(TxId(id)),
             None => self.only(

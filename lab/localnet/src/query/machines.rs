@@ -52,7 +52,7 @@ pub(crate) fn check_machines_answer(network: &Network) -> Result<(), LocalnetErr
 }
 
 /// The states of all machines. There are none unless the network spans machines.
-pub fn machine_statuses(network: &Network) -> Vec<MachineStatus> {
+pub(crate) fn machine_statuses(network: &Network) -> Vec<MachineStatus> {
     in_parallel(network.by_machine(&network.indices()), |(name, indices)| {
         let peers: Vec<_> = indices.iter().map(|it| network.nodes()[*it].name.clone()).collect();
         let is_held = |peer: &String| machines::is_held_by(&network.dir().join(peer), name);

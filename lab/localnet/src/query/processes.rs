@@ -34,7 +34,7 @@ pub fn log_lines(
 }
 
 /// Follows a node's log from its last lines on.
-pub fn follow_log(
+pub(crate) fn follow_log(
     network: &Network,
     peer: NodeId,
     lines_max: usize,
@@ -124,7 +124,7 @@ pub fn store_bytes(network: &Network, index: NodeId) -> Option<u64> {
 }
 
 /// The resource usage of the running nodes.
-pub fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
+pub(crate) fn resource_usage(network: &Network) -> Vec<ResourceUsage> {
     usage_of(network, &network.indices()).into_values().collect()
 }
 

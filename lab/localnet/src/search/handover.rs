@@ -26,7 +26,7 @@ pub struct HandedFile {
 /// share its blocks and transactions. Returns an error for each file whose content, name or
 /// keywords would be lost. Copies on nodes that are down or beyond a partition do not count,
 /// because searches do not find them.
-pub async fn hand_on_items(
+pub(crate) async fn hand_on_items(
     network: &Network,
     removed_node: NodeId,
     staying: &[NodeId],
@@ -84,7 +84,7 @@ async fn unshared_files(
 }
 
 /// The node among `staying` that should serve the index in place of `removed_node`.
-pub async fn index_successor(
+pub(crate) async fn index_successor(
     network: &Network,
     removed_node: NodeId,
     staying: &[NodeId],

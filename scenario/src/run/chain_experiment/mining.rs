@@ -11,7 +11,7 @@ use crate::ScenarioPlan;
 impl Trial {
     /// Stops or restarts mining. If a transaction falls due while mining is stopped, the
     /// transactions end.
-    pub fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
+    pub(crate) fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
         self.over_at = if is_on { None } else { self.over_at.or(Some(net.now())) };
         self.restart_seal_timer(net);
     }

@@ -24,7 +24,7 @@ impl Clock {
     }
 
     /// The scenario time of a past moment of this machine's wall clock.
-    pub fn at_unix_ms(self, millis: u64) -> Time {
+    pub(crate) fn at_unix_ms(self, millis: u64) -> Time {
         let moment = SystemTime::UNIX_EPOCH.checked_add(Duration::from_millis(millis));
         let age = moment.and_then(|moment| moment.elapsed().ok()).unwrap_or_default();
         Time(self.now().0.saturating_sub(age.as_nanos().try_into().unwrap_or(u64::MAX)))

@@ -66,7 +66,7 @@ impl AttackedNetwork {
     }
 
     /// Fails if the attacker's wallet cannot pay for the order, however long it waits.
-    pub async fn check_funds(&self, order: Order) -> Result<(), LocalnetError> {
+    pub(crate) async fn check_funds(&self, order: Order) -> Result<(), LocalnetError> {
         let listed = self.attacker_coins().await?;
         self.coins_for(order, unspent(&listed)).map(drop)
     }

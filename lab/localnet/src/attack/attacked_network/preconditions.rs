@@ -111,7 +111,7 @@ impl AttackedNetwork {
     }
 
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
-    pub fn check_honest(&self) -> Result<(), LocalnetError> {
+    pub(crate) fn check_honest(&self) -> Result<(), LocalnetError> {
         let mut nodes = self.network.nodes().values();
         let Some((peer, behaviour)) = nodes.find_map(|it| Some((&it.name, it.adversary.as_ref()?)))
         else {
@@ -126,7 +126,7 @@ impl AttackedNetwork {
 
     /// Checks that these nodes are still connected to each other when all other nodes are cut off.
     /// Waits for connections that are still being made.
-    pub async fn check_connected(&self, numbers: &[usize]) -> Result<(), LocalnetError> {
+    pub(crate) async fn check_connected(&self, numbers: &[usize]) -> Result<(), LocalnetError> {
         let poll = Poll::within(CONNECT_TIMEOUT).every(POLL);
         while !self.are_connected(numbers).await? {
             if !poll.again().await {
