@@ -1,5 +1,4 @@
-//! What two nodes must say of each transaction, by `docs/reference/transactions.md` and
-//! `replace-by-fee.md`.
+//! What two nodes must say of each transaction, by `docs/reference/transactions.md`.
 //!
 //! The model predicts blocks and mempools from the steps alone. It asks no node, and shares no code
 //! with synod. Of the rules for a replacement it has only that of the total fee: the steps choose
