@@ -70,7 +70,11 @@ function prefixTree(ids) {
   return edges;
 }
 
-/** The middle and the corners of the zone of the keys that begin with some bits. @param {string} bits */
+/**
+ * The middle and the corners of the zone of the keys that begin with some bits. Each bit halves the
+ * square, so in a CAN with more than two dimensions, neighbours may not touch.
+ * @param {string} bits
+ */
 function zone(bits) {
   const [middle, half] = [/** @type {Point} */ ([0, 0]), [1, 1]];
   for (const [index, bit] of [...bits].entries()) {
