@@ -35,6 +35,7 @@ use crate::transactions::{ATTEMPTS_MAX, RETRY_INTERVAL};
             description = "A light client without an overlay to find transactions: `no_overlay`",
             body = ErrorBody
         ),
+        (status = 410, description = "This node has deleted its block: `pruned`", body = ErrorBody),
         (
             status = 503,
             description = "The node is stopping, or loading its chain or reorganising: `unsettled`",

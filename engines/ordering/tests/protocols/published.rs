@@ -1,4 +1,4 @@
-//! Results of the protocols' authors, with nothing fitted. docs/concepts/ordering.md has the
+//! Results of the protocols' authors, with nothing fitted. docs/concepts/accuracy.md has the
 //! sources.
 
 use crate::{figures, outcome, plan};
