@@ -73,18 +73,6 @@ impl Orphans {
         self.by_id.contains_key(id)
     }
 
-    /// Returns the closest ancestor of `id` that is not in the pool: the block to request next.
-    /// Returns `None` if the pool does not contain `id`.
-    pub(crate) fn missing_ancestor(&self, id: &BlockId) -> Option<BlockId> {
-        let mut block = self.get(id)?;
-        // The loop ends because a block contains the hash of its parent, so a chain of parents has
-        // no cycle.
-        while let Some(parent) = self.get(&block.header().parent) {
-            block = parent;
-        }
-        Some(block.header().parent)
-    }
-
     /// Returns the number of blocks.
     pub fn len(&self) -> usize {
         self.by_arrival.len()
@@ -98,10 +86,6 @@ impl Orphans {
     /// Returns the total length of the encoded blocks, in bytes.
     pub const fn bytes(&self) -> usize {
         self.bytes
-    }
-
-    fn get(&self, id: &BlockId) -> Option<&Block> {
-        self.by_id.get(id).and_then(|arrival| self.by_arrival.get(arrival))
     }
 
     fn children(&self, parent: &BlockId) -> impl Iterator<Item = (u64, BlockId)> + '_ {
@@ -137,12 +121,6 @@ mod tests {
         header.parent = BlockId(Bytes([parent; 32]));
         header.seal = crate::Seal::Declared { target: crate::CompactTarget::MAX, draw };
         Block::new(header, template.coinbase().clone(), vec![])
-    }
-
-    fn child_of(parent: &Block) -> Block {
-        let mut header = parent.header().clone();
-        header.parent = parent.id();
-        Block::new(header, parent.coinbase().clone(), vec![])
     }
 
     #[test]
@@ -183,18 +161,5 @@ mod tests {
         let mut too_small = Orphans::new(10, bytes - 1);
         assert_eq!(too_small.insert(blocks[0].clone()), [blocks[0].clone()]);
         assert!(too_small.is_empty());
-    }
-
-    #[test]
-    fn the_missing_ancestor_is_the_parent_of_the_lowest_orphan() {
-        let mut orphans = Orphans::new(10, 10_000);
-        let low = block(1, 0);
-        let middle = child_of(&low);
-        let high = child_of(&middle);
-        for block in [&high, &low, &middle] {
-            orphans.insert(block.clone());
-        }
-        assert_eq!(orphans.missing_ancestor(&high.id()), Some(BlockId(Bytes([1; 32]))));
-        assert_eq!(orphans.missing_ancestor(&BlockId(Bytes([1; 32]))), None);
     }
 }

@@ -86,6 +86,7 @@ impl Light {
     }
 
     /// The header of the best chain at a height.
+    #[cfg(test)]
     pub(crate) fn header_at(&self, height: Height) -> Option<&SharedHeader> {
         let best = self.tree().best_header().id();
         self.tree().ancestor(&best, height).map(|node| node.shared_header())

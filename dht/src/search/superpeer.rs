@@ -188,7 +188,8 @@ impl Superpeer {
 
     /// Whether this leaf has superpeers and all of them have confirmed its items. Always true for a
     /// superpeer.
-    pub(crate) fn is_registered(&self) -> bool {
+    #[cfg(test)]
+    fn is_registered(&self) -> bool {
         match &self.role {
             Role::Leaf(attachments) => {
                 !attachments.is_empty()

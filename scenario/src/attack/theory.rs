@@ -84,7 +84,8 @@ pub fn success(params: &DuelParams) -> f64 {
 
 /// Returns the same probability as [`success`] for an attacker that never gives up. With one block
 /// mined in advance, this is Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
-pub(crate) fn success_without_end(params: &DuelParams) -> f64 {
+#[cfg(test)]
+fn success_without_end(params: &DuelParams) -> f64 {
     Attack::new(params, None).success()
 }
 
