@@ -17,8 +17,8 @@ use synod_machine::Time;
 
 use crate::adversary::Behaviour;
 use crate::engine::{About, EngineError, OtherRule, PlannedQuorum, Stakes};
-use crate::other::{Lie, Selections};
 use crate::pbft::{self, ValidatorId, Validators};
+use crate::plugin::{Lie, Selections};
 use crate::{PbftRule, PosRule, PowRule, Rule};
 
 /// The genesis, rules and initial state of a chain. If the chain has several eras, its engine and

@@ -50,13 +50,13 @@ pub use self::quorum::PlannedQuorum;
 pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::committee::set::ValidatorSet;
-pub use crate::other::{
-    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle,
-    OtherMessage, OtherRule, Parameters, SEAL_BYTES_MAX, Selection, SharedParams, SignatureList,
-    Stakes, Stamp, SwarmSetting, Verified, added, register, seal_of,
-};
-pub use crate::other::{Lie, LieSubject, Variant, register_fallback, register_variant};
 pub use crate::pbft::ValidatorId;
+pub use crate::plugin::{
+    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Executed, Oracle, OtherRule,
+    Parameters, PluginMessage, SEAL_BYTES_MAX, Selection, SharedParams, SignatureList, Stakes,
+    Stamp, SwarmSetting, Verified, added, register, seal_of,
+};
+pub use crate::plugin::{Lie, LieSubject, Variant, register_fallback, register_variant};
 pub use crate::rule::era_ancestry;
 pub use crate::{HeaderError, Params, PaymentRoute};
 use crate::{Message, Solution, Timer};

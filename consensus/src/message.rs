@@ -12,7 +12,7 @@ use synod_ledger::{Block, BlockId, Evidence, Height, Payload, PublicKey, SharedH
 use synod_machine::{Bytes, Wire};
 
 use crate::Reply;
-use crate::engine::{Engine, OtherMessage};
+use crate::engine::{Engine, PluginMessage};
 use crate::pbft::{self, PbftEngine, Signed};
 
 /// The maximum number of headers in one `Headers` message. It has fewer if their seals are longer
@@ -90,7 +90,7 @@ pub enum Message {
     /// A validator has executed transactions of the receiver.
     Reply(Signed<Reply>),
     /// A message between the validators of a plugin engine.
-    Other(OtherMessage),
+    Other(PluginMessage),
     /// Transactions that are new in the sender's mempool, with the dissemination `batches`.
     Batch(Box<Batch>),
 }

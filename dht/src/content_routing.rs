@@ -17,7 +17,6 @@
 //! Nodes also share the blocks and transactions of the ledger. They divide these among themselves
 //! by highest random weight.
 
-mod added;
 mod api;
 pub mod attribution;
 mod find;
@@ -25,6 +24,7 @@ mod join;
 mod leave;
 mod message;
 mod parents;
+mod plugins;
 mod publish;
 mod wiring;
 
@@ -43,10 +43,10 @@ pub use self::message::{Message, Record};
 use self::publish::Publisher;
 pub use self::publish::{OPEN_PUTS_MAX, provider_keys, search_key};
 pub use self::wiring::{Member, OutOfRange, Setup, Spread, Wiring};
-use crate::added::AddedSearch;
 pub use crate::content::Source;
 use crate::overlay::provider::ProviderRules;
 use crate::overlay::{Node, Quorum};
+use crate::plugin::PluginSearch;
 use crate::search::{FloodSearch, Index, Item, Superpeer, flood, index, superpeer};
 use crate::{Chord, Contact, ContentExchange, Kademlia, chord, content, kademlia};
 
@@ -144,7 +144,7 @@ pub struct ContentRouting {
     kademlia: Option<Box<Kademlia>>,
     superpeer: Option<Box<Superpeer>>,
     index: Option<Box<Index>>,
-    added: Vec<AddedSearch>,
+    added: Vec<PluginSearch>,
     own: Node,
     content: ContentExchange,
     searches: Searches,

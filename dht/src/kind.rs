@@ -11,8 +11,8 @@ use core::{fmt, iter};
 use serde::de::{self, DeserializeSeed, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::added;
 use crate::content_routing::{Dht, Message, SearchMode};
+use crate::plugin;
 
 /// An overlay or a search protocol. Serde reads and writes the names of real nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -58,7 +58,7 @@ impl OverlayKind {
 
     /// These overlays, and then the plugins of this program.
     pub fn with_plugins(built_in: &[Self]) -> Vec<Self> {
-        let plugins = added::all().map(|overlay| Self::Other(overlay.about().name));
+        let plugins = plugin::all().map(|overlay| Self::Other(overlay.about().name));
         built_in.iter().copied().chain(plugins).collect()
     }
 

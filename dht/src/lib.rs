@@ -15,7 +15,6 @@
 
 extern crate alloc;
 
-pub mod added;
 pub mod averaging;
 pub mod broadcast;
 pub mod chord;
@@ -29,6 +28,7 @@ pub mod mesh;
 pub mod neighbours;
 pub mod overlay;
 mod partial_view;
+pub mod plugin;
 pub mod plumtree;
 pub mod rumour;
 pub mod search;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use synod_classics::own;
 use synod_consensus::engine::{self, Addable};
-use synod_dht::added::{self, Overlay};
+use synod_dht::plugin::{self, Overlay};
 
 /// The program `synod`, with all its commands. Its nodes are processes of the same program, so they
 /// know the same protocols.
@@ -43,7 +43,7 @@ impl Program {
     ///
     /// As [`engine`](Self::engine).
     pub fn overlay<O: Overlay>(self) -> Self {
-        added::register::<O>();
+        plugin::register::<O>();
         self
     }
 

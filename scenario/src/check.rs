@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use synod_consensus::engine::{self, EngineType, Faults, Stakes, ValidatorId};
 use synod_dht::OverlayKind;
-use synod_dht::added::OverlayType;
+use synod_dht::plugin::OverlayType;
 use synod_machine::Time;
 
 use crate::config::STAKES;

@@ -9,7 +9,7 @@ use synod_machine::Wire as _;
 use super::links::Advert;
 use super::relay::Envelope;
 use crate::Message;
-use crate::engine::OtherMessage;
+use crate::engine::PluginMessage;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Signal {
@@ -43,6 +43,6 @@ impl Signal {
 
 impl From<Signal> for Message {
     fn from(signal: Signal) -> Self {
-        Self::Other(OtherMessage::of_signal(signal))
+        Self::Other(PluginMessage::of_signal(signal))
     }
 }

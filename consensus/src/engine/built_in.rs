@@ -9,8 +9,8 @@ use serde::Serialize;
 use synod_ledger::{Engine, EngineFields, Genesis};
 
 use super::{About, EngineError, EngineType, Makers, Parameters};
-use crate::other::{STAKES, TURNS_VERSION, UNWEIGHED, fields_of, parse_own};
 use crate::pbft::PbftParameters;
+use crate::plugin::{STAKES, TURNS_VERSION, UNWEIGHED, fields_of, parse_own};
 use crate::pos::PosParameters;
 
 impl About {

@@ -12,7 +12,7 @@ use super::ValidatorId;
 use crate::committee::links::Links;
 use crate::costs::Costs;
 use crate::message::INVENTORY_MAX;
-use crate::other::Validator;
+use crate::plugin::Validator;
 use crate::pool::PaymentPool;
 use crate::store::{ChainStore, unloaded_coins_of};
 use crate::sync::Neighbours;

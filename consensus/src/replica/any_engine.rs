@@ -9,8 +9,8 @@ use synod_ledger::{Block, BlockTree, Header, SharedHeader};
 use synod_machine::{Key, Reject};
 
 use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
-use crate::other::ErasedEngine;
 use crate::pbft::PbftEngine;
+use crate::plugin::ErasedEngine;
 use crate::pos::PosEngine;
 use crate::pow::PowEngine;
 use crate::{Params, Record, Rule};

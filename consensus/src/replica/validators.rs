@@ -10,7 +10,7 @@ use super::{Event, Replica};
 use crate::PaymentRoute;
 use crate::committee::signal::Signal;
 use crate::committee::{feed, forwarding, relay};
-use crate::engine::{ChainEvent, EngineEvent, OtherMessage};
+use crate::engine::{ChainEvent, EngineEvent, PluginMessage};
 
 impl Replica {
     pub(super) fn on_authenticated(
@@ -71,7 +71,7 @@ impl Replica {
         &mut self,
         now: Time,
         from: PeerId,
-        signal: &OtherMessage,
+        signal: &PluginMessage,
         out: &mut Out<Self>,
     ) {
         let Some(committee) = &mut self.committee else {

@@ -25,7 +25,7 @@ pub enum Command {
     /// Like [`Command::Ask`], but ends as soon as these peers have sent enough hits.
     /// - `wanted`: the number of hits that is enough.
     AskUntil { query: QueryId, question: Question, whom: Vec<Node>, wanted: u16 },
-    /// Take part in an [added](crate::added) overlay. A host gives this command before any peer
+    /// Take part in an [added](crate::plugin) overlay. A host gives this command before any peer
     /// connects.
     /// - `seed`: the seed of its random numbers.
     Enable { name: &'static str, seed: u64 },

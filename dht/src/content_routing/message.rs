@@ -10,7 +10,7 @@ use synod_machine::Wire;
 use crate::overlay::Entry;
 use crate::overlay::Node;
 use crate::search::{flood, index, larger, superpeer};
-use crate::{added, chord, content, kademlia};
+use crate::{chord, content, kademlia, plugin};
 
 /// A message of a component. `N` is the type that represents a node: [`Node`] in protocols, and a
 /// contact on sockets.
@@ -29,7 +29,7 @@ pub enum Message<N = Node> {
     /// A message between superpeers and leaves.
     Superpeer(superpeer::Message<N>),
     /// A message of an added overlay.
-    Other(added::Message<N>),
+    Other(plugin::Message<N>),
 }
 
 impl<N> Message<N> {
@@ -51,7 +51,7 @@ impl<N: Wire> Wire for Message<N> {
     const BYTES_MAX: usize = {
         let tables = larger(chord::Message::<N>::BYTES_MAX, kademlia::Message::<N>::BYTES_MAX);
         let servers = larger(index::Message::<N>::BYTES_MAX, superpeer::Message::<N>::BYTES_MAX);
-        let others = larger(added::Message::<N>::BYTES_MAX, flood::Message::<N>::BYTES_MAX);
+        let others = larger(plugin::Message::<N>::BYTES_MAX, flood::Message::<N>::BYTES_MAX);
         1 + larger(larger(tables, servers), larger(content::Message::BYTES_MAX, others))
     };
 

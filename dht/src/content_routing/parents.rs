@@ -4,7 +4,7 @@ use synod_machine::Parent;
 use synod_machine::registry::Tag;
 
 use super::{ContentRouting, Message, Record, Timer};
-use crate::added::{self, AddedSearch};
+use crate::plugin::{self, PluginSearch};
 use crate::search::{FloodSearch, Index, Superpeer, flood, index, superpeer};
 use crate::{Chord, ContentExchange, Kademlia, chord, content, gossip, kademlia};
 
@@ -107,10 +107,10 @@ impl Parent<Superpeer> for ContentRouting {
     }
 }
 
-impl Parent<AddedSearch> for ContentRouting {
+impl Parent<PluginSearch> for ContentRouting {
     const KEYSPACE: u8 = KEYSPACE_UNUSED;
 
-    fn message(message: added::Message) -> Message {
+    fn message(message: plugin::Message) -> Message {
         Message::Other(message)
     }
 

@@ -12,12 +12,12 @@ use synod_machine::Rng;
 pub use self::bounds::OutOfRange;
 use super::Params;
 use crate::OverlayKind;
-use crate::added::OverlayType;
 use crate::overlay::{Node, ProviderKey, Quorum};
+use crate::plugin::OverlayType;
 use crate::search::flood::Strategy;
 use crate::search::superpeer::ElectionRule;
 use crate::search::{Sampling, flood, index, superpeer};
-use crate::{Contact, added, chord, kademlia};
+use crate::{Contact, chord, kademlia, plugin};
 
 /// The overlays of a network, and the settings that all its peers share.
 #[derive(Clone, Debug)]
@@ -102,7 +102,7 @@ pub struct Setup {
     /// The built-in overlays.
     pub parts: Params,
     /// The added overlays.
-    pub added: Vec<added::Params>,
+    pub added: Vec<plugin::Params>,
     /// Kademlia's defences against Sybils.
     pub defences: kademlia::Defences,
     /// The key with which this peer signs its provider records. With one, it takes only signed
@@ -189,7 +189,7 @@ impl Wiring {
             OverlayKind::Index => self.index = Some(Vec::new()),
             OverlayKind::KademliaLab => self.kademlia = true,
             OverlayKind::KademliaLibp2p => {}
-            OverlayKind::Other(name) => self.added.extend(crate::added::find(name)),
+            OverlayKind::Other(name) => self.added.extend(crate::plugin::find(name)),
             OverlayKind::Superpeer => self.superpeer = true,
         }
     }
@@ -230,7 +230,7 @@ impl Wiring {
         let added = |overlay: &&'static OverlayType| {
             let seed = member.rng("added").next_u64();
             let tag = synod_machine::registry::tag_of(overlay.about().name);
-            added::Params {
+            plugin::Params {
                 overlay,
                 own,
                 rng: Rng::new(seed, u16::from_le_bytes(tag).into(), "added"),

@@ -6,7 +6,7 @@ mod consensus;
 use std::collections::BTreeSet;
 
 use synod_consensus::engine::{self, About, EngineType, Makers};
-use synod_dht::added;
+use synod_dht::plugin;
 use synod_scenario::Scenario;
 use synod_scenario::config::GossipConfig;
 
@@ -255,7 +255,7 @@ pub fn add_protocols(experiment: &mut Experiment) {
         .iter_mut()
         .find(|axis| axis.name == "mode" && !experiment.search.is_empty());
     modes.into_iter().for_each(|axis| {
-        axis.values.extend(added::all().map(|overlay| overlay.about().name.into()))
+        axis.values.extend(plugin::all().map(|overlay| overlay.about().name.into()))
     });
 }
 

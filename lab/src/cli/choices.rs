@@ -3,7 +3,7 @@
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use synod_consensus::{PaymentRoute, engine};
 use synod_dht::OverlayKind;
-use synod_dht::added;
+use synod_dht::plugin;
 use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
 use synod_localnet::description::pace::Pace;
@@ -48,7 +48,7 @@ pub(super) fn overlay() -> impl TypedValueParser<Value = OverlayKind> {
     let value = |overlay: OverlayKind| {
         // A scenario's name is accepted wherever a scenario is made.
         let value = PossibleValue::new(overlay.label()).alias(overlay.scenario_name());
-        match added::find(overlay.label()) {
+        match plugin::find(overlay.label()) {
             Some(plugin) => value.help(plugin.about().summary),
             None => value,
         }

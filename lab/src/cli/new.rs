@@ -254,7 +254,7 @@ fn name(text: &str) -> Result<String, String> {
             .into());
     }
     let is_built_in = synod_ledger::Engine::BUILT_IN.contains(&text)
-        || synod_dht::added::RESERVED.contains(&text);
+        || synod_dht::plugin::RESERVED.contains(&text);
     let imports = [ENGINE.lib, OVERLAY.lib]
         .into_iter()
         .flat_map(|lib| lib.lines().take_while(|line| !line.starts_with("///")));

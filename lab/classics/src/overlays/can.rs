@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_dht::added::{Id, NODES_MAX, Prefix, Time};
+use synod_dht::plugin::{Id, NODES_MAX, Prefix, Time};
 
 use super::hash_table::{Cx, HashTable, Message, Routing, Timer, Upkeep, top};
 use super::lookups::{Configured, HOPS, LOOKUPS, Node};

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use synod_dht::added::{
+use synod_dht::plugin::{
     About, Bytes, Context, Event, Id, Item, Overlay, Prefix, Question, SearchId, Time,
     provider_keys, search_key,
 };

@@ -1,7 +1,7 @@
 //! What the classics of hash tables share: nodes that build the overlay, share an item each, and
 //! then look items up.
 
-use synod_dht::added::{self, Bytes, Event, Item, Output, Overlay, Question, SearchId};
+use synod_dht::plugin::{self, Bytes, Event, Item, Output, Overlay, Question, SearchId};
 
 use super::hash_table::{self, HashTable, Message, Routing};
 use crate::prelude::*;
@@ -51,19 +51,19 @@ pub(super) enum Fact {
 }
 
 /// A node's id is random, but ends with its number.
-pub(super) fn id_of(node: Id, setup: &Setup) -> added::Id {
+pub(super) fn id_of(node: Id, setup: &Setup) -> plugin::Id {
     let Bytes(mut bytes) =
-        added::Id::of(&[setup.seed, node as u64].map(u64::to_be_bytes).concat()).into();
+        plugin::Id::of(&[setup.seed, node as u64].map(u64::to_be_bytes).concat()).into();
     bytes[24..].copy_from_slice(&(node as u64).to_be_bytes());
     Bytes(bytes).into()
 }
 
-pub(super) fn node_of(id: added::Id) -> Id {
+pub(super) fn node_of(id: plugin::Id) -> Id {
     u64::from_be_bytes(*Bytes::from(id).0.last_chunk().expect("an id has 32 bytes")) as Id
 }
 
 fn item_of(node: Id) -> Item {
-    Item::new(added::Id::of(&node.to_be_bytes()).into(), &format!("p{node}"), "", 1)
+    Item::new(plugin::Id::of(&node.to_be_bytes()).into(), &format!("p{node}"), "", 1)
         .expect("the name is plain")
 }
 
@@ -123,7 +123,7 @@ impl<R: Configured> Process for Node<R> {
 
 impl<R: Configured> Node<R> {
     fn tell(&mut self, event: Event<HashTable<R>>, cx: &mut Context<'_, Self>) {
-        let mut inner = added::Context::new(cx.now, id_of(cx.me, cx.setup), cx.rng, &self.item);
+        let mut inner = plugin::Context::new(cx.now, id_of(cx.me, cx.setup), cx.rng, &self.item);
         let zones = cx.setup.is_traced.then(|| self.overlay.zones());
         self.overlay.on_event(event, &mut inner);
         let outputs = inner.into_outputs();

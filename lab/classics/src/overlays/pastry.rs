@@ -5,7 +5,7 @@
 //! digit with the key, so it leaves a sixteenth of the candidates. As soon as the key lies among a
 //! node's leaves, the last hop goes straight to the root.
 
-use synod_dht::added::Id;
+use synod_dht::plugin::Id;
 
 use super::hash_table::{Cx, HashTable, Routing, Upkeep, top};
 use super::lookups::{Configured, HOPS, LOOKUPS, Node};

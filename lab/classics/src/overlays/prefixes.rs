@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_dht::added::{Id, NODES_MAX, Time};
+use synod_dht::plugin::{Id, NODES_MAX, Time};
 
 use super::hash_table::{Cx, Message, Routing, Timer, Upkeep, top};
 

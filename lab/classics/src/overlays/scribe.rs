@@ -8,7 +8,7 @@
 //! each gets each event once. Here the routing tables are complete from the start, and the tree is
 //! not repaired.
 
-use synod_dht::added;
+use synod_dht::plugin;
 
 use super::lookups::{id_of, node_of};
 use super::pastry::route;
@@ -73,7 +73,7 @@ impl Process for Node {
         let mut others = Vec::from_iter(cx.others());
         cx.rng.shuffle(&mut others);
         others.into_iter().for_each(|other| _ = table.insert(own, id_of(other, cx.setup)));
-        let parent = route(&table, own, added::Id::of(b"news")).map(node_of);
+        let parent = route(&table, own, plugin::Id::of(b"news")).map(node_of);
         let mut node = Self { parent, is_in_tree: false, children: Vec::new(), events: 0 };
         if parent.is_none() {
             cx.say("is the topic's root");

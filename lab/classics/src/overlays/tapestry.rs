@@ -6,7 +6,7 @@
 //! with one prefix have the same holes in that row, so all come to the same root. A record is left
 //! at each node on the way to the root, and a search ends where it meets that trail.
 
-use synod_dht::added::Id;
+use synod_dht::plugin::Id;
 
 use super::hash_table::{Cx, HashTable, Routing, Upkeep};
 use super::lookups::{Configured, HOPS, LOOKUPS, Node};

@@ -3,7 +3,7 @@
 //! the same bits.
 
 use serde::{Deserialize, Serialize};
-use synod_dht::added::Prefix;
+use synod_dht::plugin::Prefix;
 use synod_machine::Rng;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -69,7 +69,7 @@ pub fn search_message_kinds(mode: OverlayKind) -> Vec<&'static str> {
         OverlayKind::KademliaLibp2p => &[],
         OverlayKind::KademliaLab => &["kad_find_value", "kad_values"],
         OverlayKind::Other(name) => {
-            synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages)
+            synod_dht::plugin::find(name).map_or(&[], |overlay| overlay.about().search_messages)
         }
         OverlayKind::Superpeer => &["super_query", "super_hit"],
     };

@@ -2,7 +2,7 @@
 
 use synod_consensus::engine;
 use synod_dht::OverlayKind;
-use synod_dht::added;
+use synod_dht::plugin;
 
 /// Other names that courses use, and ours.
 const SYNONYMS: [(&str, &str); 18] = [
@@ -49,7 +49,7 @@ pub(super) fn hint(name: &str) -> Option<String> {
             format!("--gossip {name}"),
             format!("swarm --gossip {name} --seeds 20"),
         ),
-        _ if ["flood", "index", "superpeer"].contains(&name) || added::find(name).is_some() => {
+        _ if ["flood", "index", "superpeer"].contains(&name) || plugin::find(name).is_some() => {
             ("a search protocol", format!("--search {name}"), search)
         }
         _ => {

@@ -9,7 +9,7 @@ use synod_dht::content_routing::Dht;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_dht::search::flood::Strategy;
 use synod_dht::search::{HITS_MAX, Question};
-use synod_dht::{Id, Node, added};
+use synod_dht::{Id, Node, plugin};
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::{NetOf, World};
 
@@ -166,7 +166,7 @@ fn search_time(plan: &OverlayPlan) -> Duration {
     /// An expanding ring waits for each of its floods, and walkers take up to 1,024 steps.
     const HOPS_MAX: u32 = 4_096;
     let flood = if plan.wiring.flood || plan.wiring.superpeer { HOPS_MAX } else { 0 };
-    plan.wiring.timeout * SEARCH_TIMEOUTS + plan.wiring.hop * flood + added::SEARCH_TIME_MAX
+    plan.wiring.timeout * SEARCH_TIMEOUTS + plan.wiring.hop * flood + plugin::SEARCH_TIME_MAX
 }
 
 fn check_ended(world: &World<Trial>) -> CheckResult {
@@ -233,7 +233,7 @@ fn must_reach(
             return within(hops, search.peer, flood_neighbours);
         }
         OverlayKind::Flood => false,
-        OverlayKind::Other(name) => added::find(name).is_some_and(|it| it.about().is_exhaustive),
+        OverlayKind::Other(name) => plugin::find(name).is_some_and(|it| it.about().is_exhaustive),
         OverlayKind::Superpeer => u32::from(ttl) >= host.superpeers(net).count,
     };
     if is_exhaustive { net.peers().collect() } else { BTreeSet::new() }

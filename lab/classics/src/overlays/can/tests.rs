@@ -1,4 +1,4 @@
-use synod_dht::added::{Context, Event, Output, Overlay};
+use synod_dht::plugin::{Context, Event, Output, Overlay};
 use synod_machine::Rng;
 
 use super::*;

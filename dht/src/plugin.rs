@@ -20,7 +20,7 @@ use synod_machine::registry::Registry;
 use synod_machine::wire;
 pub use synod_machine::{Bytes, Rng, Time};
 
-pub use self::host::{AddedSearch, Params};
+pub use self::host::{Params, PluginSearch};
 pub use self::message::{Message, NODES_MAX};
 pub use crate::content_routing::{provider_keys, search_key};
 pub use crate::overlay::Id;

@@ -50,18 +50,18 @@ fn message(sender: u8, said: &Said) -> Message {
     )
 }
 
-fn step(host: &mut Host<AddedSearch>, input: Input<AddedSearch>) -> Vec<Effect<AddedSearch>> {
+fn step(host: &mut Host<PluginSearch>, input: Input<PluginSearch>) -> Vec<Effect<PluginSearch>> {
     let mut effects = Vec::new();
     host.step(Time::ZERO, input, |effect| effects.push(effect));
     effects
 }
 
 /// A peer that has asked peer 1 for "fox", and the id of that search.
-fn searching() -> (Host<AddedSearch>, SearchId) {
+fn searching() -> (Host<PluginSearch>, SearchId) {
     let params =
         Params { overlay: register::<Trusting>(), own: node(0), rng: Rng::new(1, 0, "test") };
     let mut host =
-        Host::start(AddedSearch::restore(params, core::iter::empty()), Time::ZERO, |_| {});
+        Host::start(PluginSearch::restore(params, core::iter::empty()), Time::ZERO, |_| {});
     step(&mut host, Input::Command(Command::Meet(node(1))));
     let question = Question::words("fox").expect("it is a word");
     let effects = step(

@@ -6,33 +6,33 @@ use synod_machine::registry::Tag;
 use synod_machine::{Input, Out, Protocol, Rng, Time};
 
 use super::{ContentRouting, Witness, step};
-use crate::added::{self, AddedSearch, Prefix};
+use crate::plugin::{self, PluginSearch, Prefix};
 use crate::search::{Command, Item};
 
 impl ContentRouting {
     /// Returns the names of the added overlays that are enabled.
     pub fn added(&self) -> impl Iterator<Item = &'static str> + '_ {
-        self.added.iter().map(AddedSearch::name)
+        self.added.iter().map(PluginSearch::name)
     }
 
     /// Returns the added overlays that are enabled.
-    pub fn added_searches(&self) -> &[AddedSearch] {
+    pub fn added_searches(&self) -> &[PluginSearch] {
         &self.added
     }
 
-    /// The [zones](crate::added::Overlay::zones) in the first added overlay that has any.
+    /// The [zones](crate::plugin::Overlay::zones) in the first added overlay that has any.
     pub fn zones(&self) -> Vec<Prefix> {
-        self.added.iter().map(AddedSearch::zones).find(|it| !it.is_empty()).unwrap_or_default()
+        self.added.iter().map(PluginSearch::zones).find(|it| !it.is_empty()).unwrap_or_default()
     }
 
     pub(super) fn enable(&mut self, now: Time, name: &str, seed: u64, out: &mut Out<Self>) {
         let Some(overlay) =
-            added::find(name).filter(|_| self.added().all(|enabled| enabled != name))
+            plugin::find(name).filter(|_| self.added().all(|enabled| enabled != name))
         else {
             return;
         };
-        let params = added::Params { overlay, own: self.own, rng: Rng::new(seed, now.0, name) };
-        let mut search = AddedSearch::restore(params, core::iter::empty());
+        let params = plugin::Params { overlay, own: self.own, rng: Rng::new(seed, now.0, name) };
+        let mut search = PluginSearch::restore(params, core::iter::empty());
         step(Some(&mut search), out, |search, out| search.start(now, out));
         let tag: Tag = search.tag();
         let items: Vec<Item> = self.content.items().cloned().collect();
@@ -46,7 +46,7 @@ impl ContentRouting {
         &mut self,
         now: Time,
         tag: Tag,
-        input: Input<AddedSearch>,
+        input: Input<PluginSearch>,
         out: &mut Out<Self>,
     ) {
         let search = self.added.iter_mut().find(|search| search.tag() == tag);
@@ -57,7 +57,7 @@ impl ContentRouting {
     pub(super) fn step_all_added(
         &mut self,
         now: Time,
-        input: impl Fn() -> Input<AddedSearch>,
+        input: impl Fn() -> Input<PluginSearch>,
         out: &mut Out<Self>,
     ) {
         for index in 0..self.added.len() {

@@ -27,7 +27,7 @@ const UNNAMED_KIND: &str = "engine";
 
 /// The encoded message of a plugin engine. A clone only increments a reference count.
 #[derive(Clone, Serialize, Deserialize)]
-pub struct OtherMessage(Arc<Content>);
+pub struct PluginMessage(Arc<Content>);
 
 #[derive(Serialize, Deserialize)]
 struct Content {
@@ -50,7 +50,7 @@ trait Value: Any + Debug + Send + Sync {}
 
 impl<T: Any + Debug + Send + Sync> Value for T {}
 
-impl OtherMessage {
+impl PluginMessage {
     pub(super) fn new(tag: Tag, message: impl Serialize + Any + Debug + Send + Sync) -> Self {
         Self(Arc::new(Content {
             tag,
@@ -159,13 +159,13 @@ impl About {
     }
 }
 
-impl PartialEq for OtherMessage {
+impl PartialEq for PluginMessage {
     fn eq(&self, other: &Self) -> bool {
         (self.0.tag, &self.0.bytes) == (other.0.tag, &other.0.bytes)
     }
 }
 
-impl Debug for OtherMessage {
+impl Debug for PluginMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0.value.get() {
             Some(value) => value.fmt(f),

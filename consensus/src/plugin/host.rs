@@ -20,7 +20,7 @@ use synod_machine::{Key, Reject, Time, wire};
 use self::mailbox::{Mailbox, twin_bit};
 use self::timers::Timers;
 use super::validator::Output;
-use super::{Addable, Adversary, Config, ErasedEngine, OtherMessage, Validator, adversary};
+use super::{Addable, Adversary, Config, ErasedEngine, PluginMessage, Validator, adversary};
 use crate::adversary::Behaviour;
 use crate::engine::{
     ChainEvent, Context, Description, EngineState, EventOf, HeaderProof, Request, Role,
@@ -228,11 +228,11 @@ impl<E: Addable> Host<E> {
         cx: &mut Context<'_>,
     ) {
         let Some(adversary) = &mut self.adversary else {
-            return self.mailbox.send(twin, to, OtherMessage::new(self.tag, message), cx);
+            return self.mailbox.send(twin, to, PluginMessage::new(self.tag, message), cx);
         };
         for (peer, id) in self.mailbox.receivers(twin, to, cx) {
             for message in adversary.rewrite(id, message.clone(), cx) {
-                let message = OtherMessage::new(self.tag, message);
+                let message = PluginMessage::new(self.tag, message);
                 self.mailbox.hold_message(cx.now + delay, peer, message);
             }
         }

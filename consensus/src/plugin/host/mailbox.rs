@@ -9,8 +9,8 @@ use synod_ledger::Block;
 use synod_machine::{PeerId, Reject, Time};
 
 use crate::engine::{ChainEvent, Context, Request};
-use crate::other::{EngineEvent, OtherMessage};
 use crate::pbft::ValidatorId;
+use crate::plugin::{EngineEvent, PluginMessage};
 use crate::store::CandidateChange;
 use crate::{Event, GossipItem, Message, Record, Timer};
 
@@ -19,7 +19,7 @@ pub(super) struct Mailbox {
     has_twins: bool,
     pub(super) is_retired: bool,
     /// Messages that wait for the engine.
-    inbox: VecDeque<(PeerId, OtherMessage)>,
+    inbox: VecDeque<(PeerId, PluginMessage)>,
     /// Their total length.
     inbox_bytes: usize,
     /// What an engine that chooses the head has yet to hear: at most two changes for each block.
@@ -33,7 +33,7 @@ pub(super) struct Mailbox {
 #[derive(Debug)]
 enum Late {
     Block(Block),
-    Message(PeerId, OtherMessage),
+    Message(PeerId, PluginMessage),
 }
 
 /// Further messages displace the oldest ones. Some rounds of 255 validators fit, with a few full
@@ -73,7 +73,7 @@ impl Mailbox {
     }
 
     #[inline]
-    pub(super) fn next_message(&mut self) -> Option<(PeerId, OtherMessage)> {
+    pub(super) fn next_message(&mut self) -> Option<(PeerId, PluginMessage)> {
         let (from, message) = self.inbox.pop_front()?;
         self.inbox_bytes -= message.len() + MESSAGE_OVERHEAD_BYTES;
         Some((from, message))
@@ -114,14 +114,14 @@ impl Mailbox {
         &self,
         twin: u8,
         to: Option<ValidatorId>,
-        message: OtherMessage,
+        message: PluginMessage,
         cx: &mut Context<'_>,
     ) {
         let peers = self.receivers(twin, to, cx).into_iter().map(|(peer, _)| peer).collect();
         cx.out.broadcast(peers, Message::Other(message));
     }
 
-    pub(super) fn hold_message(&mut self, until: Time, to: PeerId, message: OtherMessage) {
+    pub(super) fn hold_message(&mut self, until: Time, to: PeerId, message: PluginMessage) {
         self.late.push_back((until, Late::Message(to, message)));
     }
 
@@ -161,7 +161,7 @@ impl Mailbox {
     }
 
     /// Keeps a message for the engine. Only validators talk to it.
-    fn keep(&mut self, from: PeerId, message: OtherMessage, cx: &Context<'_>) {
+    fn keep(&mut self, from: PeerId, message: PluginMessage, cx: &Context<'_>) {
         if cx.validator_at(from).is_some() && !cx.is_halted() {
             self.inbox_bytes += message.len() + MESSAGE_OVERHEAD_BYTES;
             self.inbox.push_back((from, message));

@@ -46,7 +46,7 @@ pub use self::given::SharedParams;
 pub(crate) use self::given::{STAKES, UNWEIGHED};
 use self::host::Host;
 pub use self::lie::{Lie, LieSubject};
-pub use self::message::OtherMessage;
+pub use self::message::PluginMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{
     EngineError, EngineType, added, register, register_fallback, register_variant,

@@ -17,7 +17,7 @@ use super::message::SIGNAL_TAG;
 use super::stakes::turns::{ROUND_ROBIN, TURNS_VERSION};
 use super::variant::Only;
 use super::{
-    Addable, Config, ErasedRule, Oracle, OtherMessage, Parameters, RuleOf, Stakes, SwarmSetting,
+    Addable, Config, ErasedRule, Oracle, Parameters, PluginMessage, RuleOf, Stakes, SwarmSetting,
     Variant, adversary,
 };
 use crate::engine::{About, BlockRoute, Faults, Profile, all};
@@ -105,9 +105,9 @@ pub struct EngineType {
     pub(crate) block_route: BlockRoute,
     /// The kinds of its messages, by the first byte of their encoding.
     pub(super) kinds: &'static [&'static str],
-    pub(super) describe_message: fn(&OtherMessage) -> Option<String>,
-    pub(super) payload: fn(&OtherMessage) -> Option<Payload>,
-    pub(super) transactions: fn(&OtherMessage) -> Option<&[Tx]>,
+    pub(super) describe_message: fn(&PluginMessage) -> Option<String>,
+    pub(super) payload: fn(&PluginMessage) -> Option<Payload>,
+    pub(super) transactions: fn(&PluginMessage) -> Option<&[Tx]>,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
     lie_kinds: Vec<&'static str>,

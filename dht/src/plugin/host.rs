@@ -1,4 +1,4 @@
-//! [`AddedSearch`]: an added overlay as a search protocol like the built-in ones.
+//! [`PluginSearch`]: an added overlay as a search protocol like the built-in ones.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -28,7 +28,7 @@ pub struct Params {
 
 /// An added overlay at one peer.
 #[derive(Debug)]
-pub struct AddedSearch {
+pub struct PluginSearch {
     overlay: Box<dyn ErasedOverlay>,
     peer: Peer,
 }
@@ -78,7 +78,7 @@ pub(super) trait ErasedOverlay: Debug + Send + Sync {
         now: Time,
         event: ErasedEvent,
         peer: &mut Peer,
-        out: &mut Out<AddedSearch>,
+        out: &mut Out<PluginSearch>,
     );
     fn deadline(&self) -> Option<Time>;
     fn neighbours(&self) -> Vec<Id>;
@@ -101,7 +101,7 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
         now: Time,
         event: ErasedEvent,
         peer: &mut Peer,
-        out: &mut Out<AddedSearch>,
+        out: &mut Out<PluginSearch>,
     ) {
         let event = match event {
             ErasedEvent::Find(search, question) => Event::Find(search, question),
@@ -168,7 +168,7 @@ impl Peer {
         }
     }
 
-    fn send(&mut self, now: Time, to: &[Id], encoding: &[u8], out: &mut Out<AddedSearch>) {
+    fn send(&mut self, now: Time, to: &[Id], encoding: &[u8], out: &mut Out<PluginSearch>) {
         let own = self.params.own;
         let known =
             |id| if id == own.id { Some(own) } else { self.nodes.get(&id).map(|(node, _)| *node) };
@@ -187,7 +187,7 @@ impl Peer {
         holder: Id,
         item: Item,
         hops: u16,
-        out: &mut Out<AddedSearch>,
+        out: &mut Out<PluginSearch>,
     ) {
         let (Some(search), Some(&(holder, _))) =
             (self.searches.get_mut(&id), self.nodes.get(&holder))
@@ -206,14 +206,14 @@ impl Peer {
         }
     }
 
-    fn end(&mut self, id: SearchId, out: &mut Out<AddedSearch>) {
+    fn end(&mut self, id: SearchId, out: &mut Out<PluginSearch>) {
         let Some(Search { query, hits, cost, .. }) = self.searches.remove(&id) else { return };
         let result = if hits.is_empty() { Err(Failure::NotFound) } else { Ok(hits.len() as u16) };
         out.emit(search::Event::Ended { query, cost, result });
     }
 }
 
-impl AddedSearch {
+impl PluginSearch {
     /// The overlay's name.
     pub const fn name(&self) -> &'static str {
         self.peer.params.overlay.about.name
@@ -338,7 +338,7 @@ impl AddedSearch {
     }
 }
 
-impl Protocol for AddedSearch {
+impl Protocol for PluginSearch {
     type Params = Params;
     type Message = Message;
     type Timer = Tag;
