@@ -2,24 +2,34 @@
 //! [`Chain`].
 
 mod eras;
+mod params;
+mod relay;
+mod selections;
 
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use synod_ledger::{
     Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, Genesis, GenesisError, Payload,
     PublicKey, Rules, SharedHeader, State, U256,
 };
 use synod_machine::Time;
 
-use crate::adversary::Behaviour;
-use crate::engine::{About, EngineError, OtherRule, PlannedQuorum, Stakes};
-use crate::pbft::{self, ValidatorId, Validators};
-use crate::plugin::{Lie, Selections};
-use crate::{PbftRule, PosRule, PowRule, Rule};
+pub use self::params::{Limits, Params};
+pub use self::relay::{BlockRelay, NoLeader, PaymentRoute, RelayMode};
+pub(crate) use self::selections::{Selected, Selections};
+use crate::about::About;
+use crate::behaviour::{Behaviour, Lie};
+use crate::pbft::{self, Validators};
+use crate::pbft_engine::PbftRule;
+use crate::plugin::{EngineError, OtherRule};
+use crate::pos::PosRule;
+use crate::pow::PowRule;
+use crate::rule::Rule;
+use crate::validators::{PlannedQuorum, Stakes, ValidatorId};
 
 /// The genesis, rules and initial state of a chain. If the chain has several eras, its engine and
 /// its validators are those of the last one.
@@ -41,83 +51,6 @@ pub struct Chain {
     is_simulated: bool,
     lies: Vec<Lie>,
     selections: Arc<Selections>,
-}
-
-/// How transactions reach those who make blocks. All peers of a network must use the same.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum PaymentRoute {
-    /// They are gossiped to all peers.
-    Gossip,
-    /// They are sent to the leader.
-    Leader,
-    /// They go from neighbour to neighbour, many in one message.
-    Batches,
-    /// Neighbours announce their ids, and each peer fetches a transaction once, as in Bitcoin.
-    Announce,
-}
-
-impl PaymentRoute {
-    /// Its name in commands and files.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Announce => "announce",
-            Self::Batches => "batches",
-            Self::Gossip => "gossip",
-            Self::Leader => "leader",
-        }
-    }
-
-    /// Whether replicas pass transactions on to their neighbours, without the gossip protocol.
-    #[doc(hidden)]
-    pub const fn is_by_neighbours(self) -> bool {
-        match self {
-            Self::Announce | Self::Batches => true,
-            Self::Gossip | Self::Leader => false,
-        }
-    }
-
-    /// Whether all peers learn of a transaction before it is in a block.
-    pub(crate) const fn reaches_all(self) -> bool {
-        match self {
-            Self::Announce | Self::Batches | Self::Gossip => true,
-            Self::Leader => false,
-        }
-    }
-}
-
-/// Transactions cannot go to the leader, because the engine has none.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{engine} has no leader that transactions could be sent to; use `gossip`")]
-pub struct NoLeader {
-    /// The engine's name.
-    pub engine: &'static str,
-}
-
-/// How the peers of a network pass blocks on. All must use the same.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct BlockRelay {
-    /// What a peer sends to its neighbours when it has a new block.
-    pub mode: RelayMode,
-    /// Smaller blocks are padded to this many bytes on their way, as if they had transactions that
-    /// are not simulated.
-    pub bytes_min: u32,
-}
-
-/// What a peer sends to its neighbours when it has a new block.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum RelayMode {
-    /// Its id. A neighbour that lacks the block requests it.
-    Announce,
-    /// Its header and short ids of its transactions (BIP 152). A neighbour requests the
-    /// transactions that it lacks.
-    Compact,
-    /// Its header (BIP 130). A neighbour requests the block unless its own chain is longer.
-    Headers,
-    /// The block.
-    #[default]
-    Push,
 }
 
 /// Why a genesis cannot start a chain.

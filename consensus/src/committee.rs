@@ -9,8 +9,6 @@ pub(crate) mod feed;
 pub(crate) mod forwarding;
 pub(crate) mod links;
 pub(crate) mod relay;
-pub(crate) mod set;
-pub(crate) mod signal;
 #[cfg(test)]
 mod tests;
 
@@ -20,9 +18,11 @@ use self::feed::Feed;
 use self::forwarding::Forwarding;
 use self::links::Links;
 use self::relay::Relay;
-use crate::adversary::Behaviour;
-use crate::engine::EngineState;
-use crate::{Params, Replica, Timer};
+use crate::behaviour::Behaviour;
+use crate::chain::Params;
+use crate::description::EngineState;
+use crate::interface::Timer;
+use crate::replica::Replica;
 
 #[derive(Debug)]
 pub(crate) struct Committee {

@@ -8,8 +8,8 @@ use core::ops::AddAssign;
 use synod_ledger::{Block, Bundling, Mempool};
 use synod_machine::Out;
 
-use crate::engine::EngineEvent;
-use crate::{Event, Replica};
+use crate::interface::{EngineEvent, Event};
+use crate::replica::Replica;
 
 /// The signatures of a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

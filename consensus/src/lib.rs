@@ -18,17 +18,23 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod about;
 pub mod adversary;
-mod block_template;
+mod behaviour;
 mod chain;
 mod committee;
+mod contract;
 mod costs;
+mod description;
 pub mod engine;
 pub mod eras;
 mod headers;
+mod interface;
 pub mod light;
 pub mod message;
+mod parameters;
 pub mod pbft;
+mod pbft_engine;
 mod plugin;
 mod pool;
 mod pos;
@@ -43,18 +49,18 @@ mod sync;
 mod testing;
 #[cfg(test)]
 mod tests;
+mod validators;
 
-pub use chain::{BlockRelay, Chain, ChainError, NoLeader, PaymentRoute, RelayMode};
-pub use headers::SafetyViolation;
-pub use light::Light;
-pub use message::{ChainTip, Message};
-pub use pbft::{AcceptedReply, PbftRule, Reply};
-pub use pool::TxStatus;
-pub use pos::{LastSigned, PENDING_EVIDENCE_MAX, PendingEvidence, PosRule, SEARCHED_BRANCHES_MAX};
-pub use pow::{HeaderError, MiningJob, PowRule, Solution};
-pub use record::{Record, StoredCoin, StoredHeader};
-pub use replica::{
-    Command, Event, GossipId, GossipItem, GossipVerdict, Limits, Params, Replica, SubmitError,
-    Timer, ValidatorTimer, Waiting, WaitingFor, play,
+pub use chain::{BlockRelay, Chain, ChainError, Limits, NoLeader, Params, PaymentRoute, RelayMode};
+pub use interface::{
+    Command, Event, GossipId, GossipItem, GossipVerdict, MiningJob, OnDemandCommand,
+    SafetyViolation, Solution, SubmitError, Timer, ValidatorTimer,
 };
-pub use rule::Rule;
+pub use light::Light;
+pub use message::{ChainTip, Message, Reply};
+pub use pbft_engine::{AcceptedReply, PbftRule};
+pub use pos::{LastSigned, PENDING_EVIDENCE_MAX, PendingEvidence, PosRule, SEARCHED_BRANCHES_MAX};
+pub use pow::PowRule;
+pub use record::{Record, StoredCoin, StoredHeader, TxStatus};
+pub use replica::{Replica, Waiting, WaitingFor, play};
+pub use rule::{HeaderError, Rule};

@@ -31,17 +31,16 @@ use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 pub use self::proofs::{HeaderInfo, Inclusion, LightError};
 use self::tx_relay::TxRelay;
-use crate::engine::Makers;
-use crate::eras::{DiskEra, Entrance};
+use crate::about::Makers;
+use crate::chain::Chain;
 use crate::headers::Headers;
-use crate::message::INVENTORY_MAX;
+use crate::interface::{GossipId, GossipItem, GossipVerdict, SafetyViolation, SubmitError};
+use crate::message::{ChainTip, INVENTORY_MAX, Message};
 use crate::pool::send_payments;
+use crate::record::Record;
+use crate::record::era::{DiskEra, Entrance};
 use crate::store::check_size_and_root;
 use crate::sync::{CatchUp, Downloader, Syncing, is_stale};
-use crate::{
-    Chain, ChainTip, GossipId, GossipItem, GossipVerdict, Message, Record, SafetyViolation,
-    SubmitError,
-};
 
 /// Limits on the transactions that a light client sends to full nodes.
 #[derive(Clone, Debug)]

@@ -3,6 +3,10 @@
 //! With these messages a replica catches up: it requests headers first, and then bodies from
 //! several peers, as Bitcoin Core does since version 0.10.
 
+pub(crate) mod plugin;
+mod reply;
+pub(crate) mod signal;
+
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,9 +15,11 @@ use serde::{Deserialize, Serialize};
 use synod_ledger::{Block, BlockId, Evidence, Height, Payload, PublicKey, SharedHeader, Tx, TxId};
 use synod_machine::{Bytes, Wire};
 
-use crate::Reply;
-use crate::engine::{Engine, PluginMessage};
-use crate::pbft::{self, PbftEngine, Signed};
+pub use self::plugin::PluginMessage;
+pub use self::reply::Reply;
+use crate::contract::Engine;
+use crate::pbft::{self, Signed};
+use crate::pbft_engine::PbftEngine;
 
 /// The maximum number of headers in one `Headers` message. It has fewer if their seals are longer
 /// than [usual](crate::engine::SEAL_BYTES_MAX).

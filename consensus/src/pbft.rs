@@ -38,7 +38,6 @@ mod by_validator;
 mod checkpoint;
 mod commit;
 mod describe;
-mod engine;
 mod log;
 mod message;
 mod new_view;
@@ -48,9 +47,7 @@ mod pre_prepare;
 mod prepare;
 mod record;
 mod recovery;
-mod reply;
 mod restore;
-mod rule;
 mod signed;
 mod state_transfer;
 mod status;
@@ -71,7 +68,6 @@ use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 use self::by_validator::ByValidator;
 pub use self::checkpoint::Checkpoint;
 pub use self::commit::Commit;
-pub(crate) use self::engine::PbftEngine;
 use self::log::Log;
 pub(crate) use self::message::PROTOCOL_KINDS;
 pub use self::message::{Message, PROOFS_BYTES_MAX};
@@ -84,18 +80,18 @@ pub use self::prepare::{Prepare, PreparedCertificate};
 pub use self::record::{KEYSPACES, Record};
 use self::recovery::Rejoining;
 pub use self::recovery::{RecoveryPoint, RecoveryReply};
-pub use self::reply::{AcceptedReply, Reply};
-pub use self::rule::PbftRule;
 pub use self::signed::{Equivocation, Signed, Statement};
 use self::status::Connection;
 pub use self::status::ReplicaStatus;
 use self::timeouts::Timeouts;
+pub(crate) use self::timeouts::failover_time;
 pub use self::types::{
-    Decision, Proposal, RequestId, VALIDATORS_MAX, VALIDATORS_MIN, ValidatorId, ValidatorIdentity,
-    Validators, ValidatorsError, View, VotingRules,
+    Decision, Proposal, RequestId, VALIDATORS_MAX, VALIDATORS_MIN, Validators, ValidatorsError,
+    View, VotingRules,
 };
 pub use self::view_change::{PIPELINE_DEPTH_MAX, ViewChange};
 use crate::costs::Costs;
+pub use crate::validators::{ValidatorId, ValidatorIdentity};
 
 /// A command from the replica's host.
 #[derive(Clone, Debug)]
@@ -252,7 +248,7 @@ pub struct Agreement<P: Proposal> {
     batching: Batching,
     timeouts: Timeouts,
     /// The signatures since the host has last taken the count.
-    costs: Costs,
+    pub(crate) costs: Costs,
 }
 
 impl<P: Proposal> Agreement<P> {

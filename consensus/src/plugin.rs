@@ -8,18 +8,12 @@
 mod adversary;
 mod builder;
 mod config;
+mod context;
 mod given;
 mod host;
-mod lie;
-mod message;
-mod oracle;
-mod registry;
-mod selections;
-mod signatures;
-mod stakes;
+pub(crate) mod registry;
 #[cfg(test)]
 mod tests;
-mod validator;
 mod variant;
 mod verified;
 
@@ -38,32 +32,22 @@ use synod_ledger::{
 };
 use synod_machine::{Key, Reject, Time, wire};
 
-pub use self::adversary::Adversary;
 pub use self::builder::{Executed, Selection, Stamp};
-pub use self::config::{Config, Parameters, SwarmSetting};
-pub(crate) use self::config::{fields_of, parse_own};
-pub use self::given::SharedParams;
-pub(crate) use self::given::{STAKES, UNWEIGHED};
+pub use self::config::Config;
 use self::host::Host;
-pub use self::lie::{Lie, LieSubject};
-pub use self::message::PluginMessage;
-pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{
     EngineError, EngineType, added, register, register_fallback, register_variant,
 };
-pub(crate) use self::selections::Selections;
-pub use self::signatures::SignatureList;
-pub use self::stakes::Stakes;
-pub(crate) use self::stakes::turns::TURNS_VERSION;
-pub(crate) use self::validator::Validator;
 pub use self::variant::Variant;
 pub use self::verified::Verified;
-use crate::adversary::Behaviour;
-use crate::engine::{
-    ChainEvent, Context, Description, Engine, EngineState, PlannedQuorum, ValidatorId,
-};
-use crate::rule::{FUTURE_MIN, check_successor};
-use crate::{HeaderError, Params, Record};
+use crate::behaviour::Behaviour;
+use crate::chain::Params;
+use crate::contract::{ChainEvent, Context, Engine};
+use crate::description::{Description, EngineState};
+use crate::parameters::Parameters;
+use crate::record::Record;
+use crate::rule::{FUTURE_MIN, HeaderError, check_successor};
+use crate::validators::{PlannedQuorum, Stakes, ValidatorId};
 
 /// The usual limit for the seal of a plugin engine, with its signatures. Large quorums
 /// [raise it](OtherRule::seal_bytes_max).

@@ -25,11 +25,13 @@ use self::arrivals::Arrivals;
 use self::batches::Batches;
 use self::fetcher::Fetcher;
 pub(crate) use self::local_txs::LocalTxs;
-pub use self::local_txs::TxStatus;
 pub(crate) use self::relay::send_payments;
-use crate::engine::HeaderProof;
+use crate::about::HeaderProof;
+use crate::chain::PaymentRoute;
+use crate::interface::{Event, SubmitError, Timer};
+use crate::record::{Record, TxStatus};
+use crate::replica::Replica;
 use crate::store::ChainStore;
-use crate::{Event, PaymentRoute, Record, Replica, SubmitError, Timer};
 
 /// The maximum number of accepted transactions that are not in a block. Further transactions are
 /// refused.

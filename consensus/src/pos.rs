@@ -55,9 +55,8 @@ use synod_machine::{Bytes, Time};
 pub(crate) use self::engine::PosEngine;
 pub use self::offences::{PENDING_EVIDENCE_MAX, PendingEvidence, SEARCHED_BRANCHES_MAX};
 pub(crate) use self::parameters::PosParameters;
-use crate::HeaderError;
 use crate::retarget::Intervals;
-use crate::rule::{check_successor, era_ancestry};
+use crate::rule::{HeaderError, check_successor, era_ancestry};
 
 /// The proof-of-stake rule, with the parameters of a chain.
 #[derive(Clone, Debug)]

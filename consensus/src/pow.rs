@@ -18,7 +18,6 @@ use synod_ledger::{
 use synod_machine::Time;
 
 pub(crate) use self::mining::PowEngine;
-pub use self::mining::{MiningJob, Solution};
 use crate::retarget::Intervals;
 pub use crate::rule::{FUTURE_MIN, HeaderError};
 use crate::rule::{check_successor, era_ancestry};

@@ -1,5 +1,8 @@
 //! The records that a replica stores on disk.
 
+pub(crate) mod era;
+mod tx_status;
+
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,7 +14,10 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, Key, Parent, Time, Wire};
 
-use crate::{Chain, Replica, TxStatus, pbft};
+pub use self::tx_status::TxStatus;
+use crate::chain::Chain;
+use crate::pbft;
+use crate::replica::Replica;
 
 const KEYSPACE_HEADER: u8 = 0x00;
 const KEYSPACE_PAYMENT: u8 = 0x01;
@@ -23,7 +29,7 @@ const KEYSPACE_SNAPSHOT: u8 = 0x0e;
 const KEYSPACE_SIGNED: u8 = 0x0f;
 const KEYSPACE_PLAY_TIME: u8 = 0x10;
 const KEYSPACE_OTHER: u8 = 0x11;
-pub(crate) const KEYSPACE_ERA: u8 = 0x12;
+const KEYSPACE_ERA: u8 = 0x12;
 const KEYSPACE_RELAYED: u8 = 0x13;
 const KEYSPACE_BODY: u8 = Key::COLD;
 const KEYSPACE_UNDO: u8 = Key::COLD + 1;

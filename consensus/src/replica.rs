@@ -11,8 +11,6 @@ mod blocks;
 mod delayed_payments;
 mod engine_calls;
 mod inputs;
-mod interface;
-mod params;
 pub mod play;
 mod queries;
 mod restore;
@@ -26,22 +24,22 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
 use synod_ledger::{Address, Block, SecretKey};
-use synod_machine::{Input, Key, Out, Protocol, Time};
+use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
 
 use self::any_engine::AnyEngine;
-pub use self::interface::{
-    Command, Event, GossipId, GossipItem, GossipVerdict, SubmitError, Timer, ValidatorTimer,
-};
-pub use self::params::{Limits, Params};
 pub use self::waiting::{Waiting, WaitingFor};
+use crate::chain::Params;
 use crate::committee::Committee;
+use crate::contract::ChainEvent;
 use crate::costs::Costs;
-use crate::engine::ChainEvent;
-use crate::eras::Entrance;
+use crate::interface::{Command, Event, Timer, ValidatorTimer};
+use crate::message::Message;
+use crate::pbft::{self, Agreement};
 use crate::pool::PaymentPool;
+use crate::record::Record;
+use crate::record::era::Entrance;
 use crate::store::ChainStore;
 use crate::sync::{Announcements, BlockServer, Downloader};
-use crate::{Message, Record};
 
 /// A full node of one chain.
 #[derive(Debug)]
@@ -122,5 +120,21 @@ impl Protocol for Replica {
             self.pool.check(&self.store);
             self.engine.check();
         }
+    }
+}
+
+impl Parent<Agreement<Block>> for Replica {
+    const KEYSPACE: u8 = 0x02;
+
+    fn message(message: pbft::Message<Block>) -> Message {
+        Message::Agreement(message)
+    }
+
+    fn timer(timer: pbft::Timer) -> Timer {
+        Timer::Agreement(ValidatorTimer::Agreement(timer))
+    }
+
+    fn record(record: pbft::Record<Block>) -> Record {
+        Record::Agreement(record)
     }
 }

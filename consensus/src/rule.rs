@@ -11,11 +11,12 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, Reject, Time};
 
-use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule};
-use crate::pbft::PbftEngine;
-use crate::pos::PosEngine;
-use crate::pow::PowEngine;
-use crate::{PbftRule, PosRule, PowRule};
+use crate::about::{About, HeaderProof};
+use crate::contract::Engine;
+use crate::pbft_engine::{PbftEngine, PbftRule};
+use crate::plugin::{EngineError, OtherRule};
+use crate::pos::{PosEngine, PosRule};
+use crate::pow::{PowEngine, PowRule};
 
 /// The minimum of [`PowRule::future_max`], which limits how far a header's time may be ahead of the
 /// local clock. Proposals of PBFT always have this limit.

@@ -13,10 +13,11 @@ mod tests;
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockStatus, BlockTree, NodeIndex, Orphans, Rules, Snapshot, State,
-    StoredStakes,
+    Block, BlockId, BlockNode, BlockStatus, BlockTree, Header, NodeIndex, Orphans, Rules, Snapshot,
+    State, StoredStakes,
 };
 use synod_machine::{Key, Out, Reject, Time};
 
@@ -26,8 +27,10 @@ pub(crate) use self::disk_coins::{fits, unloaded_coins_of};
 pub(crate) use self::head::CandidateChange;
 pub(crate) use self::reorg::Change;
 use self::reorg::Reorg;
+use crate::chain::Limits;
 use crate::headers::Headers;
-use crate::{Limits, Record, Replica};
+use crate::record::Record;
+use crate::replica::Replica;
 
 /// The chain as a replica stores it.
 ///
@@ -215,3 +218,13 @@ pub(crate) fn check_size_and_root(block: &Block, rules: &Rules) -> Result<(), Re
     }
     if block.header().root == block.merkle_root() { Ok(()) } else { Err(Reject::BlockRoot) }
 }
+
+pub(crate) fn next_time(parent: &Header, earliest: Time) -> Time {
+    // Proof of stake has whole seconds only.
+    let earliest =
+        Time::from_secs(earliest.since(Time::ZERO).as_nanos().div_ceil(1_000_000_000) as u64);
+    earliest.max(Time::from_secs(parent.time.as_secs()) + BLOCK_INTERVAL)
+}
+
+/// How much later than its parent a block is.
+const BLOCK_INTERVAL: Duration = Duration::from_secs(1);

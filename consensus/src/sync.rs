@@ -31,10 +31,10 @@ pub(crate) use self::neighbours::Neighbours;
 use self::presync::{Presync, weight_min};
 pub(crate) use self::server::BlockServer;
 use self::withheld::WithheldBlocks;
-use crate::engine::HeaderProof;
+use crate::about::HeaderProof;
 use crate::headers::Headers;
-use crate::message::HEADERS_MAX;
-use crate::{ChainTip, Message, Record};
+use crate::message::{ChainTip, HEADERS_MAX, Message};
+use crate::record::Record;
 
 /// The maximum number of peers that are asked for headers at the same time. They usually send the
 /// same headers.

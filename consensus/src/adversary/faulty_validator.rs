@@ -5,9 +5,13 @@ use alloc::vec::Vec;
 use synod_ledger::{Block, Certificate, Coinbase, Header, Seal, SharedHeader, Signature};
 use synod_machine::{Effect, Input, Out, PeerId, Protocol, Time};
 
+use super::Equivocable;
 use super::rewriter::MessageRewriter;
-use super::{Behaviour, Equivocable};
-use crate::{Command, Message, Params, Replica, Timer, ValidatorTimer};
+use crate::behaviour::Behaviour;
+use crate::chain::Params;
+use crate::interface::{Command, Timer, ValidatorTimer};
+use crate::message::Message;
+use crate::replica::Replica;
 
 /// Blocks of an equivocating primary have the same transactions, but different numbers in the
 /// coinbase.

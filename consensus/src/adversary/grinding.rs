@@ -4,7 +4,8 @@ use synod_ledger::{Block, Lottery, SecretKey};
 use synod_machine::{Bytes, Time};
 
 use super::proof_of_stake::{Win, empty_block};
-use crate::{LastSigned, Replica};
+use crate::pos::LastSigned;
+use crate::replica::Replica;
 
 /// A wallet that grinds the lottery: it makes many variants of each block, and publishes the one
 /// after which it wins again first. With [`Lottery::Epoch`], it can only choose one bit of the seed

@@ -4,9 +4,10 @@ use alloc::vec::Vec;
 
 use synod_machine::{Effect, Input, Key, Out, Protocol, Time};
 
+use super::Equivocable;
 use super::rewriter::{MessageRewriter, Outgoing};
-use super::{Behaviour, Equivocable};
-use crate::ValidatorTimer;
+use crate::behaviour::Behaviour;
+use crate::interface::ValidatorTimer;
 use crate::pbft::{Agreement, Command, Event, Message, Params, Record};
 
 /// The parameters of a [`ValidatorHarness`].

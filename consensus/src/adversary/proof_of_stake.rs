@@ -13,7 +13,7 @@ use synod_ledger::{
 };
 use synod_machine::Time;
 
-use crate::Replica;
+use crate::replica::Replica;
 use crate::rule::era_ancestry;
 use crate::store::unloaded_coins_of;
 

@@ -7,11 +7,13 @@ use alloc::vec::Vec;
 use synod_ledger::{BlockId, Certificate, SecretKey, Signature};
 use synod_machine::{PeerId, Rng, Time};
 
-use super::{Behaviour, Equivocable};
+use super::Equivocable;
+use crate::behaviour::Behaviour;
 use crate::pbft::{
-    Agreement, Commit, Message, NewView, Order, PrePrepare, Prepare, Signed, Statement,
-    ValidatorId, ValidatorIdentity, ViewChange, VotingRules, choose_orders,
+    Agreement, Commit, Message, NewView, Order, PrePrepare, Prepare, Signed, Statement, ViewChange,
+    VotingRules, choose_orders,
 };
+use crate::validators::{ValidatorId, ValidatorIdentity};
 
 /// The maximum number of messages that a replayer remembers, and of votes that a colluder
 /// remembers.

@@ -15,11 +15,12 @@ use synod_ledger::{Block, NodeIndex};
 use synod_machine::{Out, PeerId, Time};
 
 use super::links::Links;
-use super::signal::Signal;
-use crate::engine::ValidatorId;
+use crate::message::Message;
+use crate::message::signal::Signal;
+use crate::replica::Replica;
 use crate::store::ChainStore;
 use crate::sync::{Neighbours, claim_of};
-use crate::{Message, Replica};
+use crate::validators::ValidatorId;
 
 /// The time from a new tip until followers hear of it. The feeder's copy should arrive first, also
 /// from another continent.

@@ -15,11 +15,13 @@ use synod_ledger::{Tx, TxId};
 use synod_machine::{Out, PeerId, Time};
 
 use super::links::Links;
-use crate::engine::{Faults, ValidatorId};
-use crate::message::INVENTORY_MAX;
+use crate::about::Faults;
+use crate::chain::{Chain, PaymentRoute};
+use crate::message::{INVENTORY_MAX, Message};
 use crate::pool::PaymentPool;
+use crate::replica::Replica;
 use crate::sync::Neighbours;
-use crate::{Chain, Message, PaymentRoute, Replica};
+use crate::validators::ValidatorId;
 
 /// The transactions of the first window. If 128 validators send it at once, the leader gets less
 /// than half a megabyte.

@@ -9,13 +9,12 @@
 use alloc::collections::BTreeMap;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_machine::{Out, PeerId, Time};
 
-use super::signal::Signal;
-use crate::Replica;
-use crate::engine::{ValidatorId, ValidatorSet};
+use crate::message::signal::{Advert, Signal};
+use crate::replica::Replica;
+use crate::validators::{ValidatorId, ValidatorSet};
 
 /// How long a change of the replica's own links waits before it is advertised. At a network's
 /// start, the other links open meanwhile.
@@ -32,15 +31,6 @@ const REMOTE_FIRST: u32 = u32::MAX - 1_024;
 /// The id under which engines know a validator that is no neighbour.
 fn remote(validator: ValidatorId) -> PeerId {
     PeerId(REMOTE_FIRST + u32::from(validator.0))
-}
-
-/// What a peer tells a neighbour about its links.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Advert {
-    /// The validators whose messages the sender needs passed on.
-    pub(super) lacks: ValidatorSet,
-    /// Whether another neighbour of the sender lacks the receiver, which is a validator.
-    pub(super) relays_yours: bool,
 }
 
 #[derive(Debug)]

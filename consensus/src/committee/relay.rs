@@ -10,15 +10,16 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use synod_ledger::{SecretKey, Signature, VALIDATORS_MAX, digest};
-use synod_machine::{Bytes, Effect, Out, PeerId, Reject, Time};
+use synod_ledger::{SecretKey, VALIDATORS_MAX};
+use synod_machine::{Effect, Out, PeerId, Reject, Time};
 
 use super::links::Links;
-use super::signal::Signal;
+use crate::chain::Chain;
 use crate::costs::Costs;
-use crate::engine::{ValidatorId, ValidatorSet};
-use crate::{Chain, Message, Replica};
+use crate::message::Message;
+use crate::message::signal::{Content, Envelope, Signal, is_vote};
+use crate::replica::Replica;
+use crate::validators::ValidatorId;
 
 /// How many envelopes of an author are remembered. An older one counts as seen, so none circles for
 /// ever. A leader's messages to each validator fit twice.
@@ -29,35 +30,6 @@ fn seen_max(validators: usize) -> usize {
 /// After this time without a new envelope, an author may go on with lower stamps: it has restarted,
 /// and its clock was ahead before.
 const SILENCE: Duration = Duration::from_secs(5);
-
-/// A message of an engine, signed by its author. A clone only increments a reference count.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Envelope {
-    content: Arc<Content>,
-    signature: Signature,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-struct Content {
-    author: ValidatorId,
-    receivers: ValidatorSet,
-    /// The author's clock in nanoseconds. It tells equal messages apart, also after a restart.
-    stamp: u64,
-    message: Message,
-}
-
-impl Envelope {
-    /// The message, if it is one that validators exchange.
-    pub(crate) fn vote(&self) -> Option<&Message> {
-        Some(&self.content.message).filter(|message| is_vote(message))
-    }
-}
-
-impl Content {
-    fn digest(&self, chain: &Chain) -> Bytes<32> {
-        digest("relayed", &(chain.era_id(), self))
-    }
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Relay {
@@ -158,13 +130,5 @@ impl Relay {
         out.broadcast(next_hops, Signal::Relayed(envelope.clone()).into());
         let sender = links.reached().iter().find(|(_, validator)| **validator == author);
         Ok(sender.filter(|_| others != receivers).map(|(peer, _)| (*peer, message.clone())))
-    }
-}
-
-fn is_vote(message: &Message) -> bool {
-    match message {
-        Message::Agreement(_) => true,
-        Message::Other(message) => !message.is_signal(),
-        _ => false,
     }
 }

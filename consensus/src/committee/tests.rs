@@ -8,9 +8,8 @@ use core::time::Duration;
 use synod_ledger::Tx;
 use synod_machine::{PeerId, Wire as _, wire};
 
-use super::links::Advert;
-use super::signal::Signal;
 use crate::engine::ValidatorId;
+use crate::message::signal::{Advert, Signal};
 use crate::pbft::tests::validators::{chain, validator_key};
 use crate::testing::test_peer::{P1, P2, P3, P4, TestReplica};
 use crate::testing::{Branch, coin, params, pay};

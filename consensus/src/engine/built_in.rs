@@ -8,10 +8,11 @@ use alloc::string::String;
 use serde::Serialize;
 use synod_ledger::{Engine, EngineFields, Genesis};
 
-use super::{About, EngineError, EngineType, Makers, Parameters};
+use super::{About, EngineError, EngineType, Makers};
+use crate::parameters::{Parameters, STAKES, UNWEIGHED, fields_of, parse_own};
 use crate::pbft::PbftParameters;
-use crate::plugin::{STAKES, TURNS_VERSION, UNWEIGHED, fields_of, parse_own};
 use crate::pos::PosParameters;
+use crate::validators::TURNS_VERSION;
 
 impl About {
     /// All parameters of the engine: the given ones, and the defaults of the others.

@@ -6,10 +6,11 @@ use alloc::vec::Vec;
 use synod_ledger::{Address, Amount, BlockId, BlockStatus, Signatures, State};
 use synod_machine::{Bytes, Key};
 
-use super::DiskEra;
+use crate::chain::Chain;
 use crate::headers::Headers;
+use crate::record::Record;
+use crate::record::era::DiskEra;
 use crate::store::unloaded_coins_of;
-use crate::{Chain, Record};
 
 /// The stakes after a block that a stopped node has connected, sorted by owner. `None` if its disk
 /// lacks a record for that. `hot` has the disk's hot records, and `read` looks up any record.

@@ -9,9 +9,11 @@ use serde::{Deserialize, Serialize};
 use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, Height};
 use synod_machine::{Bytes, Key, Time, wire};
 
-use super::{DiskEra, KEPT_KEY, Terminal, UnknownEra, stored_era};
+use super::{Terminal, UnknownEra, stored_era};
+use crate::chain::Chain;
 use crate::headers::Headers;
-use crate::{Chain, Record, StoredHeader};
+use crate::record::era::{DiskEra, KEPT_KEY};
+use crate::record::{Record, StoredHeader};
 
 /// What a stopped node knows of the chain, without seals and bodies.
 #[derive(Clone, Debug, Serialize, Deserialize)]

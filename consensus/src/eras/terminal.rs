@@ -11,7 +11,7 @@ use synod_ledger::{BlockId, Height};
 use synod_machine::Time;
 
 use super::StoreSummary;
-use crate::Chain;
+use crate::chain::Chain;
 
 /// The last block of an era.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use synod_ledger::{BlockId, BlockTree, Header, SharedHeader};
 use synod_machine::Time;
 
 use super::Headers;
-use crate::Chain;
+use crate::chain::Chain;
 
 /// Two blocks show that their proposer equivocates.
 const SLOT_BLOCKS_MAX: u8 = 2;

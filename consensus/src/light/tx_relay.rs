@@ -17,7 +17,10 @@ use synod_ledger::{PublicKey, Tx, TxId, check_without_coins};
 use synod_machine::{Out, PeerId, Time};
 
 use super::{Light, Limits, Timer};
-use crate::{Message, PaymentRoute, Record, SubmitError};
+use crate::chain::PaymentRoute;
+use crate::interface::SubmitError;
+use crate::message::Message;
+use crate::record::Record;
 
 /// For this long after it was first sent, a transaction is sent again and again. A full node may
 /// lose the transaction, or may not know yet the transaction whose output it spends.

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::types::ValidatorId;
+use crate::validators::ValidatorId;
 
 /// A value for some of the validators. Each vote is looked up in such maps, where a B-tree would
 /// cost a cache miss for each level.

@@ -7,8 +7,9 @@ use synod_ledger::{BlockId, ChainId, Height, digest};
 use synod_machine::{Bytes, Out, PeerId, Reject};
 
 use super::signed::{Signed, Statement};
-use super::types::{Proposal, ValidatorId, VotingRules};
+use super::types::{Proposal, VotingRules};
 use super::{Agreement, Message, Record};
+use crate::validators::ValidatorId;
 
 /// A replica's statement that it has executed all blocks up to a height (section 4.3). The block's
 /// id determines the state after it, and so replaces the paper's state digest.

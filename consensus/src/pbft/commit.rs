@@ -7,9 +7,10 @@ use synod_machine::{Bytes, Out, PeerId, Reject};
 
 use super::log::is_later_view;
 use super::signed::{Equivocation, Signed, Statement};
-use super::types::{Decision, Proposal, ValidatorId, View, VotingRules};
+use super::types::{Decision, Proposal, View, VotingRules};
 use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Record};
+use crate::validators::ValidatorId;
 
 /// A replica's statement that it has prepared a proposal. The signatures of a quorum's commits form
 /// a [`Certificate`](synod_ledger::Certificate).

@@ -8,10 +8,11 @@ use synod_ledger::Height;
 
 use super::log::Slot;
 use super::{Agreement, Commit, Message, Order, Proposal, Stage, View};
-use crate::engine::{Description, ValidatorId};
+use crate::description::Description;
+use crate::validators::ValidatorId;
 
 impl<P: Proposal> Agreement<P> {
-    pub(super) fn describe(&self, description: &mut Description) {
+    pub(crate) fn describe(&self, description: &mut Description) {
         if self.identity.is_none() {
             return;
         }
@@ -62,7 +63,7 @@ impl<P: Proposal> Agreement<P> {
 }
 
 impl<P> Message<P> {
-    pub(super) fn describe(&self) -> Option<String> {
+    pub(crate) fn describe(&self) -> Option<String> {
         let vote = |view: View, height: Height| format!("view {view}, block {height}");
         Some(match self {
             Self::Commit(it) => vote(it.body().view, it.body().height),

@@ -13,7 +13,8 @@ use super::commit::Commit;
 use super::pre_prepare::{Order, PrePrepare};
 use super::prepare::{Prepare, PreparedCertificate};
 use super::signed::Signed;
-use super::types::{Proposal, ValidatorId, View};
+use super::types::{Proposal, View};
+use crate::validators::ValidatorId;
 
 /// What the host says about the proposal that is ordered at a height. Each view asks again, so that
 /// no judgement outlives the view in which it was made.

@@ -11,9 +11,10 @@ use super::pre_prepare::{Order, PrePrepare};
 use super::prepare::PreparedCertificate;
 use super::recovery::newer_incarnation;
 use super::signed::{Signed, Statement};
-use super::types::{Decision, Proposal, ValidatorId, View, VotingRules};
+use super::types::{Decision, Proposal, View, VotingRules};
 use super::view_change::ViewChange;
 use super::{Agreement, Event, Message, Record, Stage, Timer};
+use crate::validators::ValidatorId;
 
 /// The primary's message that starts a view: the paper's ⟨NEW-VIEW, v, V, O⟩.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

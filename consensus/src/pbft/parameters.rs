@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use synod_ledger::PbftParams;
 
 use super::Settings;
-use crate::engine::Parameters;
+use crate::parameters::Parameters;
 
 /// The parameters of PBFT. A new one needs a field, its default, and a line in
 /// [`Settings::of`].
@@ -59,7 +59,7 @@ impl PbftParameters {
 
 impl Settings {
     /// The settings of a replica of this chain.
-    pub(super) const fn of(params: &PbftParams) -> Self {
+    pub(crate) const fn of(params: &PbftParams) -> Self {
         Self {
             view_timeout: Duration::from_millis(params.view_timeout_ms),
             batch_delay: Duration::from_millis(params.batch_delay_ms),

@@ -10,9 +10,10 @@ use synod_machine::{Bytes, Out, PeerId, Reject, Time};
 
 use super::log::{LoggedProposal, Validity};
 use super::signed::{Equivocation, Signed, Statement};
-use super::types::{Proposal, RequestId, ValidatorId, View, VotingRules};
+use super::types::{Proposal, RequestId, View, VotingRules};
 use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Message, Stage, Timer};
+use crate::validators::ValidatorId;
 
 /// A sequence number assignment: in `view`, the primary orders proposal `id` at `height`. The
 /// paper's ⟨v, n, d⟩.

@@ -11,9 +11,10 @@ use super::commit::Commit;
 use super::log::{Slot, Validity, is_later_view};
 use super::pre_prepare::{Order, PrePrepare};
 use super::signed::{Equivocation, Signed, Statement};
-use super::types::{Proposal, ValidatorId, VotingRules};
+use super::types::{Proposal, VotingRules};
 use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Message, Record};
+use crate::validators::ValidatorId;
 
 /// A backup's vote for the assignment in a pre-prepare.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,8 +11,9 @@ use super::pre_prepare::PrePrepare;
 use super::prepare::PreparedCertificate;
 use super::recovery::RecoveryPoint;
 use super::signed::Signed;
-use super::types::{Decision, Proposal, ValidatorId};
+use super::types::{Decision, Proposal};
 use super::view_change::ViewChange;
+use crate::validators::ValidatorId;
 
 const KEYSPACE_VIEW: u8 = 0;
 const KEYSPACE_STABLE: u8 = 1;

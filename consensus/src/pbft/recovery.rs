@@ -33,9 +33,10 @@ use synod_ledger::{ChainId, Height, digest};
 use synod_machine::{Bytes, Out, PeerId, Reject};
 
 use super::signed::{Signed, Statement};
-use super::types::{Decision, Proposal, ValidatorId, VotingRules};
+use super::types::{Decision, Proposal, VotingRules};
 use super::view_change::{PIPELINE_DEPTH_MAX, ViewChange};
 use super::{Agreement, Message, Record};
+use crate::validators::ValidatorId;
 
 /// The last decision of a validator, sent to a validator that lost its disk. The content of
 /// [`Message::Mark`].
@@ -101,7 +102,7 @@ impl<P: Proposal> Agreement<P> {
     }
 
     /// Whether this replica must not vote because it lost its disk.
-    pub(super) const fn must_not_vote(&self) -> bool {
+    pub(crate) const fn must_not_vote(&self) -> bool {
         self.rejoining.is_some()
     }
 

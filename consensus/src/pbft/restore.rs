@@ -15,8 +15,9 @@ use super::pre_prepare::{Batching, Order, PrePrepare};
 use super::prepare::Prepare;
 use super::recovery::Rejoining;
 use super::timeouts::Timeouts;
-use super::types::{Decision, Proposal, ValidatorIdentity, View};
+use super::types::{Decision, Proposal, View};
 use super::{Agreement, Record, Signed, Stage};
+use crate::validators::ValidatorIdentity;
 
 impl<P: Proposal> Agreement<P> {
     pub(super) fn from_disk(params: Params, disk: impl Iterator<Item = (Key, Record<P>)>) -> Self {

@@ -13,8 +13,9 @@ use synod_machine::{Bytes, Out, Reject};
 use super::commit::Commit;
 use super::pre_prepare::PrePrepare;
 use super::prepare::Prepare;
-use super::types::{Proposal, ValidatorId, ValidatorIdentity, VotingRules};
+use super::types::{Proposal, VotingRules};
 use super::{Agreement, Event};
+use crate::validators::{ValidatorId, ValidatorIdentity};
 
 /// A message content that a validator signs.
 pub trait Statement: Clone + fmt::Debug + PartialEq {

@@ -9,8 +9,9 @@ use synod_ledger::{BlockId, Height};
 use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::log::LoggedProposal;
-use super::types::{Decision, Proposal, ValidatorId, View};
+use super::types::{Decision, Proposal, View};
 use super::{Agreement, Message, Stage};
+use crate::validators::ValidatorId;
 
 /// The maximum number of decisions in response to one status message.
 const DECISIONS_MAX: usize = 4;

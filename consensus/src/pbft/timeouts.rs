@@ -18,8 +18,9 @@ use core::time::Duration;
 use synod_ledger::Height;
 use synod_machine::{Out, Time};
 
-use super::types::{Proposal, RequestId, ValidatorId, View};
+use super::types::{Proposal, RequestId, View};
 use super::{Agreement, Stage, Timer};
+use crate::validators::ValidatorId;
 
 /// The maximum number of doublings of the view timeout. They increase a timeout of two seconds to
 /// nine hours.
@@ -38,7 +39,7 @@ const RESET_AFTER: u32 = 16;
 
 /// How long the views of so many faulty primaries in a row can last. The view before them has the
 /// doublings that progress leaves, or those of a disturbance, and each of theirs is twice as long.
-pub(super) fn failover_time(view_timeout: Duration, faulty: u32, disturbed: Duration) -> Duration {
+pub(crate) fn failover_time(view_timeout: Duration, faulty: u32, disturbed: Duration) -> Duration {
     let before = view_timeout * (1 << DOUBLINGS_AFTER_PROGRESS) + disturbed;
     before.saturating_mul(2_u32.saturating_pow(faulty + 1) - 2)
 }

@@ -5,9 +5,12 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    BlockId, Certificate, ChainId, Height, PublicKey, SecretKey, VOTES_MAX, faulty_max, quorum,
+    Block, BlockId, Certificate, ChainId, Height, PublicKey, Seal, SecretKey, VOTES_MAX,
+    faulty_max, quorum,
 };
 use synod_machine::{Bytes, Wire};
+
+use crate::validators::{ValidatorId, ValidatorIdentity};
 
 /// A value that the validators agree on. It names its parent, so that proposals form a chain.
 ///
@@ -49,14 +52,6 @@ impl fmt::Display for View {
         self.0.fmt(f)
     }
 }
-
-/// A validator's position in the genesis's list of validators. It identifies a validator, not a
-/// connection.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-#[serde(transparent)]
-pub struct ValidatorId(pub u8);
 
 /// The minimum number of validators. Fewer validators would not tolerate a faulty one.
 pub const VALIDATORS_MIN: usize = 4;
@@ -205,15 +200,6 @@ impl Decision {
     }
 }
 
-/// A validator's id and secret key.
-#[derive(Clone, Debug)]
-pub struct ValidatorIdentity {
-    /// The validator's id.
-    pub id: ValidatorId,
-    /// The key that it signs with.
-    pub secret: SecretKey,
-}
-
 impl ValidatorIdentity {
     /// The identity that belongs to `secret`, or `None` if no validator has that key.
     pub fn from_secret(secret: &SecretKey, validators: &Validators) -> Option<Self> {
@@ -224,3 +210,25 @@ impl ValidatorIdentity {
 /// The host's id for a request. The replica only compares it, to see whether the same request is
 /// still waiting.
 pub type RequestId = Bytes<32>;
+
+impl Proposal for Block {
+    fn id(&self) -> BlockId {
+        Self::id(self)
+    }
+
+    fn parent(&self) -> BlockId {
+        self.header().parent
+    }
+
+    fn height(&self) -> Height {
+        Self::height(self)
+    }
+
+    /// The id covers the Merkle root, and the root covers the body. Neither covers a certificate,
+    /// so a proposal must not have one.
+    fn matches_id(&self) -> bool {
+        let has_no_votes =
+            matches!(&self.header().seal, Seal::Agreed { certificate } if certificate.is_empty());
+        has_no_votes && self.merkle_root() == self.header().root
+    }
+}

@@ -11,8 +11,9 @@ use synod_machine::{Bytes, Out, PeerId, Reject};
 use super::prepare::PreparedCertificate;
 use super::recovery::newer_incarnation;
 use super::signed::{Signed, Statement};
-use super::types::{Decision, Proposal, ValidatorId, View, VotingRules};
+use super::types::{Decision, Proposal, View, VotingRules};
 use super::{Agreement, Event, Message, Record, Stage, Timer};
+use crate::validators::ValidatorId;
 
 /// The maximum number of heights above its last decision for which a replica votes.
 ///

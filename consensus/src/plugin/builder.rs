@@ -13,10 +13,12 @@ use synod_ledger::{
 };
 use synod_machine::{Time, wire};
 
-use super::selections::Selected;
-use super::{EngineEvent, validator};
-use crate::block_template::{BlockTemplate, coinbase};
-use crate::engine::{Context, Request, ValidatorId};
+use crate::chain::Selected;
+use crate::contract::block_template::coinbase;
+use crate::contract::plugin_state::Output;
+use crate::contract::{BlockTemplate, Context, Request};
+use crate::interface::EngineEvent;
+use crate::validators::ValidatorId;
 
 /// A block without a certificate, and the UTXOs after it.
 #[derive(Clone, Debug)]
@@ -118,7 +120,7 @@ impl Context<'_> {
         let connected = block.connect(&state, rules, Signatures::Check);
         self.costs.add_payments(&block, self.pool.mempool());
         let event = EngineEvent::Decided(block.id());
-        self.validator_mut().outputs.push(validator::Output::Emit(event));
+        self.validator_mut().outputs.push(Output::Emit(event));
         Executed { block, connected: connected.expect("only valid transactions are selected") }
     }
 

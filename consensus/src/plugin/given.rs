@@ -11,51 +11,10 @@ use serde::Deserialize;
 use synod_ledger::{EngineFields, FieldValue};
 use synod_machine::Rng;
 
-use super::config::{
-    EARLY_MAX, early_max_ms, fields_of, is_same_name, names_of, parse_own, unknown,
-};
-use super::{Addable, Parameters, Stakes, SwarmSetting, Variant};
-
-/// Parameters that a family of engines has besides each one's own.
-#[derive(Clone, Copy, Debug)]
-pub struct SharedParams {
-    names: fn() -> Vec<String>,
-    complete: fn(&EngineFields) -> Result<EngineFields, String>,
-    check: fn(&EngineFields, usize) -> Result<(), String>,
-    without_effect: fn(&EngineFields, usize) -> Option<String>,
-    for_swarm: fn(&SwarmSetting, &mut Rng) -> EngineFields,
-}
-
-impl SharedParams {
-    /// No such parameters.
-    pub const NONE: Self = Self::of::<()>();
-
-    /// The fields of `S`, which must all be `Option`s: a genesis has only those that are set. A
-    /// field with the name of one of the engine's own parameters stays unset.
-    ///
-    /// [`Parameters::for_swarm`] of `S` gets the same random numbers as that of the engine's own
-    /// parameters. It should draw these first, and then knows them.
-    pub const fn of<S: Parameters>() -> Self {
-        Self {
-            names: names_of::<S>,
-            complete: |given| Ok(fields_of(&parse_own::<S>(given)?)),
-            check: |given, validators| parse_own::<S>(given)?.check(validators),
-            without_effect: |given, validators| {
-                parse_own::<S>(given).ok()?.without_effect(validators)
-            },
-            for_swarm: |setting, rng| fields_of(&S::for_swarm(setting, rng)),
-        }
-    }
-
-    fn names_if(&self, is_kept: &dyn Fn(&str) -> bool) -> Vec<String> {
-        let mut names = (self.names)();
-        names.retain(|name| is_kept(name));
-        names
-    }
-}
-
-/// The name of the list of the validators' stakes.
-pub(crate) const STAKES: &str = "stakes";
+use super::config::{EARLY_MAX, early_max_ms};
+use super::{Addable, Variant};
+use crate::parameters::{STAKES, SharedParams, SwarmSetting, UNWEIGHED, is_same_name, unknown};
+use crate::validators::Stakes;
 
 /// Which parameters an engine has. It does not know their types, and so is compiled once.
 pub(super) struct Schema {
@@ -205,10 +164,6 @@ impl Schema {
         own
     }
 }
-
-/// Why an engine refuses stakes.
-pub(crate) const UNWEIGHED: &str =
-    "it gives each validator one vote, whatever its stake; remove `stakes`";
 
 fn has(names: &[String], name: &str) -> bool {
     names.iter().any(|known| is_same_name(known, name))

@@ -19,14 +19,16 @@ use synod_machine::{Key, Reject, Time, wire};
 
 use self::mailbox::{Mailbox, twin_bit};
 use self::timers::Timers;
-use super::validator::Output;
-use super::{Addable, Adversary, Config, ErasedEngine, PluginMessage, Validator, adversary};
-use crate::adversary::Behaviour;
-use crate::engine::{
-    ChainEvent, Context, Description, EngineState, EventOf, HeaderProof, Request, Role,
-};
-use crate::pbft::{ValidatorId, ValidatorIdentity};
-use crate::{Params, Record};
+use super::{Addable, Config, ErasedEngine, adversary};
+use crate::about::HeaderProof;
+use crate::behaviour::Behaviour;
+use crate::chain::Params;
+use crate::contract::plugin_state::{Output, PluginState};
+use crate::contract::{Adversary, ChainEvent, Context, EventOf, Request};
+use crate::description::{Description, EngineState, Role};
+use crate::message::PluginMessage;
+use crate::record::Record;
+use crate::validators::{ValidatorId, ValidatorIdentity};
 
 #[derive(Debug)]
 pub(super) struct Host<E: Addable> {
@@ -36,7 +38,7 @@ pub(super) struct Host<E: Addable> {
     engines: Vec<E>,
     adversary: Option<Box<dyn Adversary<E>>>,
     /// `None` while the context has it.
-    validator: Option<Box<Validator>>,
+    validator: Option<Box<PluginState>>,
     /// The tip that the engine knows. `None` until it has started.
     tip: Option<BlockId>,
     mailbox: Mailbox,
@@ -322,12 +324,12 @@ fn params_of(twin: u8, params: &Params) -> Params {
     Params { extra: params.extra ^ twin_bit(twin), ..params.clone() }
 }
 
-fn validator_of(params: &Params) -> Box<Validator> {
+fn validator_of(params: &Params) -> Box<PluginState> {
     let identity = params.signer.as_ref().and_then(|secret| {
         let id = params.chain.validator(&secret.public())?;
         Some(ValidatorIdentity { id, secret: secret.clone() })
     });
-    Box::new(Validator { identity, ..Validator::default() })
+    Box::new(PluginState { identity, ..PluginState::default() })
 }
 
 fn unbox<T: Any>(value: Box<dyn Any + Send + Sync>) -> T {

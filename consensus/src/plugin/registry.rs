@@ -12,15 +12,16 @@ use synod_machine::registry::{Registry, Tag, tag_of};
 use synod_machine::{Rng, wire};
 
 use super::config::EARLY_MAX;
-use super::given::{Given, STAKES, Schema};
-use super::message::SIGNAL_TAG;
-use super::stakes::turns::{ROUND_ROBIN, TURNS_VERSION};
+use super::given::{Given, Schema};
 use super::variant::Only;
-use super::{
-    Addable, Config, ErasedRule, Oracle, Parameters, PluginMessage, RuleOf, Stakes, SwarmSetting,
-    Variant, adversary,
-};
-use crate::engine::{About, BlockRoute, Faults, Profile, all};
+use super::{Addable, Config, ErasedRule, RuleOf, Variant, adversary};
+use crate::about::{About, BlockRoute, Faults, Profile, all};
+use crate::contract::Oracle;
+use crate::message::PluginMessage;
+use crate::message::plugin::SIGNAL_TAG;
+use crate::parameters::{Parameters, STAKES, SwarmSetting};
+use crate::validators::Stakes;
+use crate::validators::{ROUND_ROBIN, TURNS_VERSION};
 
 /// Adds an engine to the program, and returns its entry. Adding it again has no effect.
 ///
@@ -66,7 +67,7 @@ pub fn added() -> impl Iterator<Item = &'static EngineType> {
     ENGINES.iter().chain(FALLBACKS.iter().filter(|engine| ENGINES.tagged(engine.tag).is_none()))
 }
 
-pub(super) fn tagged(tag: Tag) -> Option<&'static EngineType> {
+pub(crate) fn tagged(tag: Tag) -> Option<&'static EngineType> {
     ENGINES.tagged(tag).or_else(|| FALLBACKS.tagged(tag))
 }
 
@@ -104,14 +105,14 @@ pub struct EngineType {
     pub(crate) profile: Profile,
     pub(crate) block_route: BlockRoute,
     /// The kinds of its messages, by the first byte of their encoding.
-    pub(super) kinds: &'static [&'static str],
-    pub(super) describe_message: fn(&PluginMessage) -> Option<String>,
-    pub(super) payload: fn(&PluginMessage) -> Option<Payload>,
-    pub(super) transactions: fn(&PluginMessage) -> Option<&[Tx]>,
+    pub(crate) kinds: &'static [&'static str],
+    pub(crate) describe_message: fn(&PluginMessage) -> Option<String>,
+    pub(crate) payload: fn(&PluginMessage) -> Option<Payload>,
+    pub(crate) transactions: fn(&PluginMessage) -> Option<&[Tx]>,
     records_max: fn(usize) -> usize,
     adversaries: Vec<&'static str>,
     lie_kinds: Vec<&'static str>,
-    pub(super) definition: Box<dyn Definition>,
+    pub(crate) definition: Box<dyn Definition>,
     messages_version: u32,
     weighs_stakes: bool,
     draws_leaders: bool,
@@ -284,7 +285,7 @@ impl EngineType {
         }
     }
 
-    pub(super) fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, EngineError> {
+    pub(crate) fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, EngineError> {
         self.definition
             .rule(genesis)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
@@ -306,7 +307,7 @@ impl PartialEq for EngineType {
 impl Eq for EngineType {}
 
 /// The functions of an engine that depend on its [`Variant`], without the type of its parameters.
-pub(super) trait Definition: Send + Sync {
+pub(crate) trait Definition: Send + Sync {
     fn check(&self, given: &EngineFields, validators: usize) -> Result<Stakes, String>;
     fn complete(&self, given: &EngineFields) -> Result<EngineFields, String>;
     fn faulty_max(&self, validators: usize) -> usize;

@@ -7,9 +7,9 @@ use core::marker::PhantomData;
 use synod_ledger::EngineFields;
 use synod_machine::Rng;
 
-use super::config::names_of;
-use super::{Addable, Parameters, SwarmSetting, fields_of, parse_own};
-use crate::engine::{About, Profile};
+use super::Addable;
+use crate::about::{About, Profile};
+use crate::parameters::{Parameters, SwarmSetting, fields_of, names_of, parse_own};
 
 /// One of several engines that share a type with the parameters `P`, and so its compiled code. It
 /// takes the place of that type's constants and of its functions without `self`. An engine learns

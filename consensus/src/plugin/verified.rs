@@ -7,8 +7,8 @@ use once_cell::race::OnceBox;
 use synod_ledger::ChainId;
 use synod_machine::Reject;
 
+use crate::contract::Context;
 use crate::costs::Costs;
-use crate::engine::Context;
 
 /// Remembers that a part of a message has passed [`Context::verify_once`]. Keep it beside that part
 /// in an `Arc`, and let serde skip it.

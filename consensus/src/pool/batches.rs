@@ -18,8 +18,9 @@ use core::time::Duration;
 use synod_ledger::{Bundling, PublicKey, TX_BYTES_MAX, Tx};
 use synod_machine::{Bytes, Out, PeerId, Time};
 
-use crate::message::{Batch, INVENTORY_MAX, KeyBeginning, PAYMENTS_BYTES_MAX, SERVED_MAX};
-use crate::{Message, PaymentRoute, Replica};
+use crate::chain::PaymentRoute;
+use crate::message::{Batch, INVENTORY_MAX, KeyBeginning, Message, PAYMENTS_BYTES_MAX, SERVED_MAX};
+use crate::replica::Replica;
 
 /// The least time between two batches that are not full.
 const INTERVAL: Duration = Duration::from_millis(10);

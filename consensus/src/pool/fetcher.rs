@@ -10,9 +10,9 @@ use core::time::Duration;
 use synod_ledger::{Mempool, Tx, TxId};
 use synod_machine::{Out, PeerId, Time};
 
-use crate::message::INVENTORY_MAX;
+use crate::message::{INVENTORY_MAX, Message};
+use crate::replica::Replica;
 use crate::sync::Neighbours;
-use crate::{Message, Replica};
 
 /// How long a request lasts. Bitcoin Core's minute would be many blocks of a devnet.
 const TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,29 +3,9 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
 use synod_ledger::{Block, Height, IdMap, OutPoint, Tx, TxId};
 
-/// The status of an accepted transaction on the active chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum TxStatus {
-    /// The block at this height contains the transaction.
-    Confirmed(Height),
-    /// The block at this height spends a UTXO that the transaction needs.
-    Conflicted(Height),
-    /// The transaction waits for a block.
-    Open,
-}
-
-impl TxStatus {
-    /// The height of the block that has decided the transaction.
-    const fn height(self) -> Option<Height> {
-        match self {
-            Self::Confirmed(height) | Self::Conflicted(height) => Some(height),
-            Self::Open => None,
-        }
-    }
-}
+use crate::record::TxStatus;
 
 #[derive(Debug)]
 struct LocalTx {

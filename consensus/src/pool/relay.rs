@@ -8,10 +8,12 @@ use synod_ledger::{PublicKey, TX_BYTES_MAX, Tx, TxError, TxId};
 use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
 use super::PaymentPool;
-use crate::message::{Batch, INVENTORY_MAX, PAYMENTS_BYTES_MAX};
+use crate::chain::PaymentRoute;
+use crate::interface::{Event, GossipItem, GossipVerdict};
+use crate::message::{Batch, INVENTORY_MAX, Message, PAYMENTS_BYTES_MAX};
+use crate::replica::Replica;
 use crate::store::ChainStore;
 use crate::sync::Neighbours;
-use crate::{Event, GossipItem, GossipVerdict, Message, PaymentRoute, Replica};
 
 /// Whether transactions are exchanged between neighbours now. On some chains they are sent to those
 /// who make blocks.

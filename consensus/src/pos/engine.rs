@@ -14,9 +14,14 @@ use synod_machine::{Bytes, Key, Reject, Time};
 use super::PosRule;
 use super::minting::Minting;
 use super::slashing::Slashing;
-use crate::engine::{About, ChainEvent, Context, Engine, Family, Profile};
+use crate::about::{About, Family, Profile};
+use crate::chain::Params;
+use crate::contract::{ChainEvent, Context, Engine};
+use crate::interface::{Event, Timer};
+use crate::message::Message;
+use crate::record::Record;
+use crate::rule::HeaderError;
 use crate::store::fits;
-use crate::{Event, HeaderError, Message, Params, Record, Timer};
 
 #[derive(Debug)]
 pub(crate) struct PosEngine {

@@ -23,8 +23,10 @@ use synod_machine::{Key, Reject, Time};
 
 use super::slashing::Slashing;
 use super::{LastSigned, PosRule};
-use crate::engine::{ChainEvent, Context};
-use crate::{Chain, Event, GossipItem, Record, Timer};
+use crate::chain::Chain;
+use crate::contract::{ChainEvent, Context};
+use crate::interface::{Event, GossipItem, Timer};
+use crate::record::Record;
 
 /// How many seconds are tried in advance. The tries for an hour take about a millisecond. If none
 /// of them wins, the search continues an hour later.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::Parameters;
+use crate::parameters::Parameters;
 
 /// The parameters of proof of stake.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -16,8 +16,10 @@ use synod_ledger::{Amount, Block, BlockTree, Evidence, EvidenceError, Header};
 use synod_machine::{PeerId, Reject};
 
 use super::PendingEvidence;
-use crate::engine::Context;
-use crate::{Chain, Event, Message};
+use crate::chain::Chain;
+use crate::contract::Context;
+use crate::interface::Event;
+use crate::message::Message;
 
 /// The maximum number of pieces of evidence that are kept although they cannot be used on the
 /// current tip. If there are more, the oldest piece is dropped; other peers may still have it.

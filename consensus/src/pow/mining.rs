@@ -5,13 +5,17 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{Address, BlockId, BlockTree, CompactTarget, Seal, SharedHeader, U256};
+use synod_ledger::{Address, BlockId, BlockTree, Seal, SharedHeader, U256};
 use synod_machine::{Key, Reject, Time};
 
 use super::PowRule;
-use crate::block_template::BlockTemplate;
-use crate::engine::{About, ChainEvent, Context, Engine, Family, HeaderProof, Profile};
-use crate::{Event, GossipItem, HeaderError, Message, Params, Record, Timer};
+use crate::about::{About, Family, HeaderProof, Profile};
+use crate::chain::Params;
+use crate::contract::{BlockTemplate, ChainEvent, Context, Engine};
+use crate::interface::{Event, GossipItem, MiningJob, Solution, Timer};
+use crate::message::Message;
+use crate::record::Record;
+use crate::rule::HeaderError;
 
 /// How often the candidate is replaced, so that it has the current time and the latest
 /// transactions.
@@ -19,30 +23,6 @@ const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
 /// How many of the last candidates are kept, because a solution may arrive just after its candidate
 /// was replaced.
 const CANDIDATES_MAX: usize = 4;
-
-/// A block candidate for which the host searches for a solution.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MiningJob {
-    /// The job's id, repeated in [`Command::Mined`](crate::Command::Mined).
-    pub id: u64,
-    /// The largest block id that counts as a solution.
-    pub target: CompactTarget,
-    /// The 80 bytes to hash; the last 8 are the nonce, little endian. `None` where the proof of
-    /// work is simulated.
-    pub preimage: Option<[u8; 80]>,
-}
-
-/// A solution of a mining job.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Solution {
-    /// A simulated proof of work. Only the genesis of a simulation allows it.
-    Declared {
-        /// A random number that makes the ids of otherwise equal blocks different.
-        draw: u64,
-    },
-    /// A nonce with which the block's id does not exceed the target.
-    Nonce(u64),
-}
 
 /// The engine of a replica on a proof-of-work chain: the current mining job and the candidates.
 #[derive(Debug)]

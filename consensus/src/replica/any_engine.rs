@@ -8,12 +8,16 @@ use alloc::vec::Vec;
 use synod_ledger::{Block, BlockTree, Header, SharedHeader};
 use synod_machine::{Key, Reject};
 
-use crate::engine::{ChainEvent, Context, Description, Engine, EngineState, ValidatorId};
-use crate::pbft::PbftEngine;
+use crate::chain::Params;
+use crate::contract::{ChainEvent, Context, Engine};
+use crate::description::{Description, EngineState};
+use crate::pbft_engine::PbftEngine;
 use crate::plugin::ErasedEngine;
 use crate::pos::PosEngine;
 use crate::pow::PowEngine;
-use crate::{Params, Record, Rule};
+use crate::record::Record;
+use crate::rule::Rule;
+use crate::validators::ValidatorId;
 
 /// Each method forwards to the method of [`Engine`] with the same name.
 #[derive(Debug)]

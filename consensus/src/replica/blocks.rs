@@ -5,9 +5,10 @@ use alloc::collections::BTreeMap;
 use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, Height, NodeIndex};
 use synod_machine::{Key, Out, PeerId, Reject, Time};
 
-use super::{Event, GossipVerdict, Replica};
-use crate::Record;
-use crate::engine::ChainEvent;
+use super::Replica;
+use crate::contract::ChainEvent;
+use crate::interface::{Event, GossipVerdict};
+use crate::record::Record;
 use crate::store::{Change, check_size_and_root};
 use crate::sync::{Syncing, is_stale};
 

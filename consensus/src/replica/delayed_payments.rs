@@ -9,8 +9,9 @@ use alloc::vec::Vec;
 use synod_ledger::Tx;
 use synod_machine::{Input, Key, Out, Time};
 
-use super::{Command, GossipItem, Replica};
-use crate::Record;
+use super::Replica;
+use crate::interface::{Command, GossipItem};
+use crate::record::Record;
 
 impl Replica {
     /// The number of inputs that wait for UTXOs. They go on once the host has answered

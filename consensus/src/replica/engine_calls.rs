@@ -5,13 +5,12 @@ use alloc::vec::Vec;
 
 use synod_machine::{Out, PeerId, Time};
 
-use super::any_engine::AnyEngine;
-use crate::costs::Costs;
-use crate::engine::{ChainEvent, Context, Request};
-use crate::pbft::ValidatorId;
-use crate::sync::Syncing;
-
 use super::Replica;
+use super::any_engine::AnyEngine;
+use crate::contract::{ChainEvent, Context, Request};
+use crate::costs::Costs;
+use crate::sync::Syncing;
+use crate::validators::ValidatorId;
 
 /// How many neighbours are asked for headers when the engine finds itself behind. Each answers with
 /// the same certificates, which take kilobytes.

@@ -3,13 +3,13 @@
 use synod_ledger::Address;
 use synod_machine::{Input, Out, PeerId, Reject, Time};
 
+use super::Replica;
 use super::any_engine::AnyEngine;
-use crate::Message;
-use crate::engine::ChainEvent;
+use crate::contract::ChainEvent;
+use crate::interface::{Command, Event, GossipItem, GossipVerdict, Timer};
+use crate::message::Message;
 use crate::pool::send_payments;
 use crate::sync::{Syncing, answer_to};
-
-use super::{Command, Event, GossipItem, GossipVerdict, Replica, Timer};
 
 impl Replica {
     pub(super) fn on_input(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {

@@ -1,14 +1,12 @@
 //! Blocks on demand ([`Genesis::is_on_demand`](synod_ledger::Genesis::is_on_demand)):
 //! blocks are made when somebody asks for them, and nobody else makes any.
 //!
-//! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators
+//! The host drafts a block ([`Replica::draft`]) and adds it ([`OnDemandCommand::AddBlock`]). Validators
 //! make theirs by votes as on every chain, but a transaction can wait at its peer until the host
-//! lets it go ([`Command::HoldPayments`]).
+//! lets it go ([`OnDemandCommand::HoldPayments`]).
 //!
 //! The chain's time moves by its blocks, one second each, and the host can set it forward
-//! ([`Command::SetTime`]). Timers follow the host's clock as always.
-
-use core::time::Duration;
+//! ([`OnDemandCommand::SetTime`]). Timers follow the host's clock as always.
 
 use alloc::vec::Vec;
 
@@ -18,25 +16,15 @@ use synod_ledger::{
 };
 use synod_machine::{Out, Time};
 
-use crate::engine::Context;
-use crate::{Event, GossipItem, PowRule, Record, Replica, Rule};
+use super::Replica;
+use crate::interface::{Event, GossipItem, OnDemandCommand};
+use crate::pow::PowRule;
+use crate::record::Record;
+use crate::rule::Rule;
+use crate::store::next_time;
 
-/// How much later than its parent a block is.
-const BLOCK_INTERVAL: Duration = Duration::from_secs(1);
 /// How many nonces are tried. With the easiest target, each has a chance of almost one half.
 const NONCES_MAX: u64 = 10_000;
-
-/// What the host of a devnet can do. The commands have no effect on other chains.
-#[derive(Clone, Debug)]
-pub enum Command {
-    /// Adds a [drafted](Replica::draft) block and gossips it.
-    AddBlock(Block),
-    /// Where blocks are final at once: lets the transactions of this node's user wait, as after the
-    /// start, or sends them to the validators.
-    HoldPayments(bool),
-    /// Sets the earliest time of the next block. It is remembered over restarts.
-    SetTime(Time),
-}
 
 /// What a new block contains.
 #[derive(Clone, Debug)]
@@ -85,7 +73,7 @@ pub enum DraftError {
 }
 
 impl Replica {
-    /// Makes a block that [`Command::AddBlock`] can add.
+    /// Makes a block that [`OnDemandCommand::AddBlock`] can add.
     pub fn draft(&self, draft: &Draft) -> Result<Block, DraftError> {
         let chain = self.chain();
         if !chain.genesis().is_on_demand() {
@@ -143,47 +131,34 @@ impl Replica {
         next_time(self.store.tip().header(), self.store.play_time)
     }
 
-    pub(crate) fn on_play_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
+    pub(crate) fn on_play_command(
+        &mut self,
+        now: Time,
+        command: OnDemandCommand,
+        out: &mut Out<Self>,
+    ) {
         if !self.chain().genesis().is_on_demand() {
             return;
         }
         match command {
-            Command::AddBlock(block) => {
+            OnDemandCommand::AddBlock(block) => {
                 // The host sees in the tree whether the block was valid.
                 if self.accept_block(now, block.clone(), None, out) == Ok(true) {
                     out.emit(Event::Publish(GossipItem::Block(block)));
                 }
             }
-            Command::HoldPayments(_) if !self.chain().about().is_final() => {}
-            Command::HoldPayments(is_holding) => {
+            OnDemandCommand::HoldPayments(_) if !self.chain().about().is_final() => {}
+            OnDemandCommand::HoldPayments(is_holding) => {
                 for tx in self.pool.hold(is_holding) {
                     self.spread(now, tx, None, out);
                 }
             }
-            Command::SetTime(time) => {
+            OnDemandCommand::SetTime(time) => {
                 self.store.play_time = time;
                 out.persist(Record::play_time_key(), Record::PlayTime(time));
             }
         }
     }
-}
-
-impl Context<'_> {
-    /// The time of a new child of `parent`: the local time, or that of a devnet.
-    pub fn time_after(&self, parent: &Header) -> Time {
-        if self.chain().genesis().is_on_demand() {
-            next_time(parent, self.store.play_time)
-        } else {
-            self.now
-        }
-    }
-}
-
-fn next_time(parent: &Header, earliest: Time) -> Time {
-    // Proof of stake has whole seconds only.
-    let earliest =
-        Time::from_secs(earliest.since(Time::ZERO).as_nanos().div_ceil(1_000_000_000) as u64);
-    earliest.max(Time::from_secs(parent.time.as_secs()) + BLOCK_INTERVAL)
 }
 
 /// Checks that there will be no evidence against `signer`.

@@ -9,13 +9,17 @@ use synod_ledger::{
 };
 use synod_machine::PeerId;
 
-use super::any_engine::AnyEngine;
-use crate::engine::{Description, EngineState, Role};
-use crate::pbft::{AcceptedReply, Agreement, ValidatorId, View};
-use crate::pool::TxStatus;
-use crate::{Chain, ChainTip, LastSigned, MiningJob, SafetyViolation};
-
 use super::Replica;
+use super::any_engine::AnyEngine;
+use crate::chain::Chain;
+use crate::description::{Description, EngineState, Role};
+use crate::interface::{MiningJob, SafetyViolation};
+use crate::message::ChainTip;
+use crate::pbft::{Agreement, View};
+use crate::pbft_engine::AcceptedReply;
+use crate::pos::LastSigned;
+use crate::record::TxStatus;
+use crate::validators::ValidatorId;
 
 impl Replica {
     /// The chain that the replica follows.

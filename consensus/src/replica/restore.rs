@@ -7,17 +7,18 @@ use alloc::vec::Vec;
 use synod_ledger::{BlockStatus, Mempool};
 use synod_machine::{Key, Time};
 
+use super::Replica;
 use super::any_engine::AnyEngine;
-use crate::Record;
+use crate::chain::Params;
 use crate::committee::Committee;
 use crate::costs::Costs;
-use crate::eras::{DiskEra, is_engine_record};
+use crate::eras::is_engine_record;
 use crate::headers::Headers;
 use crate::pool::{LocalTxs, PaymentPool};
+use crate::record::Record;
+use crate::record::era::DiskEra;
 use crate::store::ChainStore;
 use crate::sync::{Announcements, BlockServer, Downloader};
-
-use super::{Params, Replica};
 
 impl Replica {
     pub(super) fn from_disk(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {

@@ -3,11 +3,11 @@
 use synod_ledger::{NodeIndex, SharedHeader};
 use synod_machine::{Out, PeerId, Reject, Time};
 
+use super::Replica;
 use crate::headers::Headers;
+use crate::interface::{Event, Timer};
+use crate::message::{ChainTip, Message};
 use crate::sync::{Announcer, CatchUp, Syncing, claim};
-use crate::{ChainTip, Message};
-
-use super::{Event, Replica, Timer};
 
 impl Replica {
     pub(super) fn announcer<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> Announcer<'a> {

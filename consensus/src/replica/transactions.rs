@@ -3,10 +3,10 @@
 use synod_ledger::{Block, ReplacementError, Tx, TxError, TxId};
 use synod_machine::{Out, PeerId, Time};
 
-use crate::PaymentRoute;
-use crate::engine::ChainEvent;
-
-use super::{Replica, SubmitError};
+use super::Replica;
+use crate::chain::PaymentRoute;
+use crate::contract::ChainEvent;
+use crate::interface::SubmitError;
 
 impl Replica {
     /// Why a transaction of this node's user does not replace those with which it conflicts. `None`

@@ -3,7 +3,8 @@
 use synod_ledger::{Block, BlockStatus};
 use synod_machine::{Out, PeerId, Time};
 
-use super::{Event, GossipItem, Replica};
+use super::Replica;
+use crate::interface::{Event, GossipItem};
 use crate::store::check_size_and_root;
 
 impl Replica {

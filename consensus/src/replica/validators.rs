@@ -6,11 +6,13 @@ use alloc::collections::BTreeSet;
 use synod_ledger::{Block, PublicKey, Tx, TxId};
 use synod_machine::{Out, PeerId, Reject, Time};
 
-use super::{Event, Replica};
-use crate::PaymentRoute;
-use crate::committee::signal::Signal;
+use super::Replica;
+use crate::chain::PaymentRoute;
 use crate::committee::{feed, forwarding, relay};
-use crate::engine::{ChainEvent, EngineEvent, PluginMessage};
+use crate::contract::ChainEvent;
+use crate::interface::{EngineEvent, Event};
+use crate::message::PluginMessage;
+use crate::message::signal::Signal;
 
 impl Replica {
     pub(super) fn on_authenticated(

@@ -8,10 +8,13 @@ use core::time::Duration;
 use synod_ledger::U256;
 use synod_machine::Time;
 
+use super::Replica;
 use super::any_engine::AnyEngine;
-use super::{Replica, Timer, ValidatorTimer};
-use crate::engine::{Faults, Role};
-use crate::pbft::{self, PbftEngine};
+use crate::about::Faults;
+use crate::description::Role;
+use crate::interface::{Timer, ValidatorTimer};
+use crate::pbft;
+use crate::pbft_engine::PbftEngine;
 
 /// What the next block waits for.
 #[derive(Clone, Debug, PartialEq)]

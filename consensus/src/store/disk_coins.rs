@@ -21,9 +21,11 @@ use synod_ledger::{
 use synod_machine::{Key, Out, Wire, wire};
 
 use super::ChainStore;
-use crate::engine::Makers;
+use crate::about::Makers;
+use crate::interface::Event;
 use crate::pool::PaymentPool;
-use crate::{Event, Record, Replica, StoredCoin, TxStatus};
+use crate::record::{Record, StoredCoin, TxStatus};
+use crate::replica::Replica;
 
 /// The memory of a UTXO in a hash table, in bytes. It converts the limit on the bytes of recent
 /// blocks, which also applies to UTXOs. Fewer UTXOs would cost speed: a UTXO that is spent before

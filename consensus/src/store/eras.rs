@@ -7,7 +7,7 @@ use synod_ledger::{BlockNode, BlockStatus, BlockTree, Height, SharedHeader};
 use synod_machine::Out;
 
 use super::ChainStore;
-use crate::Replica;
+use crate::replica::Replica;
 
 impl ChainStore {
     /// Whether the era block is connected.

@@ -9,24 +9,15 @@ use synod_ledger::{BlockId, NodeIndex};
 use synod_machine::{Out, wire};
 
 use super::ChainStore;
-use crate::engine::ChainEvent;
 use crate::headers::Headers;
-use crate::{Record, Replica};
+use crate::record::Record;
+use crate::replica::Replica;
 
 /// A change of the blocks among which the engine chooses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CandidateChange {
     Invalid(BlockId),
     Stored(BlockId),
-}
-
-impl CandidateChange {
-    pub(crate) const fn event<'a, M, T>(self) -> ChainEvent<'a, M, T> {
-        match self {
-            Self::Invalid(id) => ChainEvent::Invalid(id),
-            Self::Stored(id) => ChainEvent::Stored(id),
-        }
-    }
 }
 
 impl ChainStore {

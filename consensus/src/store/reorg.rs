@@ -18,7 +18,9 @@ use synod_machine::{Bytes, Key, Out};
 
 use super::ChainStore;
 use crate::headers::Headers;
-use crate::{Event, Record, Replica};
+use crate::interface::Event;
+use crate::record::Record;
+use crate::replica::Replica;
 
 /// The steps from the current tip to the best one.
 #[derive(Debug)]

@@ -38,8 +38,10 @@ use synod_ledger::{BlockNode, NodeIndex, U256};
 use synod_machine::{Bytes, Out, PeerId, Time};
 
 use super::{Neighbour, Neighbours};
+use crate::interface::Timer;
+use crate::message::{ChainTip, Message};
+use crate::replica::Replica;
 use crate::store::ChainStore;
-use crate::{ChainTip, Message, Replica, Timer};
 
 /// The minimum delay before a new tip is announced. It lets gossip arrive first, because a claim
 /// that overtakes the block causes a needless request. Each new tip starts the delay again, because

@@ -8,8 +8,7 @@ use synod_ledger::{BlockId, BlockStatus, BlockTree};
 use synod_machine::{PeerId, Time};
 
 use super::{ANSWER_TIME_MAX, CatchUp, Downloader, Neighbour, Neighbours, Syncing};
-use crate::Message;
-use crate::message::BLOCKS_MAX;
+use crate::message::{BLOCKS_MAX, Message};
 
 /// How many of the next missing blocks are requested at the same time, from all peers together.
 const WINDOW: usize = 256;

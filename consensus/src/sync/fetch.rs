@@ -11,7 +11,7 @@ use synod_ledger::{BlockId, BlockStatus, BlockTree, SharedHeader};
 use synod_machine::{PeerId, Time};
 
 use super::{CatchUp, Downloader, Syncing};
-use crate::Message;
+use crate::message::Message;
 
 /// How many blocks are fetched on the word of one peer at the same time.
 const FETCHES_PER_PEER_MAX: usize = 8;

@@ -12,7 +12,7 @@ use synod_ledger::{BlockId, BlockNode, BlockTree, NodeIndex, TxId, U256};
 use synod_machine::{Bytes, PeerId, Time};
 
 use super::Presync;
-use crate::ChainTip;
+use crate::message::ChainTip;
 
 /// How long a neighbour gets no requests after a failure: it did not answer, or did not have what
 /// it announced. The pause doubles with each further failure in a row. It always ends, because all

@@ -13,8 +13,8 @@ use alloc::vec::Vec;
 use synod_ledger::{BlockId, BlockNode, SharedHeader, U256};
 use synod_machine::Reject;
 
-use crate::Chain;
-use crate::engine::HeaderProof;
+use crate::about::HeaderProof;
+use crate::chain::Chain;
 
 /// A branch may have less work than our chain by this many blocks at the difficulty of the tip. The
 /// value is that of Bitcoin Core (`GetAntiDoSWorkThreshold`).

@@ -6,9 +6,11 @@ use alloc::vec::Vec;
 use synod_ledger::{Block, BlockId, BlockStatus};
 use synod_machine::{Out, PeerId, Reject};
 
-use crate::message::BLOCKS_MAX;
+use crate::interface::Event;
+use crate::message::{BLOCKS_MAX, Message};
+use crate::record::Record;
+use crate::replica::Replica;
 use crate::store::ChainStore;
-use crate::{Event, Message, Record, Replica};
 
 /// The maximum number of blocks that are read from disk for one peer at the same time.
 const DISK_READS_MAX: usize = 4 * BLOCKS_MAX;

@@ -23,7 +23,7 @@ use synod_ledger::{BlockId, BlockNode, BlockStatus, BlockTree};
 use synod_machine::Time;
 
 use super::{CatchUp, Downloader, Neighbour, Syncing};
-use crate::engine::HeaderProof;
+use crate::about::HeaderProof;
 use crate::headers::Headers;
 
 /// A missing block counts as withheld after this time. It is three times the

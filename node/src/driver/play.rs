@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use synod_consensus::play::{self, Draft, DraftError};
+use synod_consensus::OnDemandCommand;
+use synod_consensus::play::{Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, Tx, TxId};
 use synod_machine::Time;
@@ -137,7 +138,7 @@ impl Driver {
     /// Lets the transactions of this node's user go, unless they are to wait for a command.
     pub(super) fn start_play(&mut self) {
         if self.parts.play.mine == Some(MineWhen::Payments) {
-            self.play_command(play::Command::HoldPayments(false));
+            self.play_command(OnDemandCommand::HoldPayments(false));
         }
     }
 
@@ -161,7 +162,7 @@ impl Driver {
             PlayRequest::SetTime { time, reply } => match self.check_time(time) {
                 Ok(()) => {
                     self.parts.play.time_replies.push(reply);
-                    self.play_command(play::Command::SetTime(time));
+                    self.play_command(OnDemandCommand::SetTime(time));
                 }
                 Err(error) => _ = reply.send(Err(error)),
             },
@@ -246,7 +247,7 @@ impl Driver {
         let is_done = waiting.is_empty();
         self.parts.play.released = waiting;
         if is_done && self.parts.play.mine == Some(MineWhen::OnDemand) {
-            self.play_command(play::Command::HoldPayments(true));
+            self.play_command(OnDemandCommand::HoldPayments(true));
         }
     }
 
@@ -257,7 +258,7 @@ impl Driver {
         }
     }
 
-    fn play_command(&mut self, command: play::Command) {
+    fn play_command(&mut self, command: OnDemandCommand) {
         self.command(Command::Replica(ReplicaCommand::Play(command)));
     }
 
@@ -293,7 +294,7 @@ impl Driver {
             })?;
             let id = block.id();
             let height = block.height();
-            self.play_command(play::Command::AddBlock(block));
+            self.play_command(OnDemandCommand::AddBlock(block));
             let status = self.replica()?.tree().get(&id).map(BlockNode::status);
             if !matches!(status, Some(BlockStatus::Body | BlockStatus::Valid)) {
                 return Err(MineError::Invalid { height });
@@ -322,7 +323,7 @@ impl Driver {
         if payments.is_empty() {
             return Err(MineError::NoPayments);
         }
-        self.play_command(play::Command::HoldPayments(false));
+        self.play_command(OnDemandCommand::HoldPayments(false));
         Ok(payments)
     }
 }

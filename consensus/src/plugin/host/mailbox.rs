@@ -8,11 +8,12 @@ use core::time::Duration;
 use synod_ledger::Block;
 use synod_machine::{PeerId, Reject, Time};
 
-use crate::engine::{ChainEvent, Context, Request};
-use crate::pbft::ValidatorId;
-use crate::plugin::{EngineEvent, PluginMessage};
+use crate::contract::{ChainEvent, Context, Request};
+use crate::interface::{EngineEvent, Event, GossipItem, Timer};
+use crate::message::{Message, PluginMessage};
+use crate::record::Record;
 use crate::store::CandidateChange;
-use crate::{Event, GossipItem, Message, Record, Timer};
+use crate::validators::ValidatorId;
 
 #[derive(Debug, Default)]
 pub(super) struct Mailbox {

@@ -9,11 +9,12 @@ use synod_ledger::{BlockStatus, Engine};
 use synod_machine::Input;
 
 use super::*;
+use crate::interface::OnDemandCommand;
 use crate::pbft::tests::validators::{self, validator_key};
 use crate::pos::tests::staking;
 use crate::testing::test_peer::{P1, TestReplica};
 use crate::testing::{address, chain_with, coin, key, params, pay};
-use crate::{Chain, Command as ReplicaCommand, Params, Timer, TxStatus};
+use crate::{Chain, Command, Params, Timer, TxStatus};
 
 /// The same chain, as a devnet.
 fn for_play(chain: &Chain) -> Arc<Chain> {
@@ -29,14 +30,14 @@ fn work_chain() -> Arc<Chain> {
     }))
 }
 
-fn command(node: &mut TestReplica, command: Command) -> Vec<String> {
-    node.step(Input::Command(ReplicaCommand::Play(command)))
+fn command(node: &mut TestReplica, command: OnDemandCommand) -> Vec<String> {
+    node.step(Input::Command(Command::Play(command)))
 }
 
 /// Makes a block for user 9, and returns it.
 fn mine(node: &mut TestReplica, parent: BlockId, payments: &[Tx]) -> Result<Block, DraftError> {
     let block = node.peer.draft(&Draft { parent, payments: payments.to_vec(), to: address(9) })?;
-    command(node, Command::AddBlock(block.clone()));
+    command(node, OnDemandCommand::AddBlock(block.clone()));
     Ok(block)
 }
 
@@ -61,7 +62,7 @@ fn blocks_are_the_same_every_time_and_one_second_apart() {
 fn the_time_moves_by_commands_and_survives_a_restart() {
     let chain = work_chain();
     let mut node = TestReplica::on(&chain);
-    command(&mut node, Command::SetTime(Time::from_millis(3_600_500)));
+    command(&mut node, OnDemandCommand::SetTime(Time::from_millis(3_600_500)));
     let mut node = node.restarted();
     assert_eq!(node.peer.play_time(), Time::from_secs(3_601), "the next whole second");
     let block = mine(&mut node, chain.id(), &[]).expect("a block");
@@ -117,7 +118,7 @@ fn payments_wait_until_they_are_released_to_the_validators() {
     let mut node = TestReplica::on(&chain);
     node.connect(P1);
     node.authenticate(P1, validator_key(0).public());
-    command(&mut node, Command::HoldPayments(true));
+    command(&mut node, OnDemandCommand::HoldPayments(true));
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     let count = |node: &TestReplica| {
         node.sent
@@ -128,7 +129,7 @@ fn payments_wait_until_they_are_released_to_the_validators() {
     node.submit(&tx);
     node.fire(Timer::Offer);
     assert_eq!((node.peer.tx_status(&tx.id()), count(&node)), (Some(TxStatus::Open), 0));
-    command(&mut node, Command::HoldPayments(false));
+    command(&mut node, OnDemandCommand::HoldPayments(false));
     assert_eq!(count(&node), 1);
 }
 
@@ -137,5 +138,5 @@ fn other_chains_make_no_blocks_on_demand() {
     let chain = crate::testing::chain();
     let mut node = TestReplica::on(&chain);
     assert_eq!(mine(&mut node, chain.id(), &[]).expect_err("not for play"), DraftError::NoPlay);
-    assert_eq!(command(&mut node, Command::SetTime(Time::from_secs(9))), vec![""; 0]);
+    assert_eq!(command(&mut node, OnDemandCommand::SetTime(Time::from_secs(9))), vec![""; 0]);
 }
