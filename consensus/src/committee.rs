@@ -12,7 +12,7 @@ pub(crate) mod relay;
 #[cfg(test)]
 mod tests;
 
-use synod_machine::{Out, Time};
+use synod_machine::Time;
 
 use self::feed::Feed;
 use self::forwarding::Forwarding;
@@ -21,8 +21,7 @@ use self::relay::Relay;
 use crate::behaviour::Behaviour;
 use crate::chain::Params;
 use crate::description::EngineState;
-use crate::interface::Timer;
-use crate::replica::Replica;
+use crate::interface::{Effects, Timer};
 
 #[derive(Debug)]
 pub(crate) struct Committee {
@@ -66,7 +65,7 @@ impl Committee {
 
     /// Sets the timer for the earliest deadline. One that fires too early costs less than one that
     /// is moved in every step.
-    pub(crate) fn set_timer(&mut self, out: &mut Out<Replica>) {
+    pub(crate) fn set_timer(&mut self, out: &mut Effects) {
         let deadlines = [
             self.links.deadline(),
             self.forwarding.as_ref().and_then(Forwarding::deadline),

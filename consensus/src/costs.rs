@@ -5,11 +5,7 @@
 
 use core::ops::AddAssign;
 
-use synod_ledger::{Block, Bundling, Mempool};
-use synod_machine::Out;
-
-use crate::interface::{EngineEvent, Event};
-use crate::replica::Replica;
+use synod_ledger::{Block, Mempool};
 
 /// The signatures of a step.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,9 +16,9 @@ pub(crate) struct Costs {
     /// Those that are checked together but cannot be aggregated, such as a block's transactions.
     pub(crate) batched: u32,
     /// The certificates with several signatures that are checked.
-    certificates: u32,
+    pub(crate) certificates: u32,
     /// Their signatures.
-    votes: u32,
+    pub(crate) votes: u32,
 }
 
 impl Costs {
@@ -44,22 +40,6 @@ impl Costs {
         let unchecked = block.payments().iter().filter(|tx| !mempool.contains(&tx.id()));
         let signatures = mempool.bundling().transactions(unchecked.map(|tx| tx.inputs.len()).sum());
         self.batched = self.batched.saturating_add(signatures.try_into().unwrap_or(u32::MAX));
-    }
-
-    /// Tells the host.
-    pub(crate) fn report(self, bundling: Bundling, out: &mut Out<Replica>) {
-        let Self { made, checked, mut batched, certificates, votes } = self;
-        if made + checked > 0 {
-            out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
-        }
-        if !bundling.has_aggregate_certificates() {
-            batched = batched.saturating_add(votes);
-        } else if certificates > 0 {
-            out.emit(Event::Other(EngineEvent::AggregateChecks(certificates)));
-        }
-        if batched > 0 {
-            out.emit(Event::Other(EngineEvent::SignatureBatch(batched)));
-        }
     }
 }
 

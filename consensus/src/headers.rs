@@ -10,14 +10,13 @@ use synod_ledger::{
     BlockId, BlockNode, BlockStatus, BlockTree, Certificate, Era, Header, NodeIndex, Seal,
     SharedHeader, U256,
 };
-use synod_machine::{Out, Reject, Time};
+use synod_machine::{Out, Protocol, Reject, Time};
 
 use self::siblings::Slots;
 use crate::chain::Chain;
 use crate::interface::SafetyViolation;
 use crate::record::era::DiskEra;
 use crate::record::{Record, StoredHeader};
-use crate::sync::Syncing;
 
 /// All headers that a peer knows.
 #[derive(Debug)]
@@ -128,7 +127,7 @@ impl Headers {
     }
 
     /// Stores a new header that was checked.
-    pub(crate) fn insert<P: Syncing>(
+    pub(crate) fn insert<P: Protocol<Record = Record>>(
         &mut self,
         header: &SharedHeader,
         out: &mut Out<P>,
@@ -198,7 +197,7 @@ impl Headers {
     }
 
     /// Writes a header and the status of its block to disk.
-    pub(crate) fn persist<P: Syncing>(&self, index: NodeIndex, out: &mut Out<P>) {
+    pub(crate) fn persist<P: Protocol<Record = Record>>(&self, index: NodeIndex, out: &mut Out<P>) {
         let node = self.tree.at(index);
         let header = node.shared_header().clone();
         let arrival = node.arrival();

@@ -20,6 +20,10 @@ use crate::behaviour::Behaviour;
 use crate::pbft;
 use crate::record::Record;
 
+/// The effects of a replica. Its parts write to them, although they lie below it: this alias is the
+/// crate's only import from a higher layer.
+pub(crate) type Effects = Out<crate::replica::Replica>;
+
 /// The content hash of a gossiped item.
 pub type GossipId = Bytes<32>;
 

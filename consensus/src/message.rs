@@ -17,9 +17,7 @@ use synod_machine::{Bytes, Wire};
 
 pub use self::plugin::PluginMessage;
 pub use self::reply::Reply;
-use crate::contract::Engine;
 use crate::pbft::{self, Signed};
-use crate::pbft_engine::PbftEngine;
 
 /// The maximum number of headers in one `Headers` message. It has fewer if their seals are longer
 /// than [usual](crate::engine::SEAL_BYTES_MAX).
@@ -126,10 +124,11 @@ impl Message {
         if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }
     }
 
-    /// The values on a message of an engine, as [`Engine::describe_message`] gives them.
+    /// The values on a message of an engine, as [the engine](crate::engine::Engine::describe_message)
+    /// gives them.
     pub fn describe(&self) -> Option<String> {
         match self {
-            Self::Agreement(_) => PbftEngine::describe_message(self),
+            Self::Agreement(message) => message.describe(),
             Self::Other(message) => message.describe(),
             _ => None,
         }

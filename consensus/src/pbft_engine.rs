@@ -11,7 +11,6 @@ mod rule;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -20,7 +19,7 @@ use synod_ledger::{
     Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, IdSet, OutPoint, Seal,
     SecretKey, SharedHeader, Signatures, State, Tx, TxId,
 };
-use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
+use synod_machine::{Input, Key, Out, Protocol, Time};
 
 pub use self::reply::AcceptedReply;
 use self::reply::{Clients, Replies};
@@ -32,8 +31,7 @@ use crate::description::{Description, EngineState, Role};
 use crate::interface::{Event, Timer, ValidatorTimer};
 use crate::message::Message;
 use crate::pbft::{self, Agreement, Command, Decision, Event as Voted, RequestId, View};
-use crate::record::Record;
-use crate::replica::Replica;
+use crate::record::{KEYSPACE_AGREEMENT, Record};
 use crate::rule::HeaderError;
 use crate::store::check_size_and_root;
 use crate::validators::ValidatorIdentity;
@@ -134,10 +132,7 @@ impl Engine for PbftEngine {
         let secret = identity.as_ref().map(|identity| identity.secret.clone());
         let own_records = disk.into_iter().filter_map(|(key, record)| {
             let Record::Agreement(record) = record else { return None };
-            Some((
-                Key::new(key.shelf - <Replica as Parent<Agreement<Block>>>::KEYSPACE, key.name),
-                record,
-            ))
+            Some((Key::new(key.shelf - KEYSPACE_AGREEMENT, key.name), record))
         });
         Self {
             agreement: Agreement::restore(
@@ -167,10 +162,6 @@ impl Engine for PbftEngine {
 
     fn describe(&self, description: &mut Description) {
         self.agreement.describe(description);
-    }
-
-    fn describe_message(message: &Message) -> Option<String> {
-        if let Message::Agreement(message) = message { message.describe() } else { None }
     }
 
     fn check(&self) {

@@ -19,7 +19,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{Block, Height, Mempool, MempoolLimits, OutPoint, Tx, TxError, TxId};
-use synod_machine::{Out, Time};
+use synod_machine::Time;
 
 use self::arrivals::Arrivals;
 use self::batches::Batches;
@@ -28,9 +28,8 @@ pub(crate) use self::local_txs::LocalTxs;
 pub(crate) use self::relay::send_payments;
 use crate::about::HeaderProof;
 use crate::chain::PaymentRoute;
-use crate::interface::{Event, SubmitError, Timer};
+use crate::interface::{Effects, Event, SubmitError, Timer};
 use crate::record::{Record, TxStatus};
-use crate::replica::Replica;
 use crate::store::ChainStore;
 
 /// The maximum number of accepted transactions that are not in a block. Further transactions are
@@ -111,7 +110,7 @@ impl PaymentPool {
     }
 
     /// Moves the records of a light client's transactions to those of a full node.
-    pub(crate) fn adopt_relayed(&mut self, out: &mut Out<Replica>) {
+    pub(crate) fn adopt_relayed(&mut self, out: &mut Effects) {
         for tx in core::mem::take(&mut self.relayed) {
             let id = tx.id();
             out.persist(Record::payment_key(id), Record::Payment(tx));
@@ -206,7 +205,7 @@ impl PaymentPool {
         store: &ChainStore,
         tx: Tx,
         pinned: bool,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> Result<(), TxError> {
         let id = tx.id();
         let was_in_mempool = self.mempool.contains(&id);
@@ -242,7 +241,7 @@ impl PaymentPool {
 
     /// Returns replaced transactions to the mempool if their replacements are among those that have
     /// just left it. One whose UTXOs are on disk waits for the next tip.
-    fn return_replaced(&mut self, store: &ChainStore, evicted: &[TxId], out: &mut Out<Replica>) {
+    fn return_replaced(&mut self, store: &ChainStore, evicted: &[TxId], out: &mut Effects) {
         let mut replaced = core::mem::take(&mut self.replaced);
         replaced.extend(evicted.iter().filter_map(|id| self.local.get(id).cloned()));
         // A transaction may precede its parent, so repeat while any returns.
@@ -273,7 +272,7 @@ impl PaymentPool {
         &mut self,
         store: &ChainStore,
         tx: &Tx,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> Result<bool, SubmitError> {
         match self.local.status(&tx.id()) {
             Some(TxStatus::Confirmed(_) | TxStatus::Open) => return Ok(false),
@@ -298,7 +297,7 @@ impl PaymentPool {
     /// Writes an accepted transaction to disk, with the unconfirmed transactions that it depends
     /// on. Without these, the transaction could not return to the mempool after a restart. The
     /// mempool limits their number.
-    fn persist_with_parents(&mut self, tx: Tx, out: &mut Out<Replica>) {
+    fn persist_with_parents(&mut self, tx: Tx, out: &mut Effects) {
         let mut pending = alloc::vec![tx];
         while let Some(tx) = pending.pop() {
             let id = tx.id();
@@ -315,7 +314,7 @@ impl PaymentPool {
 
     /// Removes the transactions that a connected block confirms or conflicts with, and reports the
     /// conflicts.
-    pub(crate) fn on_connected(&mut self, block: &Block, out: &mut Out<Replica>) {
+    pub(crate) fn on_connected(&mut self, block: &Block, out: &mut Effects) {
         let conflicted = self.mempool.remove_for_block(block).conflicted;
         if !conflicted.is_empty() {
             self.has_all_open = false;
@@ -333,7 +332,7 @@ impl PaymentPool {
         }
     }
 
-    pub(crate) fn on_disconnected(&mut self, block: &Block, out: &mut Out<Replica>) {
+    pub(crate) fn on_disconnected(&mut self, block: &Block, out: &mut Effects) {
         // Any of them may be this user's, so the next blocks have to decide them again.
         for tx in block.payments().iter().filter(|_| self.has_forgotten) {
             if !self.local.contains(&tx.id()) {
@@ -349,12 +348,7 @@ impl PaymentPool {
     /// Updates the pool once the best chain is active: returns the transactions of disconnected
     /// blocks and the open transactions of this node's user to the mempool, and forgets
     /// transactions that were decided long ago.
-    pub(crate) fn on_tip(
-        &mut self,
-        store: &ChainStore,
-        has_disconnected: bool,
-        out: &mut Out<Replica>,
-    ) {
+    pub(crate) fn on_tip(&mut self, store: &ChainStore, has_disconnected: bool, out: &mut Effects) {
         self.replaced.clear();
         if has_disconnected {
             self.return_disconnected(store, out);
@@ -396,7 +390,7 @@ impl PaymentPool {
     /// restart would lose them otherwise. The user may have seen them confirmed, and accepted
     /// transactions may depend on them. Any of them may be an accepted transaction that was removed
     /// from disk, so none is dropped for want of room.
-    fn return_disconnected(&mut self, store: &ChainStore, out: &mut Out<Replica>) {
+    fn return_disconnected(&mut self, store: &ChainStore, out: &mut Effects) {
         let txs = core::mem::take(&mut self.disconnected).into_iter().rev();
         for id in self.mempool.revalidate(store.state(), store.rules(), txs, |_| true).returned {
             self.note_arrival(store, id);
@@ -408,7 +402,7 @@ impl PaymentPool {
 
     /// Adds transactions to the mempool. They may be in any order: a transaction may precede the
     /// one whose output it spends.
-    fn add_all(&mut self, store: &ChainStore, mut txs: Vec<Tx>, out: &mut Out<Replica>) {
+    fn add_all(&mut self, store: &ChainStore, mut txs: Vec<Tx>, out: &mut Effects) {
         loop {
             let count = txs.len();
             txs.retain(|tx| self.add(store, tx.clone(), true, out).is_err());
@@ -429,12 +423,7 @@ impl PaymentPool {
     }
 
     /// Sets the timer of the next offer, if a transaction of this node's user has to be offered.
-    pub(crate) fn set_offer_timer(
-        &mut self,
-        now: Time,
-        store: &ChainStore,
-        out: &mut Out<Replica>,
-    ) {
+    pub(crate) fn set_offer_timer(&mut self, now: Time, store: &ChainStore, out: &mut Effects) {
         if self.offer_at.is_none() && self.has_offers(store) {
             let interval =
                 if self.unoffered.is_empty() { offer_interval(store) } else { OFFER_PART_INTERVAL };
@@ -443,7 +432,7 @@ impl PaymentPool {
         self.set_timer(out);
     }
 
-    fn set_timer(&mut self, out: &mut Out<Replica>) {
+    fn set_timer(&mut self, out: &mut Effects) {
         let batch_at = self.batches.deadline(self.mempool.bundling());
         let retry_at = self.fetcher.as_ref().and_then(|fetcher| fetcher.deadline());
         let next = [self.offer_at, batch_at, retry_at].into_iter().flatten().min();

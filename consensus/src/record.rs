@@ -12,16 +12,16 @@ use synod_ledger::{
     Block, BlockId, BlockStatus, Coin, OutPoint, SharedHeader, Snapshot, SnapshotUpdate,
     StoredStakeHistory, StoredStakes, Tx, TxId, Undo,
 };
-use synod_machine::{Bytes, Key, Parent, Time, Wire};
+use synod_machine::{Bytes, Key, Time, Wire};
 
 pub use self::tx_status::TxStatus;
 use crate::chain::Chain;
 use crate::pbft;
-use crate::replica::Replica;
 
 const KEYSPACE_HEADER: u8 = 0x00;
 const KEYSPACE_PAYMENT: u8 = 0x01;
-// `pbft::Record` has the keyspaces from 0x02 on.
+/// The first of the keyspaces of [`pbft::Record`].
+pub(crate) const KEYSPACE_AGREEMENT: u8 = 0x02;
 const KEYSPACE_STAKES: u8 = 0x0b;
 const KEYSPACE_STAKE_HISTORY: u8 = 0x0c;
 const KEYSPACE_DECIDED: u8 = 0x0d;
@@ -211,7 +211,7 @@ impl Record {
 
     /// The key of a record of the PBFT protocol. `key` is one of [`pbft::Record`].
     pub const fn agreement_key(key: Key) -> Key {
-        Key::new(key.shelf + <Replica as Parent<pbft::Agreement<Block>>>::KEYSPACE, key.name)
+        Key::new(key.shelf + KEYSPACE_AGREEMENT, key.name)
     }
 
     /// The key of the last block that this node signed with its stake.

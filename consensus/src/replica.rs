@@ -36,8 +36,8 @@ use crate::interface::{Command, Event, Timer, ValidatorTimer};
 use crate::message::Message;
 use crate::pbft::{self, Agreement};
 use crate::pool::PaymentPool;
-use crate::record::Record;
 use crate::record::era::Entrance;
+use crate::record::{KEYSPACE_AGREEMENT, Record};
 use crate::store::ChainStore;
 use crate::sync::{Announcements, BlockServer, Downloader};
 
@@ -124,7 +124,7 @@ impl Protocol for Replica {
 }
 
 impl Parent<Agreement<Block>> for Replica {
-    const KEYSPACE: u8 = 0x02;
+    const KEYSPACE: u8 = KEYSPACE_AGREEMENT;
 
     fn message(message: pbft::Message<Block>) -> Message {
         Message::Agreement(message)

@@ -19,7 +19,7 @@ use synod_ledger::{
     Block, BlockId, BlockNode, BlockStatus, BlockTree, Header, NodeIndex, Orphans, Rules, Snapshot,
     State, StoredStakes,
 };
-use synod_machine::{Key, Out, Reject, Time};
+use synod_machine::{Key, Reject, Time};
 
 use self::block_cache::BlockCache;
 use self::disk_coins::CoinReads;
@@ -29,8 +29,8 @@ pub(crate) use self::reorg::Change;
 use self::reorg::Reorg;
 use crate::chain::Limits;
 use crate::headers::Headers;
+use crate::interface::Effects;
 use crate::record::Record;
-use crate::replica::Replica;
 
 /// The chain as a replica stores it.
 ///
@@ -145,7 +145,7 @@ impl ChainStore {
     }
 
     /// Stores a block whose header is in the tree.
-    pub(crate) fn insert(&mut self, index: NodeIndex, block: Block, out: &mut Out<Replica>) {
+    pub(crate) fn insert(&mut self, index: NodeIndex, block: Block, out: &mut Effects) {
         let block = self.with_checked_certificate(index, block);
         let id = block.id();
         self.headers.tree.set_status(&id, BlockStatus::Body);
@@ -181,7 +181,7 @@ impl ChainStore {
     }
 
     /// Marks a block and all its descendants as invalid, also on disk.
-    pub(crate) fn invalidate(&mut self, id: &BlockId, out: &mut Out<Replica>) {
+    pub(crate) fn invalidate(&mut self, id: &BlockId, out: &mut Effects) {
         for id in self.headers.tree.invalidate(id) {
             let index = self.tree().index_of(&id).expect("an invalidated block stays in the tree");
             self.headers.persist(index, out);

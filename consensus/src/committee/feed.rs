@@ -12,12 +12,12 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{Block, NodeIndex};
-use synod_machine::{Out, PeerId, Time};
+use synod_machine::{PeerId, Time};
 
 use super::links::Links;
+use crate::interface::Effects;
 use crate::message::Message;
 use crate::message::signal::Signal;
-use crate::replica::Replica;
 use crate::store::ChainStore;
 use crate::sync::{Neighbours, claim_of};
 use crate::validators::ValidatorId;
@@ -81,7 +81,7 @@ impl Feed {
     }
 
     /// A validator has connected. If this node is one that follows, the other cannot know that.
-    pub(crate) fn on_validator(&mut self, peer: PeerId, links: &Links, out: &mut Out<Replica>) {
+    pub(crate) fn on_validator(&mut self, peer: PeerId, links: &Links, out: &mut Effects) {
         self.has_new_links = true;
         if self.is_following && links.me.is_some() {
             out.send(peer, follow(false));
@@ -94,7 +94,7 @@ impl Feed {
     }
 
     /// A neighbour has sent a block without a request.
-    pub(crate) fn on_pushed(&mut self, from: PeerId, out: &mut Out<Replica>) {
+    pub(crate) fn on_pushed(&mut self, from: PeerId, out: &mut Effects) {
         if self.feeder == Some(from) {
             self.is_feeder_untried = false;
         } else if self.is_following {
@@ -104,7 +104,7 @@ impl Feed {
 
     /// The tip had to be downloaded from this neighbour. If that is the feeder, it may have missed
     /// the request to be one.
-    pub(crate) fn on_downloaded(&mut self, from: PeerId, out: &mut Out<Replica>) {
+    pub(crate) fn on_downloaded(&mut self, from: PeerId, out: &mut Effects) {
         if self.is_following {
             self.set_feeder(Some(from), out);
             self.is_feeder_untried = false;
@@ -117,7 +117,7 @@ impl Feed {
         now: Time,
         block: &Block,
         step: &Step<'_>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         // While this replica catches up, its followers download the blocks themselves.
         if step.store.tree().best_header().id() == block.id() {
@@ -134,7 +134,7 @@ impl Feed {
         now: Time,
         is_following: bool,
         step: &Step<'_>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if core::mem::replace(&mut self.is_following, is_following) != is_following {
             self.has_new_links = true;
@@ -183,7 +183,7 @@ impl Feed {
         })
     }
 
-    fn set_feeder(&mut self, feeder: Option<PeerId>, out: &mut Out<Replica>) {
+    fn set_feeder(&mut self, feeder: Option<PeerId>, out: &mut Effects) {
         if self.is_gossiped {
             return;
         }

@@ -12,14 +12,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{Tx, TxId};
-use synod_machine::{Out, PeerId, Time};
+use synod_machine::{PeerId, Time};
 
 use super::links::Links;
 use crate::about::Faults;
 use crate::chain::{Chain, PaymentRoute};
+use crate::interface::Effects;
 use crate::message::{INVENTORY_MAX, Message};
 use crate::pool::PaymentPool;
-use crate::replica::Replica;
 use crate::sync::Neighbours;
 use crate::validators::ValidatorId;
 
@@ -99,7 +99,7 @@ impl Forwarding {
         tx: &Tx,
         from: Option<PeerId>,
         step: &Step<'_>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         // A validator that has a link to the leader has sent it there itself.
         let is_from_validator = from.is_some_and(|peer| step.links.reached().contains_key(&peer));
@@ -157,7 +157,7 @@ impl Forwarding {
         reason: Resend,
         proposed: &BTreeSet<TxId>,
         step: &Step<'_>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         let mempool = step.pool.mempool();
         let waiting = |id: &TxId| mempool.get(id).filter(|_| !proposed.contains(id));
@@ -213,7 +213,7 @@ fn send<'a>(
     to: Vec<PeerId>,
     payments: impl Iterator<Item = &'a Tx>,
     step: &Step<'_>,
-    out: &mut Out<Replica>,
+    out: &mut Effects,
 ) {
     let ids = step.pool.with_parents(payments, INVENTORY_MAX);
     match step.chain.payment_route() {

@@ -10,10 +10,10 @@ use alloc::collections::BTreeMap;
 use core::time::Duration;
 
 use synod_ledger::OTHER_VALIDATORS_MAX;
-use synod_machine::{Out, PeerId, Time};
+use synod_machine::{PeerId, Time};
 
+use crate::interface::Effects;
 use crate::message::signal::{Advert, Signal};
-use crate::replica::Replica;
 use crate::validators::{ValidatorId, ValidatorSet};
 
 /// How long a change of the replica's own links waits before it is advertised. At a network's
@@ -176,7 +176,7 @@ impl Links {
         &mut self,
         now: Time,
         neighbours: impl Iterator<Item = PeerId>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if self.due.take_if(|due| *due <= now).is_none() {
             return;

@@ -11,14 +11,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{SecretKey, VALIDATORS_MAX};
-use synod_machine::{Effect, Out, PeerId, Reject, Time};
+use synod_machine::{Effect, PeerId, Reject, Time};
 
 use super::links::Links;
 use crate::chain::Chain;
 use crate::costs::Costs;
+use crate::interface::Effects;
 use crate::message::Message;
 use crate::message::signal::{Content, Envelope, Signal, is_vote};
-use crate::replica::Replica;
 use crate::validators::ValidatorId;
 
 /// How many envelopes of an author are remembered. An older one counts as seen, so none circles for
@@ -43,7 +43,7 @@ pub(crate) struct Step<'a> {
     pub(crate) chain: &'a Chain,
     pub(crate) links: &'a Links,
     pub(crate) costs: &'a mut Costs,
-    pub(crate) out: &'a mut Out<Replica>,
+    pub(crate) out: &'a mut Effects,
 }
 
 impl Relay {

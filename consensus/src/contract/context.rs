@@ -8,16 +8,16 @@ use alloc::vec::Vec;
 use synod_ledger::{
     Block, BlockId, BlockNode, BlockTree, Header, Mempool, OutPoint, State, Tx, TxId,
 };
-use synod_machine::{Out, PeerId, Reject, Time};
+use synod_machine::{PeerId, Reject, Time};
 
 use crate::chain::Chain;
 use crate::committee::links::Links;
 use crate::contract::plugin_state::PluginState;
 use crate::costs::Costs;
+use crate::interface::Effects;
 use crate::message::{INVENTORY_MAX, Message};
 use crate::pool::PaymentPool;
 use crate::record::TxStatus;
-use crate::replica::Replica;
 use crate::store::{ChainStore, next_time, unloaded_coins_of};
 use crate::sync::Neighbours;
 use crate::validators::ValidatorId;
@@ -31,7 +31,7 @@ pub struct Context<'a> {
     /// The effects of the replica. Built-in engines write theirs here, because their encodings are
     /// fixed. Plugin engines use [`send`](Self::send), [`set_timer`](Self::set_timer) and
     /// [`save`](Self::save).
-    pub out: &'a mut Out<Replica>,
+    pub out: &'a mut Effects,
     pub(crate) store: &'a ChainStore,
     pub(crate) pool: &'a PaymentPool,
     pub(crate) neighbours: &'a Neighbours,
@@ -163,7 +163,7 @@ impl<'a> Context<'a> {
         self.pool.local().open()
     }
 
-    /// The status of a transaction of this node's user, as in [`Replica::tx_status`].
+    /// The status of a transaction of this node's user, as in [`Replica::tx_status`](crate::Replica::tx_status).
     pub fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         self.pool.local().status(id)
     }

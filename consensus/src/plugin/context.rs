@@ -6,6 +6,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::any::Any;
+use core::time::Duration;
 
 use serde::Serialize;
 use synod_ledger::{
@@ -279,7 +280,7 @@ impl Context<'_> {
         if self.tree().contains(&parent.id()) {
             self.chain().rule().earliest_time(self.tree(), &parent.id())
         } else {
-            crate::PbftRule::earliest_time(parent)
+            parent.time + Duration::from_nanos(1)
         }
     }
 

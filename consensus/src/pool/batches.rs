@@ -16,11 +16,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{Bundling, PublicKey, TX_BYTES_MAX, Tx};
-use synod_machine::{Bytes, Out, PeerId, Time};
+use synod_machine::{Bytes, PeerId, Time};
 
 use crate::chain::PaymentRoute;
+use crate::interface::Effects;
 use crate::message::{Batch, INVENTORY_MAX, KeyBeginning, Message, PAYMENTS_BYTES_MAX, SERVED_MAX};
-use crate::replica::Replica;
 
 /// The least time between two batches that are not full.
 const INTERVAL: Duration = Duration::from_millis(10);
@@ -104,7 +104,7 @@ impl Batches {
         now: Time,
         route: PaymentRoute,
         peers: impl Iterator<Item = PeerId>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         let parts = core::mem::take(&mut self.parts);
         self.count = 0;

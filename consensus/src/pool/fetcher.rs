@@ -8,10 +8,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{Mempool, Tx, TxId};
-use synod_machine::{Out, PeerId, Time};
+use synod_machine::{PeerId, Time};
 
+use crate::interface::Effects;
 use crate::message::{INVENTORY_MAX, Message};
-use crate::replica::Replica;
 use crate::sync::Neighbours;
 
 /// How long a request lasts. Bitcoin Core's minute would be many blocks of a devnet.
@@ -54,7 +54,7 @@ impl Fetcher {
         now: Time,
         from: PeerId,
         missing: impl Iterator<Item = TxId>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         let mut ids = Vec::new();
         for id in missing {
@@ -98,7 +98,7 @@ impl Fetcher {
     }
 
     /// Asks again for what did not fit into an answer that ended with the transaction `last`.
-    pub(super) fn request_rest(&self, from: PeerId, last: TxId, out: &mut Out<Replica>) {
+    pub(super) fn request_rest(&self, from: PeerId, last: TxId, out: &mut Effects) {
         let mut requests = self.requests.iter().filter(|request| request.peer == from);
         let rest = requests.find_map(|request| request.ids.split(|id| *id == last).nth(1));
         if let Some(rest) = rest.filter(|rest| !rest.is_empty()) {
@@ -117,7 +117,7 @@ impl Fetcher {
         now: Time,
         mempool: &Mempool,
         neighbours: &Neighbours,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         let mut again: BTreeMap<PeerId, Vec<TxId>> = BTreeMap::new();
         while self.deadline().is_some_and(|at| at <= now)
@@ -152,7 +152,7 @@ impl Fetcher {
         self.requested.get(&peer).unwrap_or(&0) + planned < REQUESTED_MAX
     }
 
-    fn request(&mut self, now: Time, peer: PeerId, ids: &[TxId], out: &mut Out<Replica>) {
+    fn request(&mut self, now: Time, peer: PeerId, ids: &[TxId], out: &mut Effects) {
         for ids in ids.chunks(INVENTORY_MAX) {
             *self.requested.entry(peer).or_default() += ids.len();
             self.requests.push_back(Request { peer, ids: ids.to_vec(), ends_at: now + TIMEOUT });

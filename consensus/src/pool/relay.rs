@@ -9,9 +9,8 @@ use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
 use super::PaymentPool;
 use crate::chain::PaymentRoute;
-use crate::interface::{Event, GossipItem, GossipVerdict};
+use crate::interface::{Effects, Event, GossipItem, GossipVerdict};
 use crate::message::{Batch, INVENTORY_MAX, Message, PAYMENTS_BYTES_MAX};
-use crate::replica::Replica;
 use crate::store::ChainStore;
 use crate::sync::Neighbours;
 
@@ -35,7 +34,7 @@ impl PaymentPool {
         store: &ChainStore,
         from: PeerId,
         tx: Tx,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> GossipVerdict {
         if self.mempool.contains(&tx.id()) || !is_exchanging(store) {
             return GossipVerdict::Ignore;
@@ -52,7 +51,7 @@ impl PaymentPool {
         store: &ChainStore,
         tx: Tx,
         from: Option<PeerId>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if store.headers.chain.payment_route().is_by_neighbours() {
             self.batches.push(tx, from.as_slice());
@@ -68,7 +67,7 @@ impl PaymentPool {
         now: Time,
         store: &ChainStore,
         neighbours: &Neighbours,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         match self.batches.deadline(self.mempool.bundling()) {
             Some(at) if at <= now => {
@@ -87,7 +86,7 @@ impl PaymentPool {
 
     /// Tells a new neighbour about the transactions of this node's user, and then about the best of
     /// the mempool.
-    pub(crate) fn on_peer_up(&self, peer: PeerId, out: &mut Out<Replica>) {
+    pub(crate) fn on_peer_up(&self, peer: PeerId, out: &mut Effects) {
         let mut ids = self.with_parents(self.local.open(), INVENTORY_MAX);
         let local: BTreeSet<TxId> = ids.iter().copied().collect();
         let others_max = INVENTORY_MAX - ids.len();
@@ -99,7 +98,7 @@ impl PaymentPool {
 
     /// Offers the transactions of this node's user to the neighbours again, or those that did not
     /// fit into the last message.
-    pub(crate) fn offer(&mut self, peers: Vec<PeerId>, out: &mut Out<Replica>) {
+    pub(crate) fn offer(&mut self, peers: Vec<PeerId>, out: &mut Effects) {
         if self.unoffered.is_empty() {
             self.unoffered = self.with_parents(self.local.open(), usize::MAX);
             self.unoffered.reverse();
@@ -120,7 +119,7 @@ impl PaymentPool {
         neighbours: &mut Neighbours,
         from: PeerId,
         ids: &[TxId],
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if is_announcing(store) {
             let missing = ids.iter().copied().filter(|id| !self.mempool.contains(id));
@@ -154,7 +153,7 @@ impl PaymentPool {
         store: &ChainStore,
         from: PeerId,
         batch: Batch,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if !is_batching(store) || !store.is_settled() {
             return out.reject(from, Reject::Unsolicited);
@@ -167,13 +166,7 @@ impl PaymentPool {
     }
 
     /// Takes announced transactions. They are welcome after their request has ended, too.
-    fn on_fetched(
-        &mut self,
-        store: &ChainStore,
-        from: PeerId,
-        payments: &[Tx],
-        out: &mut Out<Replica>,
-    ) {
+    fn on_fetched(&mut self, store: &ChainStore, from: PeerId, payments: &[Tx], out: &mut Effects) {
         let Some(fetcher) = &mut self.fetcher else {
             return out.reject(from, Reject::Unsolicited);
         };
@@ -198,7 +191,7 @@ impl PaymentPool {
         &mut self,
         store: &ChainStore,
         payments: impl Iterator<Item = (Tx, &'a [PeerId])>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> Result<(), Reject> {
         let mut has_added = false;
         for (tx, served) in payments {
@@ -223,7 +216,7 @@ impl PaymentPool {
     }
 
     /// Adds the waiting transactions whose parents have come. Returns whether there were any.
-    fn add_early(&mut self, store: &ChainStore, out: &mut Out<Replica>) -> bool {
+    fn add_early(&mut self, store: &ChainStore, out: &mut Effects) -> bool {
         let mut has_added = false;
         for (tx, served) in core::mem::take(&mut self.batches.early) {
             if self.mempool.contains(&tx.id()) {
@@ -251,7 +244,7 @@ impl PaymentPool {
         neighbours: &mut Neighbours,
         from: PeerId,
         payments: Vec<Tx>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         if is_announcing(store) {
             return self.on_fetched(store, from, &payments, out);

@@ -197,7 +197,8 @@ impl Replica {
                     self.pool.on_connected(&block, out);
                     self.tell_committee_of_block(now, &block, out);
                     self.publish_if_decided_here(&block, out);
-                    if self.store.limit_coins(&self.pool, out) {
+                    let decided = || self.pool.local().decided();
+                    if self.store.limit_coins(self.pool.mempool(), decided, out) {
                         self.tell(now, ChainEvent::Snapshot, out);
                     }
                 }

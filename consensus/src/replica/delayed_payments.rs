@@ -34,7 +34,7 @@ impl Replica {
             return false;
         }
         if self.delayed.is_empty() && !self.store.is_reading_coins() {
-            self.store.limit_loaded(&self.pool);
+            self.store.limit_loaded(self.pool.mempool());
         }
         if self.delayed.is_empty() && !self.store.is_waiting_for_coins() {
             return !self.load_coins_of(input, out);

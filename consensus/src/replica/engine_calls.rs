@@ -3,12 +3,14 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+use synod_ledger::Bundling;
 use synod_machine::{Out, PeerId, Time};
 
 use super::Replica;
 use super::any_engine::AnyEngine;
 use crate::contract::{ChainEvent, Context, Request};
 use crate::costs::Costs;
+use crate::interface::{EngineEvent, Event};
 use crate::sync::Syncing;
 use crate::validators::ValidatorId;
 
@@ -124,7 +126,7 @@ impl Replica {
         }
         let costs = core::mem::take(&mut self.costs);
         if costs != Costs::default() && self.chain().is_simulated() {
-            costs.report(self.chain().bundling(), out);
+            report_costs(costs, self.chain().bundling(), out);
         }
     }
 
@@ -137,5 +139,21 @@ impl Replica {
             }
         }
         self.consult(now, ChainEvent::StepDone, out)
+    }
+}
+
+/// Tells the host the signatures of a step.
+fn report_costs(costs: Costs, bundling: Bundling, out: &mut Out<Replica>) {
+    let Costs { made, checked, mut batched, certificates, votes } = costs;
+    if made + checked > 0 {
+        out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
+    }
+    if !bundling.has_aggregate_certificates() {
+        batched = batched.saturating_add(votes);
+    } else if certificates > 0 {
+        out.emit(Event::Other(EngineEvent::AggregateChecks(certificates)));
+    }
+    if batched > 0 {
+        out.emit(Event::Other(EngineEvent::SignatureBatch(batched)));
     }
 }

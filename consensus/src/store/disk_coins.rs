@@ -18,14 +18,12 @@ use serde::Serialize;
 use synod_ledger::{
     Block, Coin, Height, IdMap, Mempool, OutPoint, SnapshotUpdate, State, TX_BYTES_MAX, Tx, TxId,
 };
-use synod_machine::{Key, Out, Wire, wire};
+use synod_machine::{Key, Wire, wire};
 
 use super::ChainStore;
 use crate::about::Makers;
-use crate::interface::Event;
-use crate::pool::PaymentPool;
+use crate::interface::{Effects, Event};
 use crate::record::{Record, StoredCoin, TxStatus};
-use crate::replica::Replica;
 
 /// The memory of a UTXO in a hash table, in bytes. It converts the limit on the bytes of recent
 /// blocks, which also applies to UTXOs. Fewer UTXOs would cost speed: a UTXO that is spent before
@@ -62,7 +60,7 @@ impl CoinReads {
         self.is_chain_waiting
     }
 
-    fn request(&mut self, coins: &BTreeSet<OutPoint>, out: &mut Out<Replica>) {
+    fn request(&mut self, coins: &BTreeSet<OutPoint>, out: &mut Effects) {
         for &coin in coins {
             let key = Record::coin_key(&coin);
             self.requested.insert(coin);
@@ -95,7 +93,7 @@ impl ChainStore {
     }
 
     /// Requests the UTXOs that a block spends. Returns whether all of them are in memory.
-    pub(super) fn load_coins_of(&mut self, block: &Block, out: &mut Out<Replica>) -> bool {
+    pub(super) fn load_coins_of(&mut self, block: &Block, out: &mut Effects) -> bool {
         !self.has_coins_on_disk() || self.load_for_chain(unloaded_coins_of(&self.state, block), out)
     }
 
@@ -127,7 +125,7 @@ impl ChainStore {
     pub(crate) fn load_for_chain(
         &mut self,
         missing: BTreeSet<OutPoint>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> bool {
         self.coin_reads.request(&missing, out);
         self.coin_reads.is_chain_waiting = !missing.is_empty();
@@ -135,7 +133,7 @@ impl ChainStore {
     }
 
     /// Requests UTXOs that will be needed soon.
-    pub(crate) fn request_coins(&mut self, coins: &BTreeSet<OutPoint>, out: &mut Out<Replica>) {
+    pub(crate) fn request_coins(&mut self, coins: &BTreeSet<OutPoint>, out: &mut Effects) {
         self.coin_reads.request(coins, out);
     }
 
@@ -144,7 +142,7 @@ impl ChainStore {
     pub(crate) fn load_for_payments(
         &mut self,
         missing: BTreeSet<OutPoint>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) -> bool {
         self.coin_reads.request(&missing, out);
         self.coin_reads.are_payments_waiting = !missing.is_empty();
@@ -172,8 +170,14 @@ impl ChainStore {
     }
 
     /// Bounds the UTXOs in memory after a block was connected: writes changes to disk, and forgets
-    /// UTXOs that were read. Returns whether a snapshot was written.
-    pub(crate) fn limit_coins(&mut self, pool: &PaymentPool, out: &mut Out<Replica>) -> bool {
+    /// UTXOs that were read. Returns whether a snapshot was written. It includes the statuses that
+    /// `decided` returns.
+    pub(crate) fn limit_coins(
+        &mut self,
+        mempool: &Mempool,
+        decided: impl FnOnce() -> Vec<(TxId, TxStatus)>,
+        out: &mut Effects,
+    ) -> bool {
         if !self.has_coins_on_disk() {
             return false;
         }
@@ -197,31 +201,31 @@ impl ChainStore {
         let is_due = (is_due || self.has_left_snapshot) && !self.reorg.has_disconnected();
         let is_written = is_due && self.state.stored_stakes().is_none_or(|stakes| fits(&stakes));
         if is_written {
-            self.trim_loaded(pool);
+            self.trim_loaded(mempool);
             self.has_left_snapshot = false;
             // The states in the cache build on the UTXOs that are replaced. Undo data takes their
             // place.
             self.cache.forget_states();
-            persist(self.state.write_snapshot(), pool.local().decided(), out);
+            persist(self.state.write_snapshot(), decided(), out);
         }
-        self.limit_loaded(pool);
+        self.limit_loaded(mempool);
         is_written
     }
 
     /// Forgets UTXOs that were read, if there are too many.
-    pub(crate) fn limit_loaded(&mut self, pool: &PaymentPool) {
+    pub(crate) fn limit_loaded(&mut self, mempool: &Mempool) {
         if self.state.loaded_count_max() > self.loaded_max {
-            self.trim_loaded(pool);
+            self.trim_loaded(mempool);
         }
     }
 
     /// Forgets UTXOs that were read, except those that transactions in the mempool spend.
-    fn trim_loaded(&mut self, pool: &PaymentPool) {
+    fn trim_loaded(&mut self, mempool: &Mempool) {
         let Self { state, coin_reads, .. } = self;
         // An answer may be older than what is known about its UTXO, so this must not be forgotten
         // before the answer is used.
         state.trim_loaded(|coin| {
-            pool.mempool().spender(coin).is_some() || coin_reads.requested.contains(coin)
+            mempool.spender(coin).is_some() || coin_reads.requested.contains(coin)
         });
         // Trimming again pays only when as many others were loaded.
         self.loaded_max = 2 * self.coins_max.max(state.loaded_count_max());
@@ -258,7 +262,7 @@ pub(crate) fn fits(value: &impl Serialize) -> bool {
 
 /// Writes a snapshot. The host writes the records of a step all or none, so that the UTXOs always
 /// belong to the snapshot.
-fn persist(update: SnapshotUpdate, decided: Vec<(TxId, TxStatus)>, out: &mut Out<Replica>) {
+fn persist(update: SnapshotUpdate, decided: Vec<(TxId, TxStatus)>, out: &mut Effects) {
     for (outpoint, coin) in update.coins {
         match coin.map(|coin| Record::coin(&outpoint, coin)) {
             Some((key, record)) => out.persist(key, record),

@@ -4,10 +4,9 @@
 //! rests on its last tip, and leaves it only for an ancestor of the era block.
 
 use synod_ledger::{BlockNode, BlockStatus, BlockTree, Height, SharedHeader};
-use synod_machine::Out;
 
 use super::ChainStore;
-use crate::replica::Replica;
+use crate::interface::Effects;
 
 impl ChainStore {
     /// Whether the era block is connected.
@@ -25,7 +24,7 @@ impl ChainStore {
     }
 
     /// Stores the era blocks whose terminal blocks are known. No peer has to send them.
-    pub(crate) fn derive_era_blocks(&mut self, out: &mut Out<Replica>) {
+    pub(crate) fn derive_era_blocks(&mut self, out: &mut Effects) {
         for index in self.headers.derive_era_headers() {
             self.headers.persist(index, out);
         }

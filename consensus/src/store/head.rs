@@ -6,12 +6,12 @@
 use alloc::vec::Vec;
 
 use synod_ledger::{BlockId, NodeIndex};
-use synod_machine::{Out, wire};
+use synod_machine::wire;
 
 use super::ChainStore;
 use crate::headers::Headers;
+use crate::interface::Effects;
 use crate::record::Record;
-use crate::replica::Replica;
 
 /// A change of the blocks among which the engine chooses.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ impl ChainStore {
     }
 
     /// Records the tip for a restart.
-    pub(crate) fn persist_head(&self, out: &mut Out<Replica>) {
+    pub(crate) fn persist_head(&self, out: &mut Effects) {
         if self.headers.chain.chooses_head() && self.has_reached_era() {
             out.persist(Record::head_key(), Record::Other(wire::encode(&self.state.tip())));
         }

@@ -14,13 +14,12 @@ use synod_ledger::{
     Block, BlockError, BlockId, BlockNode, BlockStatus, Height, Mempool, NodeIndex, Signatures,
     State,
 };
-use synod_machine::{Bytes, Key, Out};
+use synod_machine::{Bytes, Key};
 
 use super::ChainStore;
 use crate::headers::Headers;
-use crate::interface::Event;
+use crate::interface::{Effects, Event};
 use crate::record::Record;
-use crate::replica::Replica;
 
 /// The steps from the current tip to the best one.
 #[derive(Debug)]
@@ -130,7 +129,7 @@ impl ChainStore {
     }
 
     /// Takes the next step towards the best chain. The mempool knows which signatures were checked.
-    pub(crate) fn next_change(&mut self, mempool: &Mempool, out: &mut Out<Replica>) -> Change {
+    pub(crate) fn next_change(&mut self, mempool: &Mempool, out: &mut Effects) -> Change {
         loop {
             self.reorg.previous_tips.retain(|id| *id != self.state.tip());
             let target = self.target();
@@ -168,7 +167,7 @@ impl ChainStore {
         previous.find(|node| node.status() != BlockStatus::Invalid).unwrap_or_else(|| self.best())
     }
 
-    fn connect(&mut self, id: BlockId, mempool: &Mempool, out: &mut Out<Replica>) -> Change {
+    fn connect(&mut self, id: BlockId, mempool: &Mempool, out: &mut Effects) -> Change {
         let index = self.tree().index_of(&id).expect("a path consists of known blocks");
         let node = self.tree().at(index);
         let height = node.height();
@@ -217,7 +216,7 @@ impl ChainStore {
 
     /// Disconnects the tip. The UTXOs before that block come from its parent if the parent is in
     /// memory, and otherwise from undo data.
-    fn disconnect(&mut self, id: BlockId, out: &mut Out<Replica>) -> Change {
+    fn disconnect(&mut self, id: BlockId, out: &mut Effects) -> Change {
         let height = self.state.height();
         let Some(cached) = self.cache.get(height, &id) else {
             return self.read(Record::body_key(id), out);
@@ -257,7 +256,7 @@ impl ChainStore {
     }
 
     /// Asks the host for a record, unless the record is already being read.
-    fn read(&mut self, key: Key, out: &mut Out<Replica>) -> Change {
+    fn read(&mut self, key: Key, out: &mut Effects) -> Change {
         if self.pending_reads.insert(key) {
             out.emit(Event::Load(key));
         }

@@ -35,12 +35,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{BlockNode, NodeIndex, U256};
-use synod_machine::{Bytes, Out, PeerId, Time};
+use synod_machine::{Bytes, PeerId, Time};
 
 use super::{Neighbour, Neighbours};
-use crate::interface::Timer;
+use crate::interface::{Effects, Timer};
 use crate::message::{ChainTip, Message};
-use crate::replica::Replica;
 use crate::store::ChainStore;
 
 /// The minimum delay before a new tip is announced. It lets gossip arrive first, because a claim
@@ -114,7 +113,7 @@ pub(crate) struct Announcer<'a> {
     pub(crate) store: &'a ChainStore,
     pub(crate) neighbours: &'a mut Neighbours,
     pub(crate) now: Time,
-    pub(crate) out: &'a mut Out<Replica>,
+    pub(crate) out: &'a mut Effects,
 }
 
 impl Announcer<'_> {

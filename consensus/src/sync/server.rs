@@ -4,12 +4,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use synod_ledger::{Block, BlockId, BlockStatus};
-use synod_machine::{Out, PeerId, Reject};
+use synod_machine::{PeerId, Reject};
 
-use crate::interface::Event;
+use crate::interface::{Effects, Event};
 use crate::message::{BLOCKS_MAX, Message};
 use crate::record::Record;
-use crate::replica::Replica;
 use crate::store::ChainStore;
 
 /// The maximum number of blocks that are read from disk for one peer at the same time.
@@ -25,7 +24,7 @@ impl BlockServer {
         store: &ChainStore,
         from: PeerId,
         ids: Vec<BlockId>,
-        out: &mut Out<Replica>,
+        out: &mut Effects,
     ) {
         let mut missing = Vec::new();
         for id in ids {
@@ -54,14 +53,14 @@ impl BlockServer {
     }
 
     /// Sends a block that was read from disk to the peers that requested it.
-    pub(crate) fn on_loaded(&mut self, block: &Block, out: &mut Out<Replica>) {
+    pub(crate) fn on_loaded(&mut self, block: &Block, out: &mut Effects) {
         for peer in self.0.remove(&block.id()).unwrap_or_default() {
             out.send(peer, Message::Block(block.clone()));
         }
     }
 
     /// Answers the requests for a block that is no longer on disk.
-    pub(crate) fn on_pruned(&mut self, id: BlockId, out: &mut Out<Replica>) {
+    pub(crate) fn on_pruned(&mut self, id: BlockId, out: &mut Effects) {
         for peer in self.0.remove(&id).unwrap_or_default() {
             out.send(peer, Message::Missing(alloc::vec![id]));
         }
