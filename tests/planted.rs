@@ -153,8 +153,10 @@ fn check_bug_is_found(patch: &Patch, tree: &Path) -> Result<(), String> {
         again => return Err(format!("replaying seed {seed}: expected {lines}, got {again:?}")),
     }
     // The seed must pass without the bug. The library that this test links is not patched.
-    let unpatched =
-        Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("a swarm of that name");
+    let unpatched = Swarm::built_in()
+        .into_iter()
+        .find(|swarm| swarm.name() == engine)
+        .expect("a swarm of that name");
     let verdict =
         SwarmTest::of_engine(unpatched).with_switches(switches).run_seed(seed).report.verdict;
     if verdict.is_pass() {

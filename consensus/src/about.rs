@@ -3,15 +3,7 @@
 
 mod profile;
 
-use synod_ledger::{OTHER_VALIDATORS_MAX, VALIDATORS_MAX};
-
 pub use self::profile::{BlockRoute, Family, Profile};
-use crate::behaviour::Behaviour;
-use crate::contract::Engine;
-use crate::pbft_engine::PbftEngine;
-use crate::plugin::{EngineType, added};
-use crate::pos::PosEngine;
-use crate::pow::PowEngine;
 
 /// The description of an engine. Build it with `..About::named("name")`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +18,8 @@ pub struct About {
     pub faults: Faults,
     /// The kinds of messages that decide a block.
     pub votes: &'static [&'static str],
-    /// The formula of [`Engine::votes_per_block`] and its source, in words.
+    /// The formula of [`votes_per_block`](crate::engine::Engine::votes_per_block) and its source,
+    /// in words.
     pub votes_formula: &'static str,
     /// If blocks are final: the number of message delays from a transaction's submission until its
     /// peer has the block.
@@ -100,58 +93,11 @@ impl About {
     pub const fn is_final(&self) -> bool {
         matches!(self.proof, HeaderProof::Finality)
     }
-
-    /// See [`Engine::CHOOSES_HEAD`].
-    pub fn chooses_head(&self) -> bool {
-        added().any(|engine| engine.about().name == self.name && engine.chooses_head())
-    }
-
-    /// The names of the ways in which its validators can misbehave. Empty without validators.
-    pub fn adversaries(&self) -> &'static [&'static str] {
-        match EngineType::find(self.name) {
-            Some(engine) => engine.adversaries(),
-            None if self.makers() == Makers::Validators => &Behaviour::NAMES,
-            None => &[],
-        }
-    }
-
-    /// How many of these validators may be faulty ([`Engine::faulty_max`]).
-    pub fn faulty_max(&self, validators: usize) -> usize {
-        match added().find(|engine| engine.about().name == self.name) {
-            Some(engine) => engine.faulty_max(validators),
-            None => self.faults.faulty_max(validators),
-        }
-    }
-
-    /// The maximum number of its validators, if it has any.
-    pub fn validators_max(&self) -> usize {
-        if self.name == PbftEngine::ABOUT.name { VALIDATORS_MAX } else { OTHER_VALIDATORS_MAX }
-    }
-
-    /// The number of validators of a small network that survives a crash: four, or more if its
-    /// [quorum](Engine::quorum) takes all of those.
-    pub fn small_committee(&self) -> usize {
-        const USUAL: usize = 4;
-        let Some(engine) = EngineType::find(self.name) else { return USUAL };
-        let spares_one = |count: &usize| engine.quorum(*count).is_none_or(|it| it < *count);
-        (USUAL..=self.validators_max()).find(spares_one).unwrap_or(USUAL)
-    }
-
-    /// Who makes its blocks. Every plugin engine has validators.
-    pub fn makers(&self) -> Makers {
-        if self.name == PowEngine::ABOUT.name {
-            Makers::Miners
-        } else if self.name == PosEngine::ABOUT.name {
-            Makers::Stakers
-        } else {
-            Makers::Validators
-        }
-    }
 }
 
 impl Faults {
     /// How many of these validators have to agree on a block, unless the engine states another
-    /// [quorum](Engine::quorum).
+    /// [quorum](crate::engine::Engine::quorum).
     pub const fn quorum(self, validators: usize) -> usize {
         match self {
             Self::Byzantine => synod_ledger::quorum(validators),
@@ -166,16 +112,4 @@ impl Faults {
             Self::Crashes | Self::Minority => validators.saturating_sub(1) / 2,
         }
     }
-}
-
-/// The engines of this program: the built-in ones, and then the added ones.
-pub fn all() -> impl Iterator<Item = &'static About> {
-    [&PowEngine::ABOUT, &PosEngine::ABOUT, &PbftEngine::ABOUT]
-        .into_iter()
-        .chain(added().map(|engine| engine.about()))
-}
-
-/// The engine of this program that has this name.
-pub fn find(name: &str) -> Option<&'static About> {
-    all().find(|about| about.name == name)
 }

@@ -6,30 +6,24 @@ mod params;
 mod relay;
 mod selections;
 
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use serde::Serialize;
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, Genesis, GenesisError, Payload,
-    PublicKey, Rules, SharedHeader, State, U256,
+    Block, BlockId, BlockNode, BlockTree, Bundling, ChainId, Genesis, Payload, PublicKey, Rules,
+    SharedHeader, State, U256,
 };
 use synod_machine::Time;
 
 pub use self::params::{Limits, Params};
 pub use self::relay::{BlockRelay, NoLeader, PaymentRoute, RelayMode};
 pub(crate) use self::selections::{Selected, Selections};
-use crate::about::About;
-use crate::behaviour::{Behaviour, Lie};
-use crate::pbft::{self, Validators};
-use crate::pbft_engine::PbftRule;
-use crate::plugin::{EngineError, OtherRule};
-use crate::pos::PosRule;
-use crate::pow::PowRule;
+use crate::about::{About, Makers};
+use crate::behaviour::Lie;
 use crate::rule::Rule;
-use crate::validators::{PlannedQuorum, Stakes, ValidatorId};
+use crate::validators::{PlannedQuorum, Stakes, ValidatorId, signers};
 
 /// The genesis, rules and initial state of a chain. If the chain has several eras, its engine and
 /// its validators are those of the last one.
@@ -38,7 +32,7 @@ pub struct Chain {
     genesis: Genesis,
     rules: Rules,
     block: Block,
-    era_id: ChainId,
+    pub(crate) era_id: ChainId,
     era_blocks: Vec<Block>,
     state: State,
     rule: Rule,
@@ -53,69 +47,12 @@ pub struct Chain {
     selections: Arc<Selections>,
 }
 
-/// Why a genesis cannot start a chain.
-#[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum ChainError {
-    /// The genesis is invalid.
-    #[error(transparent)]
-    Genesis(#[from] GenesisError),
-    /// The genesis replaces proof of work by declared seals, which anybody can make.
-    #[error(
-        "the genesis allows declared seals instead of proof of work; only simulated chains may do \
-         that"
-    )]
-    Declared,
-    /// The program lacks the engine, or the engine refuses its parameters.
-    #[error(transparent)]
-    Engine(#[from] EngineError),
-    /// A parameter cannot work in an era with blocks on demand.
-    #[error("the engine {engine}: `{param}` has no effect with blocks on demand; leave it out")]
-    OnDemand {
-        /// The engine's name.
-        engine: &'static str,
-        /// The parameter's name.
-        param: String,
-    },
-}
-
 impl Chain {
-    /// Checks a genesis for a real network, and derives the chain's rules and initial state.
-    pub fn real(genesis: Genesis) -> Result<Arc<Self>, ChainError> {
-        if genesis.engine.pow().is_some_and(|params| params.declared) {
-            return Err(ChainError::Declared);
-        }
-        Ok(Arc::new(Self { is_simulated: false, ..Self::new(genesis, BlockRelay::default())? }))
-    }
-
-    /// Checks a genesis for a simulation, and derives the chain's rules and initial state. In a
-    /// simulation, blocks may declare their proof of work instead of containing it.
-    pub fn simulated(genesis: Genesis) -> Result<Arc<Self>, ChainError> {
-        Self::simulated_with_relay(genesis, BlockRelay::default())
-    }
-
-    /// Like [`Chain::simulated`], for a network that passes blocks on in this way.
-    pub fn simulated_with_relay(
-        genesis: Genesis,
-        relay: BlockRelay,
-    ) -> Result<Arc<Self>, ChainError> {
-        Self::new(genesis, relay).map(Arc::new)
-    }
-
-    fn new(genesis: Genesis, relay: BlockRelay) -> Result<Self, ChainError> {
-        genesis.check()?;
-        let rule = Rule::new(&genesis)?;
-        if let Rule::Other(rule) = &rule {
-            rule.check_room(genesis.ledger.block_bytes_max)?;
-            if genesis.is_on_demand()
-                && let Some(name) = rule.empty_blocks_param()
-            {
-                let engine = rule.engine().about().name;
-                return Err(ChainError::OnDemand { engine, param: name.into() });
-            }
-        }
+    /// The chain of a valid genesis, whose engine has this rule.
+    pub(crate) fn new(genesis: Genesis, rule: Rule, is_simulated: bool) -> Self {
         let block = genesis.block();
         let first = block.shared_header();
-        Ok(Self {
+        Self {
             state: State::after_genesis_block(&genesis, &block),
             rules: genesis.rules(),
             era_id: genesis.era().map_or(first.chain, |era| era.id()),
@@ -130,14 +67,14 @@ impl Chain {
             bundling: Bundling::NONE,
             trusted_block: None,
             replaces_by_fee: false,
-            is_simulated: true,
+            is_simulated,
             lies: Vec::new(),
             selections: Arc::default(),
             genesis,
             block,
             rule,
-            relay,
-        })
+            relay: BlockRelay::default(),
+        }
     }
 
     /// The same chain for a network that disseminates its transactions in this way. `None` keeps
@@ -214,7 +151,7 @@ impl Chain {
     }
 
     pub(crate) fn spreads_payments(&self) -> bool {
-        self.other().is_some_and(|rule| rule.erased.spreads_payments())
+        self.rule.erased.spreads_payments()
     }
 
     /// The blocks that every followed branch must have: the era block, and the user's choice.
@@ -235,8 +172,7 @@ impl Chain {
 
     /// What the engine's seals in a value add to its payload.
     pub fn payload_in_seals(&self, value: &impl Serialize) -> Payload {
-        let seals = self.other().and_then(|rule| rule.engine().seal_reader);
-        self.bundling.payload_in_seals(value, seals)
+        self.bundling.payload_in_seals(value, self.rule.erased.seal_reader())
     }
 
     /// Whether the engine makes blocks final, at once or later.
@@ -247,7 +183,7 @@ impl Chain {
     /// Whether the engine [chooses the head](crate::engine::Engine::CHOOSES_HEAD), so that the
     /// heaviest chain need not be the best.
     pub const fn chooses_head(&self) -> bool {
-        matches!(&self.rule, Rule::Other(rule) if rule.engine().chooses_head())
+        self.rule.chooses_head
     }
 
     /// The last final block of the chain that ends with `tip`, which must be in a peer's `tree`.
@@ -255,20 +191,6 @@ impl Chain {
     pub fn last_final<'a>(&self, tree: &'a BlockTree, tip: &BlockId) -> Option<&'a BlockNode> {
         let has_final_blocks = self.has_finality || !self.era_blocks.is_empty();
         has_final_blocks.then(|| tree.common_ancestor(&tree.last_final().id(), tip))
-    }
-
-    /// The behaviour of a validator that is the adversary with this name, if the engine has it.
-    pub fn adversary(&self, name: &str) -> Option<Behaviour> {
-        match &self.rule {
-            Rule::Other(rule) => {
-                let known = rule.engine().adversaries().iter().find(|known| **known == name);
-                known.map(|name| Behaviour::Other(name))
-            }
-            Rule::Pbft(rule) => {
-                Behaviour::named(name, Duration::from_millis(rule.params().view_timeout_ms))
-            }
-            Rule::Pos(_) | Rule::Pow(_) => None,
-        }
     }
 
     /// The validator that has this key.
@@ -345,98 +267,51 @@ impl Chain {
         self.rule.about()
     }
 
-    /// The rule of the engine, if it is not built in.
-    pub const fn other(&self) -> Option<&OtherRule> {
-        if let Rule::Other(other) = &self.rule { Some(other) } else { None }
+    /// Who makes the blocks.
+    pub const fn makers(&self) -> Makers {
+        self.rule.makers
     }
 
     /// The name of a parameter that is set and makes blocks without transactions.
     pub fn empty_blocks_param(&self) -> Option<&'static str> {
-        self.other()?.empty_blocks_param()
-    }
-
-    /// The proof-of-work rule, if the chain uses it.
-    pub const fn pow(&self) -> Option<&PowRule> {
-        if let Rule::Pow(pow) = &self.rule { Some(pow) } else { None }
-    }
-
-    /// The PBFT rule, if the chain uses it.
-    pub const fn pbft(&self) -> Option<&PbftRule> {
-        if let Rule::Pbft(pbft) = &self.rule { Some(pbft) } else { None }
-    }
-
-    /// What the signatures of validators are checked against, if the chain has validators.
-    pub fn voting_rules(&self) -> Option<pbft::VotingRules> {
-        let validators = Validators::new(self.pbft()?.validators());
-        let validators = validators.expect("a valid genesis has a valid set of validators");
-        let first = self.era_block();
-        Some(pbft::VotingRules {
-            chain: self.era_id,
-            genesis: first.id(),
-            first_height: first.height(),
-            validators,
-        })
-    }
-
-    /// The proof-of-stake rule, if the chain uses it.
-    pub const fn pos(&self) -> Option<&PosRule> {
-        if let Rule::Pos(pos) = &self.rule { Some(pos) } else { None }
+        self.rule.erased.empty_blocks_param()
     }
 
     /// The stakes of the validators that the genesis names.
     pub fn stakes(&self) -> Stakes {
-        match self.other() {
-            Some(rule) => rule.stakes().clone(),
-            None => Stakes::equal(self.genesis().engine.validators().len()),
-        }
-    }
-
-    /// The [stake](Self::stakes) that has to agree on a block.
-    pub fn quorum_stake(&self) -> u64 {
-        let implied = self.about().faults.quorum(self.stakes().total() as usize);
-        self.stated_quorum_stake().unwrap_or(implied as u64)
-    }
-
-    /// The [quorum](Self::quorum_stake), if the engine [states](crate::engine::Engine::quorum) it.
-    pub fn stated_quorum_stake(&self) -> Option<u64> {
-        let rule = self.other()?;
-        rule.engine().quorum(rule.stakes().total() as usize).map(|quorum| quorum as u64)
-    }
-
-    /// The [stake](Self::stakes) that may be faulty.
-    pub fn faulty_stake_max(&self) -> u64 {
-        self.about().faulty_max(self.stakes().total() as usize) as u64
+        self.rule.stakes.clone()
     }
 
     /// See [`Engine::has_enough_leaders`](crate::engine::Engine::has_enough_leaders).
     pub fn has_enough_leaders(&self, is_live: &dyn Fn(ValidatorId) -> bool) -> bool {
-        self.other().is_none_or(|rule| rule.has_enough_leaders(is_live))
+        self.rule.erased.has_enough_leaders(is_live)
     }
 
     /// See [`Engine::planned_quorums`](crate::engine::Engine::planned_quorums).
     pub fn planned_quorums(&self) -> Vec<PlannedQuorum> {
-        self.other().map(|rule| rule.erased.planned_quorums()).unwrap_or_default()
+        self.rule.erased.planned_quorums()
     }
 
     /// See [`Engine::slot_proposer`](crate::engine::Engine::slot_proposer).
     pub(crate) fn slot_proposer(&self, time: Time) -> Option<ValidatorId> {
-        self.other()?.erased.slot_proposer(self.era_block().header(), time)
+        self.rule.erased.slot_proposer(self.era_block().header(), time)
     }
 
     /// Whether the proposer of a header's slot has signed it. Its parent may be unknown.
     pub(crate) fn is_signed_by_slot_proposer(&self, header: &SharedHeader) -> bool {
-        let signers = self.other().and_then(|rule| rule.erased.signers(header));
+        let signers =
+            self.rule.seal_limits.as_ref().and_then(|limits| signers(&limits.validators, header));
         signers.zip(self.slot_proposer(header.time)).is_some_and(|(all, one)| all == [one])
     }
 
     /// See [`Engine::partition_time_max`](crate::engine::Engine::partition_time_max).
     pub fn partition_time_max(&self) -> Option<Duration> {
-        self.other()?.partition_time_max()
+        self.rule.erased.partition_time_max()
     }
 
     /// See [`Adversary::honest_stale_rate`](crate::engine::Adversary::honest_stale_rate).
     pub fn honest_stale_rate(&self, adversary: &str, faulty: usize) -> Option<f64> {
-        self.other()?.honest_stale_rate(adversary, faulty)
+        self.rule.erased.honest_stale_rate(adversary, faulty)
     }
 
     /// Whether the genesis names validators.

@@ -3,7 +3,9 @@
 
 mod adversary;
 pub(crate) mod block_template;
+mod built_in;
 mod context;
+mod erased;
 mod event;
 mod oracle;
 pub(crate) mod plugin_state;
@@ -21,8 +23,10 @@ use synod_machine::{Bytes, Key, Reject, Time};
 
 pub use self::adversary::Adversary;
 pub use self::block_template::BlockTemplate;
+pub(crate) use self::built_in::BuiltIn;
 pub use self::context::Context;
 pub(crate) use self::context::Request;
+pub(crate) use self::erased::{ErasedEngine, RuleOf};
 pub use self::event::{ChainEvent, EventOf};
 pub use self::oracle::Oracle;
 use crate::about::{About, Family, Profile};

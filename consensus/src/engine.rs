@@ -16,8 +16,6 @@
 //! new parameter is a field there, with a doc comment and a default. In synod's own engines, a test
 //! writes the manual's table from these.
 
-pub(crate) mod built_in;
-
 pub use synod_ledger::{
     Block, BlockId, BlockNode, BlockStatus, BlockTree, Bundling, Certificate, EngineFields, Header,
     Height, IdMap, IdSet, Payload, PublicKey, SealReader, SharedHeader, Signature, Tx, TxId, U256,
@@ -25,10 +23,7 @@ pub use synod_ledger::{
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time, wire};
 
-pub use self::built_in::params_of;
-pub use crate::about::{
-    About, BlockRoute, Family, Faults, HeaderProof, Makers, Profile, all, find,
-};
+pub use crate::about::{About, BlockRoute, Family, Faults, HeaderProof, Makers, Profile};
 pub use crate::behaviour::{Lie, LieSubject};
 pub use crate::chain::{Params, PaymentRoute};
 pub use crate::contract::{Adversary, BlockTemplate, ChainEvent, Context, Engine, EventOf, Oracle};
@@ -40,9 +35,10 @@ pub use crate::interface::EngineEvent;
 pub use crate::message::PluginMessage;
 pub use crate::parameters::{Parameters, SharedParams, SwarmSetting};
 pub use crate::pbft::ValidatorId;
-pub use crate::plugin::{
-    Addable, Config, EngineError, EngineType, Executed, OtherRule, SEAL_BYTES_MAX, Selection,
-    Stamp, Variant, Verified, added, register, register_fallback, register_variant, seal_of,
+pub use crate::plugin::{Addable, Config, Executed, Selection, Stamp, Variant, Verified, seal_of};
+pub use crate::rule::{HeaderError, SEAL_BYTES_MAX, era_ancestry};
+pub use crate::table::{
+    EngineError, EngineType, added, all, find, params_of, register, register_fallback,
+    register_variant,
 };
-pub use crate::rule::{HeaderError, era_ancestry};
 pub use crate::validators::{PlannedQuorum, SignatureList, Stakes, ValidatorSet};

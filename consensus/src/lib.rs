@@ -45,13 +45,14 @@ mod retarget;
 mod rule;
 mod store;
 mod sync;
+mod table;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
 mod validators;
 
-pub use chain::{BlockRelay, Chain, ChainError, Limits, NoLeader, Params, PaymentRoute, RelayMode};
+pub use chain::{BlockRelay, Chain, Limits, NoLeader, Params, PaymentRoute, RelayMode};
 pub use interface::{
     Command, Event, GossipId, GossipItem, GossipVerdict, MiningJob, OnDemandCommand,
     SafetyViolation, Solution, SubmitError, Timer, ValidatorTimer,
@@ -64,3 +65,4 @@ pub use pow::PowRule;
 pub use record::{Record, StoredCoin, StoredHeader, TxStatus};
 pub use replica::{Replica, Waiting, WaitingFor, play};
 pub use rule::{HeaderError, Rule};
+pub use table::ChainError;

@@ -83,7 +83,7 @@ impl Params {
     /// [`INVENTORY_MAX`], because one message names all transactions.
     pub fn new(chain: Arc<Chain>, limits: Limits) -> Result<Self, LightUnsupported> {
         let limits = Limits { payments_max: limits.payments_max.min(INVENTORY_MAX), ..limits };
-        let is_supported = chain.about().makers() != Makers::Stakers;
+        let is_supported = chain.makers() != Makers::Stakers;
         if is_supported { Ok(Self { chain, limits }) } else { Err(LightUnsupported) }
     }
 }

@@ -3,6 +3,7 @@
 //! With these messages a replica catches up: it requests headers first, and then bodies from
 //! several peers, as Bitcoin Core does since version 0.10.
 
+pub(crate) mod decoder;
 pub(crate) mod plugin;
 mod reply;
 pub(crate) mod signal;

@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{
-    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, IdSet, OutPoint, Seal,
+    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Genesis, IdSet, OutPoint, Seal,
     SecretKey, SharedHeader, Signatures, State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, Protocol, Time};
@@ -24,13 +24,16 @@ use synod_machine::{Input, Key, Out, Protocol, Time};
 pub use self::reply::AcceptedReply;
 use self::reply::{Clients, Replies};
 pub use self::rule::PbftRule;
-use crate::about::{About, Family, Faults, HeaderProof, Profile};
+use crate::about::{About, Family, Faults, HeaderProof, Makers, Profile};
+use crate::behaviour::Behaviour;
 use crate::chain::Params;
-use crate::contract::{ChainEvent, Context, Engine};
+use crate::contract::{BuiltIn, ChainEvent, Context, Engine};
 use crate::description::{Description, EngineState, Role};
 use crate::interface::{Event, Timer, ValidatorTimer};
 use crate::message::Message;
-use crate::pbft::{self, Agreement, Command, Decision, Event as Voted, RequestId, View};
+use crate::pbft::{
+    self, Agreement, Command, Decision, Event as Voted, PbftParameters, RequestId, View,
+};
 use crate::record::{KEYSPACE_AGREEMENT, Record};
 use crate::rule::HeaderError;
 use crate::store::check_size_and_root;
@@ -209,6 +212,33 @@ impl Engine for PbftEngine {
             ChainEvent::Tip => self.replies.retain(|id| cx.tx_status(id)),
             _ => {}
         }
+    }
+}
+
+impl BuiltIn for PbftEngine {
+    const MAKERS: Makers = Makers::Validators;
+    const ADVERSARIES: &[&str] = &Behaviour::NAMES;
+    const MESSAGE_KINDS: &[&str] = &pbft::PROTOCOL_KINDS;
+
+    type Params = PbftParameters;
+
+    fn rule(genesis: &Genesis) -> Option<PbftRule> {
+        let synod_ledger::Engine::Pbft(params) = &genesis.engine else { return None };
+        Some(PbftRule::new(params.clone()))
+    }
+
+    fn block_time(rule: &PbftRule) -> Duration {
+        Duration::from_millis(rule.params().batch_delay_ms)
+    }
+
+    fn early_max(_: &PbftRule) -> Option<Duration> {
+        None
+    }
+
+    /// The open proposals of the current view. The transactions in proposals of earlier views are
+    /// pending again.
+    fn proposals(&self) -> Vec<&Block> {
+        self.open_branch(self.agreement.last_ordered()).collect()
     }
 }
 
@@ -413,12 +443,6 @@ impl PbftEngine {
         let block =
             cx.assemble(parent, time, payments, evidence, reward_address, seal).into_block();
         self.connect_proposal(block.clone(), cx).then_some(block)
-    }
-
-    /// The open proposals of the current view. The transactions in proposals of earlier views are
-    /// pending again.
-    pub(crate) fn proposals(&self) -> Vec<&Block> {
-        self.open_branch(self.agreement.last_ordered()).collect()
     }
 
     /// The open proposal `last` and those that it builds on, the highest first.

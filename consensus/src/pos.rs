@@ -55,6 +55,7 @@ use synod_machine::{Bytes, Time};
 pub(crate) use self::engine::PosEngine;
 pub use self::offences::{PENDING_EVIDENCE_MAX, PendingEvidence, SEARCHED_BRANCHES_MAX};
 pub(crate) use self::parameters::PosParameters;
+use crate::chain::Chain;
 use crate::retarget::Intervals;
 use crate::rule::{HeaderError, check_successor, era_ancestry};
 
@@ -304,3 +305,10 @@ impl LastSigned {
 
 #[cfg(test)]
 pub(crate) mod tests;
+
+impl Chain {
+    /// The proof-of-stake rule, if the chain uses it.
+    pub fn pos(&self) -> Option<&PosRule> {
+        self.rule().downcast()
+    }
+}

@@ -18,6 +18,7 @@ use synod_ledger::{
 use synod_machine::Time;
 
 pub(crate) use self::mining::PowEngine;
+use crate::chain::Chain;
 use crate::retarget::Intervals;
 pub use crate::rule::{FUTURE_MIN, HeaderError};
 use crate::rule::{check_successor, era_ancestry};
@@ -206,4 +207,11 @@ fn median_time(tree: &BlockTree, tip: &BlockId) -> Time {
         era_ancestry(tree, tip).take(MEDIAN_BLOCKS).map(|header| header.time).collect();
     times.sort_unstable();
     times[times.len() / 2]
+}
+
+impl Chain {
+    /// The proof-of-work rule, if the chain uses it.
+    pub fn pow(&self) -> Option<&PowRule> {
+        self.rule().downcast()
+    }
 }

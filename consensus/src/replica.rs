@@ -6,8 +6,8 @@
 //! the chain has validators, a fifth carries their votes, transactions and blocks
 //! ([`committee`](crate::committee)).
 
-mod any_engine;
 mod blocks;
+mod built_in;
 mod delayed_payments;
 mod engine_calls;
 mod inputs;
@@ -26,11 +26,10 @@ use alloc::collections::VecDeque;
 use synod_ledger::{Address, Block, SecretKey};
 use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
 
-use self::any_engine::AnyEngine;
 pub use self::waiting::{Waiting, WaitingFor};
 use crate::chain::Params;
 use crate::committee::Committee;
-use crate::contract::ChainEvent;
+use crate::contract::{ChainEvent, ErasedEngine};
 use crate::costs::Costs;
 use crate::interface::{Command, Event, Timer, ValidatorTimer};
 use crate::message::Message;
@@ -48,7 +47,7 @@ pub struct Replica {
     downloader: Downloader,
     announcements: Announcements,
     pool: PaymentPool,
-    engine: AnyEngine,
+    engine: Box<dyn ErasedEngine>,
     /// `None` if the chain has no validators.
     committee: Option<Box<Committee>>,
     /// The signatures of the current step.

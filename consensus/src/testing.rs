@@ -17,7 +17,7 @@ use synod_ledger::{
 use synod_machine::{Bytes, Time};
 
 use crate::pbft::tests::validators::votes;
-use crate::{Chain, ChainTip, Limits, Message, Params, Rule};
+use crate::{Chain, ChainTip, Limits, Message, Params};
 
 /// The number of users that own UTXOs in the genesis. Their numbers start at 1.
 pub(crate) const USERS: u8 = 4;
@@ -149,11 +149,14 @@ impl Branch {
         // On a chain of stake, different branches have different minters, so that nobody signs two
         // blocks of one height.
         let minter = key(1 + self.draw as u8);
-        let seal = match self.chain.rule() {
-            Rule::Other(_) => Seal::Other { data: Vec::new(), certificate: Certificate::none() },
-            Rule::Pbft(_) => Seal::Agreed { certificate: Certificate::none() },
-            Rule::Pos(pos) => pos.unsigned_seal(&minter, pos.params().difficulty),
-            Rule::Pow(pow) => Seal::Declared { target: pow.params().target, draw: self.draw },
+        let seal = if let Some(pow) = self.chain.pow() {
+            Seal::Declared { target: pow.params().target, draw: self.draw }
+        } else if let Some(pos) = self.chain.pos() {
+            pos.unsigned_seal(&minter, pos.params().difficulty)
+        } else if self.chain.pbft().is_some() {
+            Seal::Agreed { certificate: Certificate::none() }
+        } else {
+            Seal::Other { data: Vec::new(), certificate: Certificate::none() }
         };
         let mut header = Header { chain: self.chain.era_id(), parent, height, time, root, seal };
         change(&mut header, &mut coinbase);

@@ -5,8 +5,10 @@ mod set;
 mod signatures;
 mod stakes;
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
-use synod_ledger::SecretKey;
+use synod_ledger::{PublicKey, SecretKey, SharedHeader};
 
 pub use self::quorum::PlannedQuorum;
 pub use self::set::ValidatorSet;
@@ -29,4 +31,11 @@ pub struct ValidatorIdentity {
     pub id: ValidatorId,
     /// The key that it signs with.
     pub secret: SecretKey,
+}
+
+/// The validators whose signatures a header has. `None` unless all of these are valid.
+pub(crate) fn signers(keys: &[PublicKey], header: &SharedHeader) -> Option<Vec<ValidatorId>> {
+    let certificate = header.seal.certificate()?;
+    let is_valid = certificate.verify(keys, 0, header.chain, header.height, header.id());
+    is_valid.then(|| certificate.votes().iter().map(|(index, _)| ValidatorId(*index)).collect())
 }

@@ -18,7 +18,7 @@ use synod_scenario::swarm::{Swarm, SwarmTest};
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let engine = arguments.next().expect("the first argument must be an engine");
-    let engine = Swarm::ALL
+    let engine = Swarm::built_in()
         .into_iter()
         .find(|swarm| swarm.name() == engine)
         .expect("expected pbft, pos or pow");

@@ -25,7 +25,7 @@ use crate::{Outcome, Scenario, ScenarioPlan, Watch};
 ///
 /// If a run fails, with the command that replays it.
 pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, u64> {
-    let test = SwarmTest::of_engine(Swarm::Other(engine.about().name));
+    let test = SwarmTest::of_engine(Swarm::of(engine.about().name));
     assert_passes(test.with_switches(0), seeds)
 }
 

@@ -26,6 +26,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use synod_consensus::Chain;
+use synod_consensus::engine::Makers;
 use synod_ledger::{BlockId, BlockStatus, IdMap, IdSet, PublicKey, State, TxId};
 use synod_machine::{PeerId, Time};
 use synod_peer::Peer;
@@ -493,8 +494,7 @@ impl Oracles {
         });
         let block_records = RECORDS_PER_BLOCK * host.replica().tree().len();
         let validators = self.plan.chain.genesis().engine.validators().len();
-        let added_records =
-            self.plan.chain.other().map_or(0, |rule| rule.engine().records_max(validators));
+        let added_records = self.plan.chain.engine().records_max(validators);
         let era_records = usize::from(self.model.switch_count() > 0);
         let records_max = block_records
             + era_records
@@ -582,8 +582,8 @@ const fn has_body(status: BlockStatus) -> bool {
 }
 
 /// Whether nodes make blocks by their own timers, so that their network is never idle.
-const fn never_rests(chain: &Chain) -> bool {
-    chain.pow().is_none() && !chain.about().is_final()
+fn never_rests(chain: &Chain) -> bool {
+    chain.makers() != Makers::Miners && !chain.about().is_final()
 }
 
 /// Whether no more events are scheduled than a network needs that has nothing to do.

@@ -294,7 +294,7 @@ mod tests {
             crashes && scenario.peers > 2
         };
         let generated = (0..)
-            .map(|seed| Swarm::Pow.scenario(seed))
+            .map(|seed| Swarm::of("pow").scenario(seed))
             .find(|generated| fails(generated))
             .expect("some seed's scenario has a crash and at least three peers");
         let shrunk = shrink(&generated, 10_000, fails);
@@ -315,7 +315,7 @@ mod tests {
     #[test]
     fn the_maximum_number_of_runs_is_respected() {
         let mut runs = 0;
-        let generated = Swarm::Pow.scenario(1);
+        let generated = Swarm::of("pow").scenario(1);
         let shrunk = shrink(&generated, 7, |_| {
             runs += 1;
             true

@@ -19,6 +19,8 @@ pub(crate) mod validators;
 use std::fmt;
 use std::ops::RangeInclusive;
 
+use synod_consensus::engine::{EngineType, Makers};
+
 use self::fixed::Fixed;
 pub use self::runner::{SeedRun, SwarmTest};
 use crate::config::{GossipConfig, Scenario};
@@ -37,35 +39,30 @@ const REAL_SIGNATURES_PEERS_MAX: u32 = 7;
 
 /// The consensus engine that a swarm test runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Swarm {
-    /// The added engine with this name.
-    Other(&'static str),
-    /// pBFT.
-    Pbft,
-    /// Proof of stake.
-    Pos,
-    /// Proof of work.
-    Pow,
-}
+pub struct Swarm(&'static str);
 
 impl Swarm {
-    /// The built-in engines.
-    pub const ALL: [Self; 3] = [Self::Pbft, Self::Pos, Self::Pow];
+    /// The swarm of the engine with this name. Its seeds panic unless the program has that engine.
+    pub const fn of(name: &'static str) -> Self {
+        Self(name)
+    }
+
+    /// The built-in engines, in alphabetical order.
+    pub fn built_in() -> Vec<Self> {
+        let engines = EngineType::built_in().iter();
+        let mut swarms = Vec::from_iter(engines.map(|engine| Self(engine.about().name)));
+        swarms.sort();
+        swarms
+    }
 
     /// The swarm of the program's engine with this name.
     pub fn named(name: &str) -> Option<Self> {
-        let name = synod_consensus::engine::find(name)?.name;
-        Some(Self::ALL.into_iter().find(|swarm| swarm.name() == name).unwrap_or(Self::Other(name)))
+        EngineType::find(name).map(|engine| Self(engine.about().name))
     }
 
     /// The name on the command line.
     pub const fn name(self) -> &'static str {
-        match self {
-            Self::Other(name) => name,
-            Self::Pbft => "pbft",
-            Self::Pos => "pos",
-            Self::Pow => "pow",
-        }
+        self.0
     }
 
     /// Generates the scenario that the swarm runs for a seed: that of [`scenario`](Self::scenario),
@@ -87,12 +84,19 @@ impl Swarm {
     }
 
     fn draw_with(self, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
-        match self {
-            Self::Other(name) => other::draw(name, seed, fixed),
-            Self::Pbft => pbft::draw(seed, fixed),
-            Self::Pos => fixed.set_params(pos::draw(seed, fixed.nodes)),
-            Self::Pow => fixed.set_params(pow::draw(seed, fixed.nodes)),
+        let engine = EngineType::find(self.0).expect("the program has added the engine");
+        match engine.makers() {
+            Makers::Miners => fixed.set_params(pow::draw(seed, fixed.nodes)),
+            Makers::Stakers => fixed.set_params(pos::draw(seed, fixed.nodes)),
+            _ if engine.is_plugin() => other::draw(engine, seed, fixed),
+            _ => pbft::draw(seed, fixed),
         }
+    }
+}
+
+impl Default for Swarm {
+    fn default() -> Self {
+        Self(EngineType::by_default().about().name)
     }
 }
 

@@ -91,7 +91,7 @@ fn skipping_duplicates_saves_events_and_changes_nothing_even_if_a_peer_crashes_i
 #[test]
 fn skipping_duplicates_changes_no_random_run() {
     let flood = GossipConfig::Flood(Default::default());
-    for (swarm, seed) in Swarm::ALL.into_iter().cycle().zip(1..=12) {
+    for (swarm, seed) in Swarm::built_in().into_iter().cycle().zip(1..=12) {
         let scenario = swarm.varied_scenario(seed, (seed % 2 == 0).then_some(&flood));
         let plan = scenario.draw(seed, |_| unreachable!("no file is referenced"));
         let mut worlds = twin_worlds(&plan.expect("a generated scenario is valid"));

@@ -14,7 +14,7 @@ use crate::support::{Net, metric, metric_on, synod_in, wait};
 /// Configures four validators. Each adversarial behaviour is given to one of them, in order from
 /// peer1.
 fn configure_validators(settings: &mut Settings, behaviours: &[&str]) {
-    settings.consensus = Consensus::Pbft;
+    settings.consensus = Consensus::of("pbft");
     settings.validators = 4;
     settings.adversaries = behaviours
         .iter()
@@ -164,7 +164,7 @@ async fn count_sent(net: &Net, kinds: &[&str]) -> Vec<u64> {
 /// validators, these are 1, n − 1, (n − 1)², n(n − 1) and n.
 async fn check_payment_cost(validators: usize, expected: [u64; 5]) {
     let net = Net::up(validators + 1, |settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.validators = validators;
     })
     .await;

@@ -246,7 +246,7 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_majority_of_stake_undoes_payments_and_is_not_slashed() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(5, configure).await;
@@ -376,7 +376,7 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     let miners = Net::up(2, |_| {}).await;
     check_refused(&miners, &["--amount", "100000"], "can spend 1000 coins", 7);
 
-    let voters = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
+    let voters = Net::up(4, |settings| settings.consensus = Consensus::of("pbft")).await;
     check_refused(&voters, &["--strategy", "majority"], "against pbft, use `--strategy twins`", 2);
     check_refused(&voters, &["--share", "0.5"], "use `--colluders`", 2);
     check_refused(&voters, &["--colluders", "3"], "use at most `--colluders 2`", 2);
@@ -387,7 +387,7 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.validators = 4;
         for wallet in &mut settings.wallets {
             // Coins of 1: a payment to the merchant and its fee need two.
@@ -448,7 +448,7 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minter_on_every_branch_is_slashed() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(4, configure).await;

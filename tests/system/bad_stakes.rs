@@ -102,7 +102,7 @@ impl Chain {
 }
 
 fn configure(settings: &mut Settings) {
-    settings.consensus = Consensus::Pos;
+    settings.consensus = Consensus::of("pos");
     settings.block_time = std::time::Duration::from_secs(2);
 }
 

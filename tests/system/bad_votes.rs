@@ -33,7 +33,7 @@ struct Chain {
 
 impl Chain {
     async fn new() -> Self {
-        let net = Net::create(VALIDATORS, |settings| settings.consensus = Consensus::Pbft);
+        let net = Net::create(VALIDATORS, |settings| settings.consensus = Consensus::of("pbft"));
         let config = net.network.config_path(NodeId(usize::from(FAULTY)));
         let key = config.parent().expect("a parent folder").join("data/identity.key");
         let key = synod_node::net::Identity::load_or_create(&key).expect("the peer's key");

@@ -16,20 +16,20 @@ const PEERS: usize = 4;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_peers_lose_no_acknowledged_payment() {
-    check_no_payment_is_lost(Consensus::Pow).await;
+    check_no_payment_is_lost(Consensus::of("pow")).await;
 }
 
 /// A minter stores what it signed last, so that it does not sign twice after a restart and is not
 /// slashed.
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_minters_lose_no_acknowledged_payment() {
-    check_no_payment_is_lost(Consensus::Pos).await;
+    check_no_payment_is_lost(Consensus::of("pos")).await;
 }
 
 /// The killed validators are chosen at random and can be primaries.
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_validators_lose_no_acknowledged_payment() {
-    check_no_payment_is_lost(Consensus::Pbft).await;
+    check_no_payment_is_lost(Consensus::of("pbft")).await;
 }
 
 async fn check_no_payment_is_lost(consensus: Consensus) {
@@ -83,7 +83,7 @@ async fn check_no_payment_is_lost(consensus: Consensus) {
 
 fn configure(settings: &mut Settings, consensus: Consensus) {
     settings.consensus = consensus;
-    if consensus == Consensus::Pos {
+    if consensus == Consensus::of("pos") {
         settings.block_time = Duration::from_secs(2); // The shortest block time of proof of stake.
     }
 }

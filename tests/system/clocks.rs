@@ -42,7 +42,7 @@ async fn a_peer_whose_newest_block_is_a_day_ahead_says_until_when_it_waits() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_peer_whose_clock_is_before_the_genesis_makes_blocks() {
     let mut net = Net::create(1, |settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     });
     let path = net.network.genesis_path();

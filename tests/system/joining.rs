@@ -18,7 +18,7 @@ async fn a_late_peer_catches_up_and_finds_all_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_minter_catches_up_and_finds_all_others() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     };
     check_late_peer(configure, 4).await;
@@ -43,7 +43,7 @@ async fn check_late_peer(configure: impl FnOnce(&mut Settings), height: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.validators = 4;
     };
     let mut net = Net::create(5, configure);

@@ -189,7 +189,7 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
 async fn a_light_peer_of_a_pbft_chain_knows_that_a_payment_is_final() {
     const LIGHT: usize = 4;
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.light = 1;
         settings.dht = vec![OverlayKind::KademliaLibp2p];
     };
@@ -221,7 +221,7 @@ async fn a_wait_at_a_light_peer_without_a_dht_fails_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn light_mode_is_refused_where_it_cannot_work() {
     let net = Net::create(1, |settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     });
     let config = net.network.config_path(NodeId(0));
@@ -234,7 +234,7 @@ async fn light_mode_is_refused_where_it_cannot_work() {
     );
     assert_eq!(output.status.code(), Some(3));
 
-    let net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
+    let net = Net::create(4, |settings| settings.consensus = Consensus::of("pbft"));
     let config = net.network.config_path(NodeId(0));
     let output =
         net.synod(&["node", "--config", config.to_str().expect("a UTF-8 path"), "--light"]);

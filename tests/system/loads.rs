@@ -15,7 +15,7 @@ use crate::support::{Net, program, synod_in, wait};
 /// Four validators, and two wallets with this amount each.
 async fn network(amount: Amount) -> Net {
     Net::up(4, |settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.wallets.truncate(2);
         for wallet in &mut settings.wallets {
             wallet.amount = amount;
@@ -74,7 +74,7 @@ async fn temporary_payers_sign_the_load_and_cost_the_wallets_only_fees() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_load_without_a_quorum_says_since_when_it_has_stalled() {
-    let mut net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
+    let mut net = Net::create(4, |settings| settings.consensus = Consensus::of("pbft"));
     net.start(&[0]).await;
     let line = "load --rate 5 --duration 1s --settle 4s --wallets alice --peer peer1";
     let output = net.synod(&Vec::from_iter(line.split(' ')));

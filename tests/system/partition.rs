@@ -45,7 +45,7 @@ async fn two_halves_fork_and_converge_after_the_partition_heals() {
 /// fourth waits until the partition heals.
 #[tokio::test(flavor = "multi_thread")]
 async fn validators_with_a_quorum_continue_and_a_minority_waits() {
-    let net = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
+    let net = Net::up(4, |settings| settings.consensus = Consensus::of("pbft")).await;
     let id = pay(&net, "alice", "peer1");
     net.wait_confirmed(id, 1).await;
     net.synod_json(&["fault", "partition", "peer4|rest"]);

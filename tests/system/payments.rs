@@ -64,7 +64,7 @@ async fn payments_that_are_made_at_once_through_any_peers_all_arrive() {
 async fn one_bad_signature_among_hundreds_is_refused_alone() {
     const BAD: usize = 170;
     let net = Net::up(4, |settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         set_coins(settings, 300);
     })
     .await;
@@ -138,7 +138,7 @@ async fn payments_from_a_single_coin_are_made_or_refused_with_a_clear_error() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stake_that_is_locked_at_once_is_locked_in_full() {
     let configure = |settings: &mut Settings| {
-        settings.consensus = Consensus::Pos;
+        settings.consensus = Consensus::of("pos");
         settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(3, configure).await;
@@ -220,18 +220,18 @@ async fn check_batches(consensus: Consensus) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn miners_confirm_payments_that_travel_in_batches() {
-    check_batches(Consensus::Pow).await;
+    check_batches(Consensus::of("pow")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn validators_confirm_payments_that_travel_in_batches() {
-    check_batches(Consensus::Pbft).await;
+    check_batches(Consensus::of("pbft")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn validators_confirm_payments_that_are_announced_and_fetched() {
     let net = Net::up(4, |settings| {
-        settings.consensus = Consensus::Pbft;
+        settings.consensus = Consensus::of("pbft");
         settings.payments = Some(PaymentRoute::Announce);
     })
     .await;

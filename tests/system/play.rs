@@ -44,7 +44,7 @@ async fn play(net: &Net, consensus: Consensus) -> Vec<String> {
     let mined = net.synod_json(&["mine"]);
     net.wait_confirmed(id, 1).await;
     let mut ids = vec![payment, text(&mined, "/blocks/0/id").to_owned()];
-    if consensus == Consensus::Pbft {
+    if consensus == Consensus::of("pbft") {
         let refused = net.synod(&["mine", "--json"]);
         assert!(String::from_utf8_lossy(&refused.stdout).contains("no_payments"), "{refused:?}");
         return ids;
@@ -63,8 +63,8 @@ async fn play(net: &Net, consensus: Consensus) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn payments_and_blocks_have_the_same_ids_every_time() {
-    for consensus in [Consensus::Pow, Consensus::Pos, Consensus::Pbft] {
-        let nodes = if consensus == Consensus::Pbft { 4 } else { 2 };
+    for consensus in [Consensus::of("pow"), Consensus::of("pos"), Consensus::of("pbft")] {
+        let nodes = if consensus == Consensus::of("pbft") { 4 } else { 2 };
         let mut runs = Vec::new();
         for _ in 0..2 {
             runs.push(play(&network(nodes, consensus).await, consensus).await);
@@ -75,7 +75,7 @@ async fn payments_and_blocks_have_the_same_ids_every_time() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_brings_back_coins_time_and_events() {
-    let net = network(2, Consensus::Pow).await;
+    let net = network(2, Consensus::of("pow")).await;
     let client = net.client(0);
     net.synod_json(&["fund", "bob", "1"]);
     net.synod_json(&["time", "forward", "1h"]);
@@ -116,7 +116,7 @@ fn a_return_lists_dropped_payments_below_many_blocks_and_while_the_network_is_st
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_sides_of_a_partition_make_blocks_and_their_tie_can_be_saved() {
-    let net = network(2, Consensus::Pow).await;
+    let net = network(2, Consensus::of("pow")).await;
     net.synod_json(&["fault", "partition", "peer1"]);
     net.synod_json(&["mine"]);
     let mine = async || {
@@ -173,7 +173,7 @@ fn bob(net: &Net) -> synod_ledger::Address {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_can_be_replaced_by_a_double_spend() {
-    let net = network(1, Consensus::Pow).await;
+    let net = network(1, Consensus::of("pow")).await;
     let paid = net.synod_json(&["fund", "bob", "5"]);
     let result = net.synod_json(&["reorg", "--depth", "1", "--replace", text(&paid, "/id")]);
     let old = text(&paid, "/id");
@@ -265,7 +265,7 @@ fn a_list_of_payments_or_blocks_says_why_it_ends_early() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wallet_lists_transactions_of_any_age_with_names() {
-    let net = network(1, Consensus::Pow).await;
+    let net = network(1, Consensus::of("pow")).await;
     let run = |line: &str| {
         let output = net.synod(&Vec::from_iter(line.split(' ')));
         assert!(output.status.success(), "{output:?}");
@@ -288,7 +288,7 @@ async fn a_wallet_lists_transactions_of_any_age_with_names() {
 /// The copy has the same keys, and the same peers under other ports.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_runs_beside_its_original_and_never_meets_it() {
-    let net = network(4, Consensus::Pow).await;
+    let net = network(4, Consensus::of("pow")).await;
     net.synod_json(&["mine", "2"]);
     let dir = net.folder.path().join("copy");
     let from = net.network.dir().to_str().expect("a path in UTF-8").to_owned();
@@ -312,7 +312,7 @@ async fn a_copy_runs_beside_its_original_and_never_meets_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_check_tells_what_is_wrong_with_a_payment_and_stores_nothing() {
-    let net = network(1, Consensus::Pow).await;
+    let net = network(1, Consensus::of("pow")).await;
     let wallets = Wallets::of(net.network.dir());
     let alice = wallets.unlock_test("alice").expect("a key file").expect("a test wallet").secret;
     let client = net.client(0);

@@ -13,7 +13,7 @@ use crate::support::{Net, PATIENCE, program, wait};
 /// Two of four validators are no quorum. The status, and the error of a payment that waits, say so.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_without_a_quorum_says_how_many_validators_are_connected() {
-    let mut net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
+    let mut net = Net::create(4, |settings| settings.consensus = Consensus::of("pbft"));
     net.start(&[0, 1]).await;
     wait("the validators to find each other", async || {
         status_text(&net).contains("no quorum: 2 of 4 validators connected, 3 needed")
@@ -50,7 +50,7 @@ async fn a_network_without_a_quorum_says_how_many_validators_are_connected() {
 /// Validators decide a block seconds before they announce it to each other.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_peers_of_a_validator_are_listed_with_their_heights() {
-    let net = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
+    let net = Net::up(4, |settings| settings.consensus = Consensus::of("pbft")).await;
     net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1"]);
     let height = net.wait_same_tip(1).await.height.0;
     let peers = net.synod_json(&["peers"]);

@@ -132,7 +132,7 @@ async fn selfish_mining_is_refused_without_miners_and_with_bad_options() {
         assert!(text.contains(expected), "{args:?}: {text}");
         assert_eq!(output.status.code(), Some(2), "{args:?}: {text}");
     };
-    for consensus in [Consensus::Pbft, Consensus::Pos] {
+    for consensus in [Consensus::of("pbft"), Consensus::of("pos")] {
         let configure = |settings: &mut Settings| {
             settings.consensus = consensus;
             settings.block_time = Duration::from_secs(2);

@@ -210,7 +210,7 @@ async fn a_signal_stops_the_peers_that_a_command_has_started() {
 
 #[tokio::test]
 async fn a_signal_ends_commands_that_follow_a_network() {
-    let net = network(1, Consensus::Pow).await;
+    let net = network(1, Consensus::of("pow")).await;
     let file = net.network.dir().join("signed.tx");
     let sign = ["tx", "sign", "--from", "alice", "--to", "bob", "--amount", "1", "--out"];
     net.synod_json(&[&sign[..], &[file.to_str().expect("UTF-8")]].concat());
@@ -231,9 +231,9 @@ async fn a_signal_ends_measurements_of_real_peers() {
 
 #[tokio::test]
 async fn a_signal_ends_attacks_on_real_peers_of_every_engine() {
-    walk(&ON_WORK, Some(&network(3, Consensus::Pow).await)).await;
-    walk(&ON_STAKE, Some(&network(3, Consensus::Pos).await)).await;
-    walk(&ON_VOTES, Some(&network(4, Consensus::Pbft).await)).await;
+    walk(&ON_WORK, Some(&network(3, Consensus::of("pow")).await)).await;
+    walk(&ON_STAKE, Some(&network(3, Consensus::of("pos")).await)).await;
+    walk(&ON_VOTES, Some(&network(4, Consensus::of("pbft")).await)).await;
 }
 
 #[tokio::test]
@@ -245,7 +245,7 @@ async fn a_signal_ends_a_censorship() {
 async fn network(nodes: usize, consensus: Consensus) -> Net {
     Net::up(nodes, |settings| {
         settings.consensus = consensus;
-        if consensus == Consensus::Pos {
+        if consensus == Consensus::of("pos") {
             settings.block_time = Duration::from_secs(2);
             // Otherwise an attack could end by itself.
             settings.slasher = false;

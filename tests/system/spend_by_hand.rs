@@ -59,7 +59,7 @@ async fn under_proof_of_work_a_confirmed_transaction_is_reversed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn under_pbft_neither_is_final_in_a_partition_and_exactly_one_afterwards() {
-    let net = Net::up(5, |settings| settings.consensus = Consensus::Pbft).await;
+    let net = Net::up(5, |settings| settings.consensus = Consensus::of("pbft")).await;
     let (honest, back) = sign_both(&net);
     run(&net, "fault partition peer1,peer2|rest");
     assert!(print(&net, "fault rest peer1,peer2").contains("validators do not mine"));

@@ -33,7 +33,7 @@ fn a_simulated_timeline_shows_an_outage_between_its_faults() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_timeline_of_a_load_has_its_latencies() {
-    let net = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
+    let net = Net::up(4, |settings| settings.consensus = Consensus::of("pbft")).await;
     let dir = net.network.dir().display();
     synod(net.folder.path(), &format!("load --dir {dir} --rate 10 --duration 3s --timeline t"));
     let seconds = seconds(net.folder.path());

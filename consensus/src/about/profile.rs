@@ -1,9 +1,4 @@
-//! What a table that compares engines says about one, besides its [`About`].
-
-use super::{About, Engine, EngineType, Makers};
-use crate::pbft_engine::PbftEngine;
-use crate::pos::PosEngine;
-use crate::pow::PowEngine;
+//! What a table that compares engines says about one, besides its [`About`](super::About).
 
 /// An engine's place among the others. Build it with [`Profile::new`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,41 +65,6 @@ impl Family {
             Self::Dag => "DAG",
             Self::Sampling => "sampling",
             Self::Other => "other",
-        }
-    }
-}
-
-impl BlockRoute {
-    pub(crate) const fn of<E: Engine>() -> Self {
-        if E::SPREADS_PAYMENTS {
-            Self::Derived
-        } else if E::VOTERS_DECIDE {
-            Self::Leader
-        } else {
-            Self::Gossip
-        }
-    }
-}
-
-impl About {
-    /// The engine's [`Engine::PROFILE`].
-    pub fn profile(&self) -> Profile {
-        match (EngineType::find(self.name), self.makers()) {
-            (Some(engine), _) => engine.profile,
-            (None, Makers::Miners) => PowEngine::PROFILE,
-            (None, Makers::Stakers) => PosEngine::PROFILE,
-            (None, Makers::Validators) => PbftEngine::PROFILE,
-        }
-    }
-
-    /// How its blocks travel, which follows from [`Engine::SPREADS_PAYMENTS`] and
-    /// [`Engine::VOTERS_DECIDE`].
-    pub fn block_route(&self) -> BlockRoute {
-        match (EngineType::find(self.name), self.makers()) {
-            (Some(engine), _) => engine.block_route,
-            (None, Makers::Miners) => BlockRoute::of::<PowEngine>(),
-            (None, Makers::Stakers) => BlockRoute::of::<PosEngine>(),
-            (None, Makers::Validators) => BlockRoute::of::<PbftEngine>(),
         }
     }
 }

@@ -14,16 +14,14 @@ use synod_ledger::{Payload, Tx};
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
+use super::decoder::Decoder;
 use super::signal::Signal;
-use crate::about::{About, Makers};
-use crate::pbft;
-use crate::plugin::registry::{self, EngineType};
 
 /// The tag of the replicas' own messages. No engine may have it.
 pub(crate) const SIGNAL_TAG: Tag = [0, 0];
 
 /// The kind of a message that is no enum, or whose engine the program does not know.
-const UNNAMED_KIND: &str = "engine";
+pub(super) const UNNAMED_KIND: &str = "engine";
 
 /// The encoded message of a plugin engine. A clone only increments a reference count.
 #[derive(Clone, Serialize, Deserialize)]
@@ -99,8 +97,7 @@ impl PluginMessage {
 
     /// See [`Engine::transactions_in`](crate::engine::Engine::transactions_in).
     pub(crate) fn transactions(&self) -> &[Tx] {
-        let engine = registry::tagged(self.0.tag);
-        engine.and_then(|engine| (engine.transactions)(self)).unwrap_or_default()
+        Decoder::of(self.0.tag).and_then(|decoder| (decoder.transactions)(self)).unwrap_or_default()
     }
 
     pub(crate) fn tag(&self) -> Tag {
@@ -120,9 +117,9 @@ impl PluginMessage {
         if let Ok(signal) = self.signal() {
             return signal.kind();
         }
-        let kind = registry::tagged(self.0.tag).and_then(|engine| {
-            let variant = || engine.kinds.get(usize::from(*self.0.bytes.first()?)).copied();
-            engine.definition.message_kind(&self.0.bytes).or_else(variant)
+        let kind = Decoder::of(self.0.tag).and_then(|decoder| {
+            let variant = || decoder.kinds.get(usize::from(*self.0.bytes.first()?)).copied();
+            (decoder.kind)(&self.0.bytes).or_else(variant)
         });
         kind.unwrap_or(UNNAMED_KIND)
     }
@@ -130,7 +127,7 @@ impl PluginMessage {
     /// The transactions and certificates in the message.
     pub(crate) fn payload(&self) -> Payload {
         *self.0.payload.call_once(|| {
-            let of_engine = || (registry::tagged(self.0.tag)?.payload)(self);
+            let of_engine = || (Decoder::of(self.0.tag)?.payload)(self);
             let of_signal = self.signal().ok().map(|signal| signal.payload());
             of_signal.or_else(of_engine).unwrap_or_default()
         })
@@ -138,24 +135,7 @@ impl PluginMessage {
 
     /// See [`Engine::describe_message`](crate::engine::Engine::describe_message).
     pub(crate) fn describe(&self) -> Option<String> {
-        (registry::tagged(self.0.tag)?.describe_message)(self)
-    }
-}
-
-impl About {
-    /// Whether the engine has messages of this kind. Those of a plugin engine are the variants of
-    /// its message, and what [`message_kind`](crate::engine::Engine::message_kind) calls the
-    /// variants within these.
-    #[doc(hidden)]
-    pub fn has_message_kind(&self, kind: &str) -> bool {
-        let Some(engine) = EngineType::find(self.name) else {
-            return self.makers() == Makers::Validators && pbft::PROTOCOL_KINDS.contains(&kind);
-        };
-        let within = |outer| {
-            (0..=u8::MAX).map_while(move |inner| engine.definition.message_kind(&[outer, inner]))
-        };
-        let mut nested = (0..=u8::MAX).take(engine.kinds.len()).flat_map(within);
-        kind == UNNAMED_KIND || engine.kinds.contains(&kind) || nested.any(|it| it == kind)
+        (Decoder::of(self.0.tag)?.describe)(self)
     }
 }
 

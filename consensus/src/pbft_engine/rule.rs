@@ -13,7 +13,8 @@ use core::time::Duration;
 use synod_ledger::{BlockTree, Header, PbftParams, PublicKey, Seal, SharedHeader, U256};
 use synod_machine::Time;
 
-use crate::pbft::Settings;
+use crate::chain::Chain;
+use crate::pbft::{self, Settings, Validators};
 use crate::rule::{FUTURE_MIN, HeaderError, check_successor};
 
 /// The header rule, with the parameters of a chain.
@@ -105,4 +106,34 @@ fn check_child(parent: &Header, header: &Header) -> Result<(), HeaderError> {
         return Err(HeaderError::Past { expected: parent.time, got: header.time });
     }
     Ok(())
+}
+
+impl Chain {
+    /// The PBFT rule, if the chain uses it.
+    pub fn pbft(&self) -> Option<&PbftRule> {
+        self.rule().downcast()
+    }
+
+    /// The initial timeout of a view, if the genesis has a field for it.
+    pub fn view_timeout(&self) -> Option<Duration> {
+        Some(Duration::from_millis(self.pbft()?.params.view_timeout_ms))
+    }
+
+    /// The maximum number of transactions in a block, if the genesis has a field for it.
+    pub fn batch_max(&self) -> Option<u32> {
+        Some(self.pbft()?.params.batch_max)
+    }
+
+    /// What the signatures of validators are checked against, if the chain has validators.
+    pub fn voting_rules(&self) -> Option<pbft::VotingRules> {
+        let validators = Validators::new(self.pbft()?.validators());
+        let validators = validators.expect("a valid genesis has a valid set of validators");
+        let first = self.era_block();
+        Some(pbft::VotingRules {
+            chain: self.era_id,
+            genesis: first.id(),
+            first_height: first.height(),
+            validators,
+        })
+    }
 }

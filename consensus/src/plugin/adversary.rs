@@ -14,12 +14,12 @@ use crate::validators::ValidatorId;
 /// Runs the engine twice with one key. Each twin hears and reaches half of the validators, so that
 /// the pair equivocates. The [host](super::host) does that for real nodes, whose transport cannot
 /// tell two peers with one key apart. A scenario runs two whole peers instead.
-pub(super) const TWINS: &str = "twins";
+pub(crate) const TWINS: &str = "twins";
 /// The adversaries that are not Byzantine.
-pub(super) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];
+pub(crate) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];
 
 /// The names of the adversaries that every engine has, followed by an engine's `own`.
-pub(super) fn names(own: Vec<&'static str>) -> Vec<&'static str> {
+pub(crate) fn names(own: Vec<&'static str>) -> Vec<&'static str> {
     BENIGN.into_iter().chain([TWINS]).chain(own).collect()
 }
 
@@ -27,7 +27,7 @@ pub(super) fn names(own: Vec<&'static str>) -> Vec<&'static str> {
 ///
 /// An unknown name gives `Harmless`. Tests use that as their baseline, because merely wrapping a
 /// validator changes the order of its messages.
-pub(super) fn of<E: Addable>(
+pub(crate) fn of<E: Addable>(
     behaviour: Behaviour,
     names: &[&str],
 ) -> Option<Box<dyn Adversary<E>>> {

@@ -11,7 +11,7 @@ use synod_ledger::{EngineFields, OtherParams, PublicKey, SharedHeader};
 
 use super::given::Given;
 use crate::parameters::{Parameters, is_same_name, parse_own};
-use crate::validators::{Stakes, ValidatorId};
+use crate::validators::{Stakes, ValidatorId, signers};
 
 /// What a genesis gives a plugin engine.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct Config<P> {
 }
 
 impl<P: Parameters> Config<P> {
-    pub(super) fn new(params: P, given: Given, stakes: Stakes, genesis: &OtherParams) -> Self {
+    pub(crate) fn new(params: P, given: Given, stakes: Stakes, genesis: &OtherParams) -> Self {
         Self {
             stakes,
             params,
@@ -41,7 +41,7 @@ impl<P: Parameters> Config<P> {
     }
 
     /// The parameters alone, for a chain whose validators are not known yet.
-    pub(super) fn without_validators(params: P, given: Given) -> Self {
+    pub(crate) fn without_validators(params: P, given: Given) -> Self {
         Self {
             params,
             validators: Arc::default(),
@@ -69,19 +69,16 @@ impl<P: Parameters> Config<P> {
     /// The validators whose signatures a header has
     /// ([`Context::signed`](crate::engine::Context::signed)). `None` unless all of these are valid.
     pub fn signers(&self, header: &SharedHeader) -> Option<Vec<ValidatorId>> {
-        let certificate = header.seal.certificate()?;
-        let is_valid =
-            certificate.verify(&self.validators, 0, header.chain, header.height, header.id());
-        is_valid.then(|| certificate.votes().iter().map(|(index, _)| ValidatorId(*index)).collect())
+        signers(&self.validators, header)
     }
 }
 
 /// The parameter that every plugin engine has besides its own: how far the time of a block may be
 /// ahead of the receiver's clock. Genesis files of earlier releases lack it.
-pub(super) const EARLY_MAX: &str = "early_max_ms";
+pub(crate) const EARLY_MAX: &str = "early_max_ms";
 
 /// The value of [`EARLY_MAX`] among the `given` parameters, in milliseconds.
-pub(super) fn early_max_ms(given: &EngineFields) -> Result<Option<u64>, String> {
+pub(crate) fn early_max_ms(given: &EngineFields) -> Result<Option<u64>, String> {
     let Some((name, value)) = given.iter().find(|(name, _)| is_same_name(name, EARLY_MAX)) else {
         return Ok(None);
     };

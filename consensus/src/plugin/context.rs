@@ -223,14 +223,15 @@ impl Context<'_> {
     /// `None` while its UTXOs are read from disk: ask again at the next
     /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn validate(&mut self, block: &Block) -> Option<bool> {
-        let rule = self.chain().other()?;
+        let rule = self.chain().rule();
+        let limits = rule.seal_limits.as_ref()?;
         let rules = self.chain().rules();
         self.mempool().mark_verified(block.payments());
         // A block that is decided must still be valid with the votes that decide it.
-        let votes_bytes = (rule.votes_max + 1) * VOTE_BYTES;
+        let votes_bytes = (limits.votes_max + 1) * VOTE_BYTES;
         if block.header().parent != self.tip().id()
-            || wire::encoded_len(&block.header().seal) + votes_bytes > rule.seal_bytes_max
-            || rule.check_without_engine(self.tree(), block.header()).is_err()
+            || wire::encoded_len(&block.header().seal) + votes_bytes > limits.bytes_max
+            || limits.check(rule, self.tree(), block.header()).is_err()
             || check_size_and_root(block, rules).is_err()
         {
             return Some(false);
@@ -265,7 +266,8 @@ impl Context<'_> {
     /// The latest time of a proposal that [is timely](Self::is_timely).
     pub fn proposal_time_max(&self) -> Time {
         let now = self.chain().block_clock(self.now);
-        let early_max = self.chain().other().map_or(FUTURE_MIN, |rule| rule.early_max);
+        let limits = self.chain().rule().seal_limits.as_ref();
+        let early_max = limits.map_or(FUTURE_MIN, |limits| limits.early_max);
         (now + early_max).max(self.earliest_time_after(self.tip().shared_header()))
     }
 

@@ -17,7 +17,7 @@ use crate::parameters::{STAKES, SharedParams, SwarmSetting, UNWEIGHED, is_same_n
 use crate::validators::Stakes;
 
 /// Which parameters an engine has. It does not know their types, and so is compiled once.
-pub(super) struct Schema {
+pub(crate) struct Schema {
     own_names: Vec<String>,
     shared_names: Vec<String>,
     shared: SharedParams,
@@ -25,14 +25,14 @@ pub(super) struct Schema {
 }
 
 /// The parameters besides an engine's own.
-pub(super) struct Given {
-    pub(super) shared: EngineFields,
+pub(crate) struct Given {
+    pub(crate) shared: EngineFields,
     early_max_ms: Option<u64>,
     stakes: Option<Vec<u64>>,
 }
 
 impl Schema {
-    pub(super) fn of<E: Addable>(variant: &dyn Variant<E::Params>) -> Self {
+    pub(crate) fn of<E: Addable>(variant: &dyn Variant<E::Params>) -> Self {
         Self {
             own_names: variant.param_names(),
             shared_names: E::SHARED_PARAMS.names_if(&|name| variant.has_shared_param(name)),
@@ -42,12 +42,12 @@ impl Schema {
     }
 
     /// See [`Parameters::without_effect`].
-    pub(super) fn shared_without_effect(&self, given: &Given, validators: usize) -> Option<String> {
+    pub(crate) fn shared_without_effect(&self, given: &Given, validators: usize) -> Option<String> {
         (self.shared.without_effect)(&given.shared, validators)
     }
 
     /// Hands the engine's own parameters to `parse_own`, and returns the others.
-    pub(super) fn parse(
+    pub(crate) fn parse(
         &self,
         given: &EngineFields,
         parse_own: &mut dyn FnMut(&EngineFields) -> Result<(), String>,
@@ -100,7 +100,7 @@ impl Schema {
     }
 
     /// Checks the parameters for a chain with this many validators, and returns their stakes.
-    pub(super) fn check(
+    pub(crate) fn check(
         &self,
         given: &Given,
         validators: usize,
@@ -131,7 +131,7 @@ impl Schema {
 
     /// All own parameters, and those others that are set. The stakes may still be the path of a
     /// file, which a scenario replaces by its list.
-    pub(super) fn complete(
+    pub(crate) fn complete(
         &self,
         given: &EngineFields,
         complete_own: &dyn Fn(&EngineFields) -> Result<EngineFields, String>,
@@ -152,7 +152,7 @@ impl Schema {
     }
 
     /// Draws the shared parameters for a run of the swarm, and adds them to the engine's `own`.
-    pub(super) fn for_swarm(
+    pub(crate) fn for_swarm(
         &self,
         mut own: EngineFields,
         setting: &SwarmSetting,

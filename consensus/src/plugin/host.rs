@@ -19,19 +19,19 @@ use synod_machine::{Key, Reject, Time, wire};
 
 use self::mailbox::{Mailbox, twin_bit};
 use self::timers::Timers;
-use super::{Addable, Config, ErasedEngine, adversary};
+use super::{Addable, Config, adversary};
 use crate::about::HeaderProof;
 use crate::behaviour::Behaviour;
 use crate::chain::Params;
 use crate::contract::plugin_state::{Output, PluginState};
-use crate::contract::{Adversary, ChainEvent, Context, EventOf, Request};
+use crate::contract::{Adversary, ChainEvent, Context, ErasedEngine, EventOf, Request};
 use crate::description::{Description, EngineState, Role};
 use crate::message::PluginMessage;
 use crate::record::Record;
 use crate::validators::{ValidatorId, ValidatorIdentity};
 
 #[derive(Debug)]
-pub(super) struct Host<E: Addable> {
+pub(crate) struct Host<E: Addable> {
     tag: Tag,
     config: Config<E::Params>,
     /// One engine, or two [twins](adversary::TWINS).
@@ -63,11 +63,12 @@ impl Moment {
 }
 
 impl<E: Addable> Host<E> {
-    pub(super) fn restore(
+    pub(crate) fn restore(
         config: &Config<E::Params>,
         params: &Params,
         tree: &BlockTree,
         disk: &[(Key, Record)],
+        adversaries: &[&str],
     ) -> Self {
         let has_twins = params.behaviour.name() == adversary::TWINS;
         let mut has_lost_records = disk.iter().any(|(key, _)| *key == Record::disk_loss_marker().0);
@@ -91,7 +92,7 @@ impl<E: Addable> Host<E> {
             tag: tag_of(params.chain.about().name),
             config: config.clone(),
             engines,
-            adversary: adversary::of::<E>(params.behaviour, params.chain.about().adversaries()),
+            adversary: adversary::of::<E>(params.behaviour, adversaries),
             validator: Some(validator),
             tip: None,
             mailbox: Mailbox::new(has_twins, is_retired),
@@ -295,7 +296,7 @@ impl<E: Addable> ErasedEngine for Host<E> {
         });
     }
 
-    fn payee(&self) -> Option<ValidatorId> {
+    fn payee(&self, _: &SharedHeader) -> Option<ValidatorId> {
         self.validator.as_ref()?.leader
     }
 
@@ -307,7 +308,7 @@ impl<E: Addable> ErasedEngine for Host<E> {
     fn state(&self, tip: &SharedHeader) -> EngineState {
         let mut state = self.engines[0].state(tip);
         if state.round.is_none() {
-            state.leader = self.payee();
+            state.leader = self.payee(tip);
         }
         if self.mailbox.is_retired { state.with_role(Role::Retired) } else { state }
     }

@@ -5,18 +5,27 @@ mod eager;
 mod head;
 
 use alloc::collections::BTreeMap;
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use alloc::{format, vec};
+use core::time::Duration;
 
 use serde::Deserialize;
-use synod_ledger::EngineFields;
-use synod_machine::PeerId;
+use synod_ledger::{BlockId, BlockTree, EngineFields, OtherParams, SharedHeader};
+use synod_machine::{Key, PeerId, Reject, Time};
 
 use super::*;
+use crate::adversary::Behaviour;
+use crate::chain::Params;
+use crate::contract::{ChainEvent, Context};
 use crate::engine::{About, EventOf};
+use crate::record::Record;
+use crate::rule::HeaderError;
+use crate::table::register;
 use crate::testing::test_peer::{P1, P2, P3, TestPeer};
 use crate::testing::{chain_with, genesis, key, params};
-use crate::{Chain, Message, Replica, adversary::Behaviour};
+use crate::validators::ValidatorId;
+use crate::{Chain, Message, Replica};
 
 /// Answers each number with the next one that it has not used yet. A second after its start, it
 /// makes a block.

@@ -46,7 +46,7 @@ pub trait Variant<P>: Sync {
 }
 
 /// The variant of an engine that has its type to itself.
-pub(super) struct Only<E>(pub(super) PhantomData<fn() -> E>);
+pub(crate) struct Only<E>(pub(crate) PhantomData<fn() -> E>);
 
 impl<E: Addable> Variant<E::Params> for Only<E> {
     fn about(&self) -> About {

@@ -4,19 +4,20 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use synod_ledger::{
-    BlockId, BlockStatus, BlockTree, Header, STAKE_HISTORY_BLOCKS, Seal, SharedHeader,
+    BlockId, BlockStatus, BlockTree, Genesis, Header, STAKE_HISTORY_BLOCKS, Seal, SharedHeader,
     StakeHistory, StoredStakeHistory, U256, stake_draw, stake_threshold,
 };
 use synod_machine::{Bytes, Key, Reject, Time};
 
-use super::PosRule;
 use super::minting::Minting;
 use super::slashing::Slashing;
-use crate::about::{About, Family, Profile};
+use super::{PosParameters, PosRule};
+use crate::about::{About, Family, Makers, Profile};
 use crate::chain::Params;
-use crate::contract::{ChainEvent, Context, Engine};
+use crate::contract::{BuiltIn, ChainEvent, Context, Engine};
 use crate::interface::{Event, Timer};
 use crate::message::Message;
 use crate::record::Record;
@@ -150,6 +151,29 @@ impl Engine for PosEngine {
             self.detect_offence(header, cx);
         }
         false
+    }
+}
+
+impl BuiltIn for PosEngine {
+    const MAKERS: Makers = Makers::Stakers;
+
+    type Params = PosParameters;
+
+    fn rule(genesis: &Genesis) -> Option<PosRule> {
+        let synod_ledger::Engine::Pos(params) = &genesis.engine else { return None };
+        let rule = PosRule::new(params.clone(), genesis.version()).with_lottery(genesis.lottery());
+        Some(match genesis.era() {
+            Some(era) => rule.beginning_at(era.block().shared_header()),
+            None => rule,
+        })
+    }
+
+    fn block_time(rule: &PosRule) -> Duration {
+        rule.block_time()
+    }
+
+    fn early_max(rule: &PosRule) -> Option<Duration> {
+        Some(rule.future_max())
     }
 }
 

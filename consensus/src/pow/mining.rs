@@ -5,13 +5,13 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{Address, BlockId, BlockTree, Seal, SharedHeader, U256};
+use synod_ledger::{Address, BlockId, BlockTree, Genesis, Seal, SharedHeader, U256};
 use synod_machine::{Key, Reject, Time};
 
 use super::PowRule;
-use crate::about::{About, Family, HeaderProof, Profile};
+use crate::about::{About, Family, HeaderProof, Makers, Profile};
 use crate::chain::Params;
-use crate::contract::{BlockTemplate, ChainEvent, Context, Engine};
+use crate::contract::{BlockTemplate, BuiltIn, ChainEvent, Context, Engine};
 use crate::interface::{Event, GossipItem, MiningJob, Solution, Timer};
 use crate::message::Message;
 use crate::record::Record;
@@ -69,6 +69,10 @@ impl Engine for PowEngine {
         rule.has_stated_work(header)
     }
 
+    fn signatures_in(_: &PowRule, _: &SharedHeader) -> usize {
+        0
+    }
+
     fn restore(_: &PowRule, params: &Params, _: &BlockTree, _: Vec<(Key, Record)>) -> Self {
         Self { address: params.miner, last_job_id: 0, job: None, candidates: VecDeque::new() }
     }
@@ -103,6 +107,24 @@ impl Engine for PowEngine {
             }
             _ => {}
         }
+    }
+}
+
+impl BuiltIn for PowEngine {
+    const MAKERS: Makers = Makers::Miners;
+
+    type Params = ();
+
+    fn rule(genesis: &Genesis) -> Option<PowRule> {
+        Some(PowRule::new(genesis.engine.pow()?.clone(), genesis.version()))
+    }
+
+    fn block_time(rule: &PowRule) -> Duration {
+        rule.block_time()
+    }
+
+    fn early_max(rule: &PowRule) -> Option<Duration> {
+        Some(rule.future_max())
     }
 }
 

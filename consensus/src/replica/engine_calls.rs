@@ -7,8 +7,8 @@ use synod_ledger::Bundling;
 use synod_machine::{Out, PeerId, Time};
 
 use super::Replica;
-use super::any_engine::AnyEngine;
-use crate::contract::{ChainEvent, Context, Request};
+use crate::about::Makers;
+use crate::contract::{ChainEvent, Context, ErasedEngine, Request};
 use crate::costs::Costs;
 use crate::interface::{EngineEvent, Event};
 use crate::sync::Syncing;
@@ -24,7 +24,7 @@ impl Replica {
         &'a mut self,
         now: Time,
         out: &'a mut Out<Self>,
-    ) -> (&'a mut AnyEngine, Context<'a>) {
+    ) -> (&'a mut dyn ErasedEngine, Context<'a>) {
         let store = &self.store;
         let pool = &self.pool;
         let neighbours = &self.downloader.neighbours;
@@ -32,7 +32,7 @@ impl Replica {
         let links = self.committee.as_ref().map(|it| &it.links);
         let validators = links.map_or(&NO_VALIDATORS, |links| links.reached());
         (
-            &mut self.engine,
+            &mut *self.engine,
             Context {
                 now,
                 extra: self.extra,
@@ -112,7 +112,8 @@ impl Replica {
 
     /// Lets the engine react to the step until it asks for nothing more, and then the committee.
     pub(super) fn finish_step(&mut self, now: Time, out: &mut Out<Self>) {
-        while !matches!(self.engine, AnyEngine::Pow(_)) && !self.store.is_reading_coins() {
+        // A miner has nothing to do at the end of a step.
+        while self.chain().makers() != Makers::Miners && !self.store.is_reading_coins() {
             if !self.tell_step_done(now, out) {
                 break;
             }

@@ -1,10 +1,8 @@
 //! Routes each input to the machine that handles it.
 
-use synod_ledger::Address;
 use synod_machine::{Input, Out, PeerId, Reject, Time};
 
 use super::Replica;
-use super::any_engine::AnyEngine;
 use crate::contract::ChainEvent;
 use crate::interface::{Command, Event, GossipItem, GossipVerdict, Timer};
 use crate::message::Message;
@@ -42,11 +40,8 @@ impl Replica {
             }
             Command::Loaded { key, record } => self.on_loaded(now, key, record, out),
             Command::Mined { job, seen } => self.tell(now, ChainEvent::Mined(job, seen), out),
-            // With pBFT, the wrapper around the replica misbehaves.
             Command::Misbehave(behaviour) => {
-                if let AnyEngine::Other(engine) = &mut self.engine {
-                    engine.misbehave(behaviour, self.store.headers.chain.about().adversaries());
-                }
+                self.engine.misbehave(behaviour, self.chain().engine().adversaries());
             }
             Command::MoreFollows(is_so) => {
                 self.more_follows = is_so && !self.chain().genesis().is_on_demand()
@@ -62,23 +57,6 @@ impl Replica {
             Command::SuspendMinting(is_suspended) => {
                 self.tell(now, ChainEvent::SuspendMinting(is_suspended), out)
             }
-        }
-    }
-
-    fn set_miner(&mut self, now: Time, miner: Option<Address>, out: &mut Out<Self>) {
-        let AnyEngine::Pow(engine) = &mut self.engine else { return };
-        if self.miner == miner {
-            return;
-        }
-        self.miner = miner;
-        engine.address = miner;
-        engine.candidates.clear();
-        if engine.job.take().is_some() {
-            out.emit(Event::Mine(None));
-        }
-        // Otherwise the job starts when the reorganisation is finished.
-        if self.is_settled() {
-            self.tell(now, ChainEvent::Build, out);
         }
     }
 

@@ -10,21 +10,13 @@
 
 use alloc::vec::Vec;
 
-use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockTree, Coinbase, Header, Height, Output, PublicKey, Seal,
-    SecretKey, Signatures, Tx, U256,
-};
+use synod_ledger::{Address, Amount, Block, BlockId, Coinbase, Header, Height, Output, Seal, Tx};
 use synod_machine::{Out, Time};
 
 use super::Replica;
 use crate::interface::{Event, GossipItem, OnDemandCommand};
-use crate::pow::PowRule;
 use crate::record::Record;
-use crate::rule::Rule;
 use crate::store::next_time;
-
-/// How many nonces are tried. With the easiest target, each has a chance of almost one half.
-const NONCES_MAX: u64 = 10_000;
 
 /// What a new block contains.
 #[derive(Clone, Debug)]
@@ -103,26 +95,7 @@ impl Replica {
             root,
             seal: Seal::Genesis,
         };
-        let header = match chain.rule() {
-            Rule::Other(_) | Rule::Pbft(_) => return Err(DraftError::Votes),
-            Rule::Pos(rule) => {
-                let signer = self.signer().ok_or(DraftError::Stake)?;
-                check_unsigned(self.tree(), &header, signer)?;
-                let seal =
-                    rule.unsigned_seal(signer, rule.difficulty_after(self.tree(), &draft.parent));
-                let header = Header { seal, ..header };
-                // A wallet signs only one block of a height, so it should be valid. The UTXOs of
-                // other branches are unknown.
-                let unsigned = Block::new(header.clone(), coinbase.clone(), draft.payments.clone());
-                if draft.parent == self.tip()
-                    && unsigned.connect(self.state(), rules, Signatures::Check).is_err()
-                {
-                    return Err(DraftError::Invalid { height });
-                }
-                rule.sign_header(header, signer)
-            }
-            Rule::Pow(rule) => solve(rule, self.tree(), header).ok_or(DraftError::Work)?,
-        };
+        let header = self.seal_draft(header, &coinbase, &draft.payments)?;
         Ok(Block::new(header, coinbase, draft.payments.clone()))
     }
 
@@ -159,28 +132,6 @@ impl Replica {
             }
         }
     }
-}
-
-/// Checks that there will be no evidence against `signer`.
-fn check_unsigned(tree: &BlockTree, header: &Header, signer: &SecretKey) -> Result<(), DraftError> {
-    let key = signer.public();
-    let is_own =
-        |seal: &Seal| matches!(seal, Seal::Stake { key: other, .. } if PublicKey::eq(other, &key));
-    let contradicts = |other: &Header| {
-        other.chain == header.chain && (other.height == header.height || other.time == header.time)
-    };
-    let is_signed =
-        tree.iter().any(|node| is_own(&node.header().seal) && contradicts(node.header()));
-    if is_signed { Err(DraftError::Signed { height: header.height }) } else { Ok(()) }
-}
-
-fn solve(rule: &PowRule, tree: &BlockTree, mut header: Header) -> Option<Header> {
-    let target = rule.target_after(tree, &header.parent);
-    let threshold = target.to_target()?;
-    (0..NONCES_MAX).find_map(|nonce| {
-        header.seal = Seal::Work { target, nonce };
-        (U256::from_be_bytes(header.id().0.0) <= threshold).then(|| header.clone())
-    })
 }
 
 #[cfg(test)]

@@ -5,19 +5,16 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Block, BlockId, BlockNode, BlockTree, Evidence, Mempool, SecretKey, State, Tx, TxId,
+    Address, Block, BlockId, BlockNode, BlockTree, Mempool, SecretKey, State, Tx, TxId,
 };
 use synod_machine::PeerId;
 
 use super::Replica;
-use super::any_engine::AnyEngine;
+use crate::about::Makers;
 use crate::chain::Chain;
 use crate::description::{Description, EngineState, Role};
-use crate::interface::{MiningJob, SafetyViolation};
+use crate::interface::SafetyViolation;
 use crate::message::ChainTip;
-use crate::pbft::{Agreement, View};
-use crate::pbft_engine::AcceptedReply;
-use crate::pos::LastSigned;
 use crate::record::TxStatus;
 use crate::validators::ValidatorId;
 
@@ -58,11 +55,11 @@ impl Replica {
     pub fn engine_state(&self) -> EngineState {
         let state = self.engine.state(self.store.engine_tip());
         let has_stake = |signer: &SecretKey| self.state().eligible_stake(&signer.address()).0 > 0;
-        match &self.engine {
-            AnyEngine::Pos(_) if self.signer().is_some_and(has_stake) => {
+        match self.chain().makers() {
+            Makers::Stakers if self.signer().is_some_and(has_stake) => {
                 state.with_role(Role::Staker)
             }
-            AnyEngine::Pow(_) if self.miner.is_some() => state.with_role(Role::Miner),
+            Makers::Miners if self.miner.is_some() => state.with_role(Role::Miner),
             _ => state.of(self.committee.as_ref().and_then(|committee| committee.links.me)),
         }
     }
@@ -77,7 +74,7 @@ impl Replica {
                 |first: &BlockNode| self.store.tip().weight().saturating_sub(first.weight());
             description.value("chain's weight", first.map(since).unwrap_or_default());
         }
-        if let (AnyEngine::Pos(_), Some(signer)) = (&self.engine, self.signer()) {
+        if let (Makers::Stakers, Some(signer)) = (self.chain().makers(), self.signer()) {
             description.value("stake", self.state().eligible_stake(&signer.address()));
         }
         description
@@ -142,56 +139,24 @@ impl Replica {
         self.miner
     }
 
-    /// The current mining job, as in the last [`Event::Mine`](super::Event::Mine).
-    pub const fn job(&self) -> Option<&MiningJob> {
-        if let Some(engine) = self.engine.pow() { engine.job.as_ref() } else { None }
-    }
-
-    /// The header of the last block candidate.
-    #[cfg(test)]
-    pub(crate) fn last_candidate(&self) -> Option<synod_ledger::Header> {
-        self.engine.pow()?.candidates.back().map(|(_, candidate)| candidate.header.clone())
-    }
-
     /// The key that signs minted blocks or a validator's votes.
     pub const fn signer(&self) -> Option<&SecretKey> {
         if let Some(signer) = &self.signer { Some(signer) } else { None }
     }
 
-    /// What this replica's wallet has signed last, if it mints on a proof-of-stake chain.
-    pub fn last_signed(&self) -> Option<LastSigned> {
-        self.engine.pos()?.minting.as_ref().map(|minting| minting.last_signed)
-    }
-
-    /// The evidence that waits for a block.
-    pub fn offences(&self) -> impl Iterator<Item = &Evidence> + '_ {
-        self.engine.pos().into_iter().flat_map(|engine| engine.slashing.pending.iter())
-    }
-
     /// Why a plugin engine says that no block comes. [`waiting`](Self::waiting) has all reasons.
     pub fn engine_status(&self) -> Option<alloc::string::String> {
-        if let AnyEngine::Other(engine) = &self.engine { engine.status() } else { None }
+        self.engine.status()
     }
 
     /// The blocks after the tip that this validator has decided, and that wait for certificates.
     pub fn decided(&self) -> Vec<&Block> {
-        if let AnyEngine::Other(engine) = &self.engine { engine.decided() } else { Vec::new() }
+        self.engine.decided()
     }
 
     /// The first conflicting commits that this validator has found since its start, in a sentence.
     pub fn commit_conflict(&self) -> Option<&str> {
-        if let AnyEngine::Other(engine) = &self.engine { engine.conflict() } else { None }
-    }
-
-    /// The PBFT state machine, on a PBFT chain.
-    pub fn agreement(&self) -> Option<&Agreement<Block>> {
-        self.engine.pbft().map(|engine| &engine.agreement)
-    }
-
-    /// The current view: the one in which the tip was decided, or a later one that this validator
-    /// has entered.
-    pub fn view(&self) -> View {
-        self.engine.pbft().map_or(View::FIRST, |engine| engine.view(self.store.engine_tip()))
+        self.engine.conflict()
     }
 
     /// The other validators that this replica reaches: its neighbours, or all if its messages are
@@ -203,11 +168,6 @@ impl Replica {
     /// Whether a neighbour has proved that it is a validator.
     pub fn is_validator(&self, peer: PeerId) -> bool {
         self.committee.as_ref().is_some_and(|it| it.links.reached().contains_key(&peer))
-    }
-
-    /// What f + 1 validators replied about a transaction of this node's user.
-    pub fn accepted_reply(&self, id: &TxId) -> Option<&AcceptedReply> {
-        self.engine.pbft()?.replies.accepted.get(id)
     }
 
     /// Checks the signatures of transactions that the replica is about to receive, in one batch.

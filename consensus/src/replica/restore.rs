@@ -8,7 +8,6 @@ use synod_ledger::{BlockStatus, Mempool};
 use synod_machine::{Key, Time};
 
 use super::Replica;
-use super::any_engine::AnyEngine;
 use crate::chain::Params;
 use crate::committee::Committee;
 use crate::costs::Costs;
@@ -73,7 +72,7 @@ impl Replica {
         // The host tells when transactions may go, and none may go before.
         pool.hold(params.chain.genesis().is_on_demand() && params.chain.about().is_final());
         Self {
-            engine: AnyEngine::restore(&params, store.tree(), engine_records),
+            engine: params.chain.engine().restore(&params, store.tree(), engine_records),
             committee: Committee::new(&params).map(Box::new),
             costs: Costs::default(),
             store,

@@ -5,16 +5,14 @@ use alloc::format;
 use alloc::string::String;
 use core::time::Duration;
 
-use synod_ledger::U256;
+use synod_ledger::{Block, U256};
 use synod_machine::Time;
 
 use super::Replica;
-use super::any_engine::AnyEngine;
-use crate::about::Faults;
+use crate::about::{Faults, Makers};
 use crate::description::Role;
 use crate::interface::{Timer, ValidatorTimer};
-use crate::pbft;
-use crate::pbft_engine::PbftEngine;
+use crate::pbft::{self, Agreement};
 
 /// What the next block waits for.
 #[derive(Clone, Debug, PartialEq)]
@@ -76,7 +74,7 @@ impl Replica {
             return Some(Waiting::new(WaitingFor::Others, message));
         }
         let role = self.engine_state().role;
-        match (&self.engine, role) {
+        match (self.chain().makers(), role) {
             (_, Role::Retired) => Some(Waiting::new(
                 WaitingFor::Disk,
                 "this validator has lost its disk and signs nothing, because it could contradict \
@@ -89,36 +87,40 @@ impl Replica {
                  decided all that it may have voted for; keep them running and send transactions. \
                  If too few validators are left, begin a new era",
             )),
-            (AnyEngine::Other(_), _) if !self.chain().about().is_final() => {
-                // Blocks come anyway, so what can fail is that they become final.
-                let has_finality = self.chain().has_finality();
-                let reason = if has_finality { WaitingFor::Quorum } else { WaitingFor::Turn };
-                self.engine_status().map(|status| Waiting::new(reason, status))
-            }
-            (AnyEngine::Other(_), _) => {
-                let status = self.engine_status();
-                self.waiting_for_quorum(role, status.is_some())
-                    .or_else(|| status.map(|status| Waiting::new(WaitingFor::Leader, status)))
-                    .or_else(|| self.waiting_for_payments())
-            }
-            (AnyEngine::Pbft(engine), _) => self
-                .waiting_for_quorum(role, true)
-                .or_else(|| self.waiting_for_payments())
-                .or_else(|| self.waiting_for_primary(engine, role, now)),
+            (Makers::Validators, _) => self.waiting_for_validators(role, now),
             _ if self.chain().genesis().is_on_demand() => Some(Waiting::new(
                 WaitingFor::Request,
                 "blocks are made on demand; run `synod mine`",
             )),
-            (AnyEngine::Pos(_), Role::Staker) => Some(Waiting {
+            (Makers::Stakers, Role::Staker) => Some(Waiting {
                 timer: Some(Timer::Mint),
                 ..Waiting::new(WaitingFor::Turn, "this node's stake wins its next block")
             }),
-            (AnyEngine::Pos(_), _) => Some(Waiting::new(
+            (Makers::Stakers, _) => Some(Waiting::new(
                 WaitingFor::Others,
                 "this node has no stake, so it waits for blocks from its peers",
             )),
-            (AnyEngine::Pow(_), _) => Some(self.waiting_for_work()),
+            (Makers::Miners, _) => Some(self.waiting_for_work()),
         }
+    }
+
+    fn waiting_for_validators(&self, role: Role, now: Time) -> Option<Waiting> {
+        if let Some(agreement) = self.agreement() {
+            return self
+                .waiting_for_quorum(role, true)
+                .or_else(|| self.waiting_for_payments())
+                .or_else(|| self.waiting_for_primary(agreement, role, now));
+        }
+        let status = self.engine_status();
+        if !self.chain().about().is_final() {
+            // Blocks come anyway, so what can fail is that they become final.
+            let has_finality = self.chain().has_finality();
+            let reason = if has_finality { WaitingFor::Quorum } else { WaitingFor::Turn };
+            return status.map(|status| Waiting::new(reason, status));
+        }
+        self.waiting_for_quorum(role, status.is_some())
+            .or_else(|| status.map(|status| Waiting::new(WaitingFor::Leader, status)))
+            .or_else(|| self.waiting_for_payments())
     }
 
     /// An engine that tolerates only crashes may change its members, and then needs fewer of the
@@ -157,8 +159,12 @@ impl Replica {
         self.mempool().is_empty().then(|| Waiting::new(WaitingFor::Payments, message))
     }
 
-    fn waiting_for_primary(&self, engine: &PbftEngine, role: Role, now: Time) -> Option<Waiting> {
-        let agreement = &engine.agreement;
+    fn waiting_for_primary(
+        &self,
+        agreement: &Agreement<Block>,
+        role: Role,
+        now: Time,
+    ) -> Option<Waiting> {
         if role.is_passive() || now.since(self.store.tip().header().time) < DECISION_TIME {
             return None;
         }

@@ -182,7 +182,7 @@ impl ChainStore {
             return false;
         }
         // A wallet that mints on every branch needs the states of all of them.
-        if self.headers.chain.about().makers() != Makers::Stakers
+        if self.headers.chain.makers() != Makers::Stakers
             && let Some(height) = self.state.height().0.checked_sub(STATES_KEPT)
         {
             self.cache.forget_states_at(Height(height));

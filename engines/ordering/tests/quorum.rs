@@ -36,7 +36,7 @@ fn a_seal_has_room_for_the_stated_quorum() {
     let seal_bytes_max = |validators| {
         let scenario = simulated::validators(stating().about(), validators, Duration::from_secs(2));
         let chain = scenario.expect("the network is valid").chain().expect("the chain is valid");
-        chain.other().expect("a plugin").seal_bytes_max()
+        chain.rule().seal_bytes_max().expect("a plugin")
     };
     // The quorums are 94, 96 and 205.
     assert_eq!([117, 119, 255].map(seal_bytes_max), [6_400, 7_060, 14_254]);

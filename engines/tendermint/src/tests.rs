@@ -19,7 +19,7 @@ fn the_swarm_finds_no_failure() {
 /// In this run, a validator that has lost its disk is the only one that has some transactions.
 #[test]
 fn nobody_waits_for_the_payments_of_a_retired_validator() {
-    let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
+    let swarm = SwarmTest::of_engine(Swarm::of(register::<Tendermint>().about().name));
     assert!(swarm.with_switches(0).run_seed(1_226_000_557).report.verdict.is_pass());
 }
 
@@ -80,6 +80,6 @@ fn two_silent_validators_of_seven_cost_rounds_and_three_stop_the_chain() {
 /// In this run, 8 of 28 validators are cut off or down, and the links lose 7 % of all messages.
 #[test]
 fn a_proposal_that_was_lost_comes_again_before_the_round_fails() {
-    let swarm = SwarmTest::of_engine(Swarm::Other(register::<Tendermint>().about().name));
+    let swarm = SwarmTest::of_engine(Swarm::of(register::<Tendermint>().about().name));
     assert!(swarm.with_switches(0).run_seed(812_271_711).report.verdict.is_pass());
 }

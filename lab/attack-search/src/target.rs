@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use synod_consensus::Chain;
-use synod_consensus::engine::{EngineType, Faults, ValidatorId};
+use synod_consensus::engine::{Faults, ValidatorId};
 use synod_machine::{Rng, Time};
 use synod_scenario::{Scenario, ScenarioPlan};
 use synod_sim::model::Span;
@@ -52,9 +52,10 @@ impl Target {
         let validators = chain.genesis().engine.validators().len() as u32;
         let tolerates_lies = about.faults != Faults::Crashes;
         let is_byzantine = tolerates_lies || search.faulty.is_some_and(|count| count > 0);
-        let mut adversaries = match EngineType::named(about.name) {
-            Ok(engine) if !is_byzantine => engine.tolerated_adversaries(),
-            Ok(_) | Err(_) => about.adversaries().to_vec(),
+        let mut adversaries = if is_byzantine {
+            about.adversaries().to_vec()
+        } else {
+            chain.engine().tolerated_adversaries()
         };
         adversaries.retain(|name| !["honest", "twins"].contains(name));
         let mut target = Self {

@@ -155,7 +155,7 @@ mod tests {
     use super::*;
 
     fn plan(seed: u64) -> Plan {
-        Plan { seed, consensus: Consensus::Pow, nodes: 5, rate: 20.0, seconds: 600 }
+        Plan { seed, consensus: Consensus::of("pow"), nodes: 5, rate: 20.0, seconds: 600 }
     }
 
     fn entry(kind: Option<Kind>, seconds: f64) -> Entry {

@@ -320,9 +320,8 @@ fn add_adversaries(experiment: &mut Experiment) {
     let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "adversary") else {
         return;
     };
-    let tolerated = |about: &About| match EngineType::named(about.name) {
-        Ok(engine) => engine.tolerated_adversaries(),
-        Err(_) => about.adversaries().to_vec(),
+    let tolerated = |about: &About| {
+        EngineType::find(about.name).map(EngineType::tolerated_adversaries).unwrap_or_default()
     };
     let engines = || engine::all().filter(|about| about.makers() == Makers::Validators);
     let mut names: BTreeSet<&str> = engines().flat_map(tolerated).collect();

@@ -5,7 +5,7 @@ use synod_experiment::protocols::Fingerprint;
 
 /// What an adversary of an engine does. `None` for one that a user has written.
 pub(super) fn describe(engine: &str, name: &str) -> Option<String> {
-    if EngineType::named(engine).is_err() {
+    if !EngineType::find(engine).is_some_and(EngineType::is_plugin) {
         let schema = synod_scenario::config::schema();
         let mut all = schema["$defs"]["Vice"]["oneOf"].as_array()?.iter();
         let text = all.find(|it| it["const"] == name)?["description"].as_str()?;

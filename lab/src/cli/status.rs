@@ -290,7 +290,7 @@ mod tests {
             machines: Vec::new(),
             joined: Vec::new(),
             chain_id: "00".to_owned(),
-            consensus: Consensus::Pow,
+            consensus: Consensus::of("pow"),
             era: None,
             without_stopped: None,
             agree: false,

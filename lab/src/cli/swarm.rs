@@ -198,7 +198,7 @@ impl SwarmArgs {
 
     fn engine_test(&self, nodes: Option<u32>) -> Result<SwarmTest, CommandError> {
         let options = EngineOptions {
-            engine: self.consensus.unwrap_or(Swarm::Pow),
+            engine: self.consensus.unwrap_or_default(),
             gossip: self.gossip.as_deref(),
             nodes,
             params: &self.params,
@@ -356,7 +356,7 @@ mod tests {
 
     /// The sorted names of the fields of a report with one failure, and of that failure.
     fn fields(overlay: Option<OverlayKind>) -> [String; 2] {
-        let test = overlay.map_or(SwarmTest::of_engine(Swarm::Pow), SwarmTest::of_overlay);
+        let test = overlay.map_or(SwarmTest::of_engine(Swarm::default()), SwarmTest::of_overlay);
         let mut run = test.with_budget(1_000).run_seed(1);
         run.report.verdict = Verdict::NoProgress("stuck".to_owned());
         let mut report = SwarmReport::new(overlay, 1);

@@ -79,6 +79,20 @@ impl Engine {
         if let Self::Pow(pow) = self { Some(pow) } else { None }
     }
 
+    /// Returns whether blocks may declare their proof of work, as only simulations allow.
+    pub const fn has_declared_work(&self) -> bool {
+        matches!(self, Self::Pow(PowParams { declared: true, .. }))
+    }
+
+    /// Returns how the target or the difficulty adapts. Validators have neither.
+    pub const fn retarget(&self) -> Option<Retarget> {
+        match self {
+            Self::Other(_) | Self::Pbft(_) => None,
+            Self::Pos(pos) => Some(pos.retarget),
+            Self::Pow(pow) => Some(pow.retarget),
+        }
+    }
+
     /// Returns the rules for stakes, if the chain uses proof of stake.
     pub const fn stake_rules(&self) -> Option<StakeRules> {
         let Self::Pos(PosParams { stake_depth, unbonding, slasher, finder_share, .. }) = *self

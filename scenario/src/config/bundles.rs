@@ -106,7 +106,7 @@ struct Room {
 impl Room {
     fn of_block(chain: &Chain, transaction_len: u32) -> Self {
         let transactions = chain.rules().payload_bytes_max() as u32 / transaction_len;
-        match chain.pbft().map(|rule| rule.params().batch_max) {
+        match chain.batch_max() {
             Some(batch_max) if batch_max < transactions => {
                 Self { transactions: batch_max, field: "chain.engine.batch-max" }
             }

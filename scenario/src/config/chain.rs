@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use synod_consensus::engine::{self, About};
+use synod_consensus::engine::{self, About, EngineType, Makers};
 use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode};
 use synod_ledger::{Amount, EngineFields};
 use synod_sim::model::{Span, number_or_text};
@@ -156,6 +156,20 @@ pub enum EngineConfig {
 }
 
 impl EngineConfig {
+    /// An engine with its default parameters. Under proof of stake, the `makers` have the `stake`
+    /// and may be slashed. Otherwise they are the validators, if the engine has any.
+    pub fn of(engine: &'static EngineType, makers: u32, stake: Coins, slasher: bool) -> Self {
+        match engine.makers() {
+            Makers::Miners => Self::Pow,
+            Makers::Stakers => Self::pos(makers, stake, slasher),
+            _ if engine.is_plugin() => {
+                let params = engine.complete(&EngineFields::new()).unwrap_or_default();
+                Self::Other(OtherEngine { engine, validators: Some(makers), params })
+            }
+            _ => Self::pbft(makers),
+        }
+    }
+
     /// pBFT with its default parameters.
     pub fn pbft(validators: u32) -> Self {
         Self::Pbft {

@@ -17,8 +17,8 @@ use synod_sim::model::Span;
 
 use super::chain::{NANOS_PER_MILLI, with_route};
 use super::{
-    ChainConfig, Coins, EngineConfig, Founders, Lottery, OtherEngine, PaymentRoute, PeerSelection,
-    Retarget, STAKES, ScenarioError, staked_coins,
+    ChainConfig, Coins, EngineConfig, Founders, Lottery, PaymentRoute, PeerSelection, Retarget,
+    STAKES, ScenarioError, staked_coins,
 };
 
 /// A change of the engine, its parameters or its validators. What it leaves out stays as it is.
@@ -168,23 +168,20 @@ impl Switch {
 
     /// A chain with the engine of a complete request.
     fn chain_config(&self, about: &About) -> ChainConfig {
-        let validators = self.validator_nodes().count() as u32;
+        let has_validators = about.makers() == Makers::Validators;
+        let validators = if has_validators { self.validator_nodes().count() as u32 } else { 0 };
         let mut chain = ChainConfig { params: self.params.clone(), ..ChainConfig::default() };
         chain.block_time = self.block_time.unwrap_or(chain.block_time);
         chain.retarget = self.retarget.unwrap_or_default();
-        chain.engine = match (EngineType::named(about.name), about.makers()) {
-            (Ok(engine), _) => {
-                let params = std::mem::take(&mut chain.params);
-                EngineConfig::Other(OtherEngine { engine, validators: Some(validators), params })
-            }
-            (Err(_), Makers::Miners) => EngineConfig::Pow,
-            (Err(_), Makers::Stakers) => {
-                // The era has them as coins.
-                chain.params.remove(STAKES);
-                EngineConfig::pos(0, Coins(Amount::ZERO), self.slasher == Some(true))
-            }
-            (Err(_), _) => EngineConfig::pbft(validators),
-        };
+        let engine = EngineType::find(about.name).expect("the request is complete");
+        let slasher = self.slasher == Some(true);
+        chain.engine = EngineConfig::of(engine, validators, Coins(Amount::ZERO), slasher);
+        if let EngineConfig::Other(plugin) = &mut chain.engine {
+            plugin.params = std::mem::take(&mut chain.params);
+        } else if engine.makers() == Makers::Stakers {
+            // The era has them as coins.
+            chain.params.remove(STAKES);
+        }
         chain
     }
 

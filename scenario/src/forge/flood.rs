@@ -79,7 +79,7 @@ pub(crate) fn flood(
         let message = commit_digest(block.header().chain, 0, block.height(), block.id());
         // One validator's word may be enough for an added engine.
         let key =
-            if replica.chain().other().is_some() { stranger(draw) } else { signer(PeerId(0)) };
+            if replica.chain().engine().is_plugin() { stranger(draw) } else { signer(PeerId(0)) };
         let vote = (0, key.sign(message.as_slice()));
         proposal(Certificate::new(0, vec![vote]))
     };

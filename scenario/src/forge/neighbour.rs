@@ -1,5 +1,6 @@
 //! Messages that only a neighbour can send, because they depend on the connection.
 
+use synod_consensus::engine::Makers;
 use synod_consensus::pbft::{self, Checkpoint, Signed, ValidatorId, ValidatorIdentity};
 use synod_consensus::{ChainTip, Message, Replica};
 use synod_ledger::{BlockId, BlockNode, Header, Height, Seal, SharedHeader, U256};
@@ -46,7 +47,9 @@ impl CheapBranch {
     pub(crate) fn new(peer: PeerId, replica: &Replica, draw: u64) -> Option<Self> {
         let tree = replica.tree();
         let rule = replica.chain().rule();
-        replica.chain().pow()?;
+        if replica.chain().makers() != Makers::Miners {
+            return None;
+        }
         let tip = tree.get(&replica.tip())?;
         let weight_min = weight_min(replica, tip);
         let mut originals: Vec<&SharedHeader> = tree.ancestry(&tip.id()).collect();

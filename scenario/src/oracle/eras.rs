@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use synod_consensus::Record;
+use synod_consensus::engine::Makers;
 use synod_consensus::eras::{ERA_KEY, is_engine_record, stored_era};
 use synod_machine::PeerId;
 use synod_sim::{NetOf, World};
@@ -91,7 +92,10 @@ pub(crate) fn check_mining_tip(net: &NetOf<Trial>, peer: PeerId) -> Result<(), S
 /// none of its own.
 pub(super) fn check_old_records(world: &World<Trial>, peer: PeerId) -> CheckResult {
     let chain = world.experiment().chain();
-    if chain.genesis().era().is_none() || chain.pow().is_none() || !is_disk_current(world, peer) {
+    if chain.genesis().era().is_none()
+        || chain.makers() != Makers::Miners
+        || !is_disk_current(world, peer)
+    {
         return Ok(());
     }
     for (key, record) in world.net().disk(peer).records() {

@@ -27,6 +27,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
+use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, Replica};
 use synod_ledger::{Mempool, Retarget};
 use synod_machine::Time;
@@ -335,9 +336,7 @@ fn slashed_stakes(world: &World<Trial>) -> u64 {
 
 /// The unit of time limits: the block time or, with validators, the initial timeout of a view.
 fn time_unit(chain: &Chain) -> Duration {
-    chain
-        .pbft()
-        .map_or(chain.block_time(), |rule| Duration::from_millis(rule.params().view_timeout_ms))
+    chain.view_timeout().unwrap_or(chain.block_time())
 }
 
 impl OracleRun<'_> {
@@ -377,7 +376,9 @@ impl OracleRun<'_> {
         let growth = GROWTH.min(self.plan.stop.blocks.saturating_sub(highest));
         match self.grow(healed_at, growth) {
             // Without stake there are no more blocks, so a tie between two tips is never broken.
-            Err(Verdict::NoProgress(_)) if chain.pos().is_some() && has_no_minter(self.world) => {
+            Err(Verdict::NoProgress(_))
+                if chain.makers() == Makers::Stakers && has_no_minter(self.world) =>
+            {
                 return self.check_all();
             }
             Err(Verdict::NoProgress(_)) if has_expected_fork(self.world.experiment()) => {
@@ -385,10 +386,7 @@ impl OracleRun<'_> {
             }
             grown => grown?,
         }
-        let retarget = chain
-            .pos()
-            .map(|rule| rule.params().retarget)
-            .or(chain.pow().map(|rule| rule.params().retarget));
+        let retarget = chain.genesis().engine.retarget();
         check_pace(self.world, &self.plan, retarget.unwrap_or(Retarget::Off), healed_at)?;
         if never_rests(&chain) { self.agree_between_blocks() } else { self.agree() }
     }
@@ -513,8 +511,7 @@ impl OracleRun<'_> {
 
     /// The minimum number of blocks for the transactions that are pending at validators.
     fn backlog_blocks(&self) -> u32 {
-        let batch_max =
-            self.plan.chain.pbft().map_or(u32::MAX, |rule| rule.params().batch_max.max(1));
+        let batch_max = self.plan.chain.batch_max().unwrap_or(u32::MAX).max(1);
         let pools = || validators(self.world).map(Replica::mempool);
         let pending_max = pools().map(Mempool::len).max().unwrap_or_default();
         let payments_max = (batch_max / self.plan.chain.bundling().size()).max(1);

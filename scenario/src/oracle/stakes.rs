@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use synod_consensus::engine::Makers;
 use synod_ledger::{BlockId, Evidence, Header, OutputKind, PosParams, PublicKey, Seal};
 use synod_machine::{Bytes, PeerId, Time};
 use synod_peer::Peer;
@@ -36,7 +37,7 @@ impl Oracles {
             );
             return Err(Verdict::OverBounds(reason));
         }
-        if self.plan.chain.pos().is_none() {
+        if self.plan.chain.makers() != Makers::Stakers {
             return Ok(());
         }
         let mut wins: BTreeMap<Win, usize> = BTreeMap::new();

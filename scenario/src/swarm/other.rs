@@ -21,8 +21,11 @@ use crate::config::{
 use crate::forge::Forgery;
 
 /// Generates the scenario of a seed.
-pub(super) fn draw(name: &str, seed: u64, fixed: Fixed) -> Result<Scenario, ScenarioError> {
-    let engine = EngineType::named(name).expect("the program has added the engine");
+pub(super) fn draw(
+    engine: &'static EngineType,
+    seed: u64,
+    fixed: Fixed,
+) -> Result<Scenario, ScenarioError> {
     let mut scenario = if engine.about().is_final() {
         pbft::draw_plain(seed, fixed.nodes).0
     } else {

@@ -281,7 +281,7 @@ mod tests {
 
     #[test]
     fn a_failure_names_its_run_and_the_command_that_repeats_it() {
-        let chain = unsafe_run(SwarmTest::of_engine(Swarm::Pbft).with_gossip(Some("mesh")));
+        let chain = unsafe_run(SwarmTest::of_engine(Swarm::of("pbft")).with_gossip(Some("mesh")));
         assert_eq!(
             chain.failure("abc"),
             "FAILED scenario=swarm/pbft seed=7 commit=abc step=0 time=0.000000000s: unsafe \
@@ -298,7 +298,7 @@ mod tests {
     #[test]
     fn given_nodes_and_parameters_hold_in_every_seed_and_era() {
         let params = EngineFields::from([("batch_max".to_owned(), 7.into())]);
-        let test = SwarmTest::of_engine(Swarm::Pbft).with_params(Box::leak(Box::new(params)));
+        let test = SwarmTest::of_engine(Swarm::of("pbft")).with_params(Box::leak(Box::new(params)));
         assert!(test.with_nodes(3).is_none() && test.with_nodes(41).is_none());
         let test = test.with_nodes(6).expect("it is in range").with_switches(1);
         for scenario in (0..20).map(|seed| test.scenario(seed)) {
@@ -315,7 +315,7 @@ mod tests {
 
     #[test]
     fn a_panic_before_the_run_is_a_failure_of_its_seed() {
-        let run = SwarmTest::of_engine(Swarm::Other("unknown")).run_seed(3);
+        let run = SwarmTest::of_engine(Swarm::of("unknown")).run_seed(3);
         assert_eq!((run.seed, run.verdict().as_str()), (3, "broken"));
     }
 }

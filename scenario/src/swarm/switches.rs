@@ -106,7 +106,7 @@ impl SwitchGenerator<'_> {
         if about.makers() != Makers::Validators {
             return switch;
         }
-        let plugin = EngineType::named(about.name).ok();
+        let plugin = EngineType::find(about.name).filter(|engine| engine.is_plugin());
         if is_changed
             && let Some(validators) = self.validators(about, at)
             && let Some(params) = match plugin {
@@ -129,7 +129,7 @@ impl SwitchGenerator<'_> {
     /// A switch to a random built-in engine, unless that is the tested one or does not fit.
     fn other_engine(&mut self, at: Span, end: u64) -> Option<Switch> {
         let config = &self.scenario.chain;
-        let name = self.sampler.one_of(&Swarm::ALL).name();
+        let name = self.sampler.one_of(&Swarm::built_in()).name();
         let about = engine::find(name).filter(|_| name != config.engine.about().name)?;
         let mut switch = Switch { at, engine: Some(name.to_owned()), ..Switch::default() };
         if about.makers() == Makers::Validators {

@@ -62,8 +62,8 @@ fn run_test(test: SwarmTest, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
 
 #[test]
 fn proof_of_work_passes_all_oracles_despite_random_faults() {
-    let occurrences = run_all(Swarm::Pow, SEEDS);
-    POW_REGRESSIONS.into_iter().for_each(|seed| drop(run_all(Swarm::Pow, seed..seed + 1)));
+    let occurrences = run_all(Swarm::of("pow"), SEEDS);
+    POW_REGRESSIONS.into_iter().for_each(|seed| drop(run_all(Swarm::of("pow"), seed..seed + 1)));
     for name in ["crashes", "forks", "recoveries", "reorganisations"] {
         assert!(occurrences[name] > 0, "{name} must occur in some runs: {occurrences:?}");
     }
@@ -71,9 +71,9 @@ fn proof_of_work_passes_all_oracles_despite_random_faults() {
 
 #[test]
 fn proof_of_stake_passes_all_oracles_despite_random_faults() {
-    let mut occurrences = run_all(Swarm::Pos, SEEDS);
+    let mut occurrences = run_all(Swarm::of("pos"), SEEDS);
     for (name, count) in
-        POS_REGRESSIONS.into_iter().flat_map(|seed| run_all(Swarm::Pos, seed..seed + 1))
+        POS_REGRESSIONS.into_iter().flat_map(|seed| run_all(Swarm::of("pos"), seed..seed + 1))
     {
         *occurrences.entry(name).or_default() += count;
     }
@@ -84,7 +84,7 @@ fn proof_of_stake_passes_all_oracles_despite_random_faults() {
 
 #[test]
 fn pbft_passes_all_oracles_despite_random_faults_and_adversaries() {
-    let occurrences = run_all(Swarm::Pbft, PBFT_SEEDS);
+    let occurrences = run_all(Swarm::of("pbft"), PBFT_SEEDS);
     let adversaries = Behaviour::NAMES.into_iter().filter(|name| *name != "honest");
     for name in adversaries.chain(["crashes", "recoveries", "state transfers", "view changes"]) {
         assert!(
@@ -100,12 +100,12 @@ fn pbft_passes_all_oracles_despite_random_faults_and_adversaries() {
     PBFT_REGRESSIONS
         .into_iter()
         .filter(|seed| !PBFT_SEEDS.contains(seed))
-        .for_each(|seed| drop(run_all(Swarm::Pbft, seed..seed + 1)));
+        .for_each(|seed| drop(run_all(Swarm::of("pbft"), seed..seed + 1)));
 }
 
 #[test]
 fn switches_pass_all_oracles_despite_random_faults() {
-    for engine in Swarm::ALL {
+    for engine in Swarm::built_in() {
         let test = SwarmTest::of_engine(engine).with_switches(2).with_budget(EVENT_BUDGET);
         assert!(run_test(test, 0..8)["switches"] > 4, "{engine}");
     }
@@ -114,28 +114,28 @@ fn switches_pass_all_oracles_despite_random_faults() {
 /// In this run, a validator that was down during the switch learns decisions before the era block.
 #[test]
 fn a_validator_that_enters_an_era_late_does_not_blame_the_primary() {
-    run_test(SwarmTest::of_engine(Swarm::Pbft).with_switches(2), 44..45);
+    run_test(SwarmTest::of_engine(Swarm::of("pbft")).with_switches(2), 44..45);
 }
 
 #[test]
 fn work_may_be_slow_for_long_after_all_clocks_have_stood_still() {
-    run_all(Swarm::Pow, 640_272_479..640_272_480);
+    run_all(Swarm::of("pow"), 640_272_479..640_272_480);
 }
 
 #[test]
 fn a_replaced_transaction_returns_when_a_full_mempool_evicts_its_replacement() {
-    run_all(Swarm::Pow, 530_118_871..530_118_872);
-    run_all(Swarm::Pos, 530_118_802..530_118_803);
+    run_all(Swarm::of("pow"), 530_118_871..530_118_872);
+    run_all(Swarm::of("pos"), 530_118_802..530_118_803);
 }
 
 #[test]
 fn a_replaced_transaction_returns_with_its_parent() {
-    run_all(Swarm::Pos, 905_173_348..905_173_349);
+    run_all(Swarm::of("pos"), 905_173_348..905_173_349);
 }
 
 #[test]
 fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
-    let test = SwarmTest::of_engine(Swarm::Pbft);
+    let test = SwarmTest::of_engine(Swarm::of("pbft"));
     let mut engines = BTreeSet::new();
     let mut switched = 0;
     for seed in 0..100 {
@@ -155,7 +155,7 @@ fn some_seeds_have_switches_and_the_rest_of_their_scenarios_stays() {
 fn results_do_not_depend_on_the_number_of_threads() {
     let digests = |jobs| {
         let mut digests = Vec::new();
-        SwarmTest::of_engine(Swarm::Pow).run_seeds(0..6, jobs, |run| {
+        SwarmTest::of_engine(Swarm::of("pow")).run_seeds(0..6, jobs, |run| {
             digests.push((run.seed, run.report.digest));
             true
         });
@@ -171,9 +171,9 @@ fn results_do_not_depend_on_the_number_of_threads() {
 
 #[test]
 fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
-    let scenario = Swarm::Pow.varied_scenario(1, None);
-    let whole = SwarmTest::of_engine(Swarm::Pow).run(&scenario);
-    let within = |budget| SwarmTest::of_engine(Swarm::Pow).with_budget(budget).run(&scenario);
+    let scenario = Swarm::of("pow").varied_scenario(1, None);
+    let whole = SwarmTest::of_engine(Swarm::of("pow")).run(&scenario);
+    let within = |budget| SwarmTest::of_engine(Swarm::of("pow")).with_budget(budget).run(&scenario);
     let short = within(whole.report.events / 4);
     assert_eq!([short.verdict(), whole.verdict()], ["cut short", "pass"]);
     assert!(short.report.events < whole.report.events, "{short:?}");
@@ -185,7 +185,7 @@ fn a_run_beyond_its_budget_is_cut_short_and_says_so() {
 #[test]
 fn a_swarm_that_is_stopped_reports_no_more_runs() {
     let mut reported = Vec::new();
-    SwarmTest::of_engine(Swarm::Pow).run_seeds(3..1_000_000, 2, |run| {
+    SwarmTest::of_engine(Swarm::of("pow")).run_seeds(3..1_000_000, 2, |run| {
         reported.push(run.seed);
         run.seed < 5
     });
@@ -195,7 +195,7 @@ fn a_swarm_that_is_stopped_reports_no_more_runs() {
 #[test]
 fn generated_scenarios_round_trip_through_toml_and_heal_last() {
     for (swarm, seed) in
-        Swarm::ALL.into_iter().flat_map(|swarm| (0..200).map(move |seed| (swarm, seed)))
+        Swarm::built_in().into_iter().flat_map(|swarm| (0..200).map(move |seed| (swarm, seed)))
     {
         let scenario = swarm.varied_scenario(seed, None);
         assert_eq!(Scenario::parse(&scenario.to_toml()), Ok(scenario.clone()), "{swarm} {seed}");
@@ -203,14 +203,17 @@ fn generated_scenarios_round_trip_through_toml_and_heal_last() {
         // Validators with more than f faulty ones may stop for ever, so their network never heals.
         let heals = scenario.actions.iter().any(|action| matches!(action, Action::Heal { .. }));
         let is_last = matches!(last, Some(Action::Heal { .. }));
-        assert!(if heals { is_last } else { swarm == Swarm::Pbft }, "{swarm} {seed}: {last:?}");
+        assert!(
+            if heals { is_last } else { swarm == Swarm::of("pbft") },
+            "{swarm} {seed}: {last:?}"
+        );
     }
 }
 
 #[test]
 fn proof_of_stake_uses_only_small_rings() {
     for seed in 0..300 {
-        let scenario = Swarm::Pos.scenario(seed);
+        let scenario = Swarm::of("pos").scenario(seed);
         let is_ring = matches!(
             scenario.topology,
             Topology::Ring { .. } | Topology::RandomRegular { degree: 2 }
@@ -226,7 +229,7 @@ fn proof_of_stake_uses_only_small_rings() {
 
 #[test]
 fn each_kind_of_fault_occurs_in_some_runs_and_is_missing_in_others() {
-    let scenarios: Vec<Scenario> = (0..300).map(|seed| Swarm::Pow.scenario(seed)).collect();
+    let scenarios: Vec<Scenario> = (0..300).map(|seed| Swarm::of("pow").scenario(seed)).collect();
     let count = |has_fault: fn(&Scenario) -> bool| {
         scenarios.iter().filter(|scenario| has_fault(scenario)).count()
     };

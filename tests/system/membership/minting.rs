@@ -135,8 +135,8 @@ async fn a_node_whose_own_key_returns_catches_up_unless_the_chain_is_reset() {
     next_block(&api(&net, "peer1")).await;
 }
 
-const fn with_stake(settings: &mut Settings) {
-    settings.consensus = Consensus::Pos;
+fn with_stake(settings: &mut Settings) {
+    settings.consensus = Consensus::of("pos");
     settings.block_time = Duration::from_secs(2);
 }
 

@@ -1,9 +1,16 @@
 //! One replica with an engine that decides alone, as soon as it has a transaction.
 
-use synod_ledger::Height;
+use alloc::vec::Vec;
+
+use synod_ledger::{BlockTree, Height, SharedHeader};
+use synod_machine::{Key, Time};
 
 use super::*;
 use crate::Command;
+use crate::chain::Params;
+use crate::contract::Context;
+use crate::rule::HeaderError;
+use crate::table::register;
 use crate::testing::test_peer::TestReplica;
 use crate::testing::{coin, pay};
 

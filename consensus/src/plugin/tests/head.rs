@@ -1,8 +1,19 @@
 //! One replica with an engine that chooses the head.
 
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use synod_ledger::{Block, BlockId, BlockTree, SharedHeader, U256};
+use synod_machine::{Key, Time};
+
 use super::*;
 use crate::Timer;
+use crate::chain::Params;
+use crate::contract::{ChainEvent, Context};
 use crate::eras::StoreSummary;
+use crate::record::Record;
+use crate::rule::HeaderError;
+use crate::table::register;
 use crate::testing::test_peer::TestReplica;
 use crate::testing::{Branch, claim_with_work, headers};
 

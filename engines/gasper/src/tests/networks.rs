@@ -43,7 +43,7 @@ fn the_swarm_finds_no_failure() {
 #[test]
 fn the_chain_goes_on_when_a_slashing_takes_back_a_justification() {
     const SEED: u64 = 910_100_453;
-    let scenario = Swarm::Other(register::<Gasper>().about().name).varied_scenario(SEED, None);
+    let scenario = Swarm::of(register::<Gasper>().about().name).varied_scenario(SEED, None);
     assert_eq!(run_scenario(&scenario, SEED).verdict, Verdict::Pass);
 }
 
@@ -52,7 +52,7 @@ fn the_chain_goes_on_when_a_slashing_takes_back_a_justification() {
 #[test]
 fn a_tip_that_is_reported_late_has_left_no_final_block() {
     const SEED: u64 = 640_272_429;
-    let scenario = Swarm::Other(register::<Gasper>().about().name).varied_scenario(SEED, None);
+    let scenario = Swarm::of(register::<Gasper>().about().name).varied_scenario(SEED, None);
     assert_eq!(run_scenario(&scenario, SEED).verdict, Verdict::Pass);
 }
 

@@ -11,7 +11,7 @@ use crate::{engine, figures, plan, window};
 
 /// The swarm without switches, so that a seed stays the run that once failed.
 fn swarm_of(name: &str) -> SwarmTest {
-    SwarmTest::of_engine(Swarm::Other(engine(name).about().name)).with_switches(0)
+    SwarmTest::of_engine(Swarm::of(engine(name).about().name)).with_switches(0)
 }
 
 /// Runs the small networks among the first seeds, whose number `SYNOD_SEEDS` sets. A large one can

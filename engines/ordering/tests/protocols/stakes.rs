@@ -114,7 +114,7 @@ fn wrong_stakes_and_engines_that_count_votes_are_refused() {
 #[test]
 fn the_swarm_draws_stakes_in_some_seeds_but_not_in_those_of_known_failures() {
     let has_stakes = |name, seed| {
-        let scenario = SwarmTest::of_engine(Swarm::Other(engine(name).about().name)).scenario(seed);
+        let scenario = SwarmTest::of_engine(Swarm::of(engine(name).about().name)).scenario(seed);
         !scenario.chain().expect("it is valid").stakes().are_equal()
     };
     let count = (0..60).filter(|seed| has_stakes("tendermint", *seed)).count();
@@ -127,7 +127,7 @@ fn the_swarm_draws_stakes_in_some_seeds_but_not_in_those_of_known_failures() {
 
 #[test]
 fn the_swarm_draws_small_stakes_and_zipfs_and_those_of_nine_digits() {
-    let swarm = Swarm::Other(engine("jolteon").about().name);
+    let swarm = Swarm::of(engine("jolteon").about().name);
     let range_of = |seed| {
         let scenario = swarm.scenario(seed);
         let stakes = scenario.chain.engine.added_params()?.get("stakes")?.as_array()?;
@@ -164,7 +164,7 @@ fn a_seal_is_longer_only_where_a_quorum_needs_it() {
     for (name, validators, heavy, bytes) in table {
         let scenario = scenario(&committee(name, validators, heavy)).expect("it is valid");
         let chain = scenario.chain().expect("it is valid");
-        assert_eq!(chain.other().expect("a plugin").seal_bytes_max(), bytes, "{name}, {heavy}");
+        assert_eq!(chain.rule().seal_bytes_max().expect("a plugin"), bytes, "{name}, {heavy}");
     }
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn first_failure(
     seeds: std::ops::Range<u64>,
     budget: u64,
 ) -> Option<String> {
-    let test = SwarmTest::of_engine(Swarm::Other(name)).with_switches(0).with_budget(budget);
+    let test = SwarmTest::of_engine(Swarm::of(name)).with_switches(0).with_budget(budget);
     let has_failed = |run: &SeedRun| !run.report.verdict.is_pass();
     seeds.map(|seed| test.run_seed(seed)).find(has_failed).map(|run| run.failure(""))
 }

@@ -3,7 +3,6 @@
 //! The search does not know what a message holds. Many lies name a value that is not there, and
 //! most others are rejected. So one try holds several.
 
-use synod_consensus::engine::EngineType;
 use synod_scenario::config::Mutation::{
     HigherNumber, LowerNumber, OlderCertificate, OlderReference,
 };
@@ -97,7 +96,6 @@ impl Draw<'_> {
     }
 
     fn lie_kinds(&self) -> &'static [&'static str] {
-        let engine = EngineType::named(self.target.chain.about().name);
-        engine.map(EngineType::lie_kinds).unwrap_or_default()
+        self.target.chain.engine().lie_kinds()
     }
 }

@@ -102,7 +102,7 @@ fn compared_with_honest(
 fn settings() -> Settings {
     let amount = Amount::from_coins(1_000_000);
     Settings {
-        consensus: Consensus::Pbft,
+        consensus: Consensus::of("pbft"),
         nodes: NODES,
         ledger: LedgerSettings { subsidy: Amount::ZERO, fee_min: FEE, ..LedgerSettings::default() },
         wallets: vec![WalletSettings { name: "owner".into(), amount, coins: COINS, key: None }],

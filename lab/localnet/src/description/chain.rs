@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_consensus::PaymentRoute;
-use synod_consensus::engine::EngineError;
+use synod_consensus::engine::{EngineError, Makers};
 use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, EngineFields, Genesis, Lottery, VALIDATORS_MAX};
 use synod_scenario::config::staked_coins;
@@ -85,17 +85,17 @@ impl ChainDescription {
     /// The parameters that are set, plus those whose default on real nodes differs from the
     /// engine's.
     pub(crate) fn chosen_params(&self) -> EngineFields {
-        let defaults: &[(&str, u64)] = match (self.consensus, self.lottery) {
+        let defaults: &[(&str, u64)] = match (self.consensus.makers(), self.lottery) {
             // Processes that share a few cores need longer to fill a batch. The other two values
             // are from the example in Castro and Liskov 1999, section 4.3.
-            (Consensus::Pbft, _) => {
+            (Makers::Validators, _) if !self.consensus.engine().is_plugin() => {
                 &[("batch_delay_ms", 10), ("checkpoint_interval", 100), ("watermark_window", 200)]
             }
             // The depth is three epochs of 64 blocks. An honest majority of stakers contributes
             // more than 32 of a seed's 64 bits. The other values are those of a genesis file.
-            (Consensus::Pos, Lottery::Epoch) => &[("stake_depth", 192), ("unbonding", 256)],
-            (Consensus::Pos, Lottery::Parent) => &[("stake_depth", 32), ("unbonding", 256)],
-            (Consensus::Other(_) | Consensus::Pow, _) => &[],
+            (Makers::Stakers, Lottery::Epoch) => &[("stake_depth", 192), ("unbonding", 256)],
+            (Makers::Stakers, Lottery::Parent) => &[("stake_depth", 32), ("unbonding", 256)],
+            _ => &[],
         };
         let defaults = defaults.iter().map(|&(name, value)| (name.to_owned(), value.into()));
         let set = self.params.iter().map(|(name, value)| (name.replace('-', "_"), value.clone()));

@@ -9,7 +9,7 @@ use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 
 use crate::description::pace::Feature;
-use crate::description::settings::{Consensus, NODES_MAX, Replacing, Transport};
+use crate::description::settings::{NODES_MAX, Replacing, Transport};
 use crate::description::{Description, NodeId, links_between};
 use crate::error::LocalnetError;
 
@@ -79,21 +79,22 @@ impl Description {
         let has_room = validators <= self.chain.consensus.about().validators_max()
             && (validators <= self.nodes.full().len() || !self.chain.id.is_empty())
             && self.validators.nodes().iter().all(|index| !self.nodes[*index].light);
-        match self.chain.consensus {
-            Consensus::Other(_) if !has_room => setting(
+        let engine = self.chain.consensus.engine();
+        match engine.makers() {
+            _ if engine.is_plugin() && !has_room => setting(
                 "validators",
                 "there can be at most 255 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
             ),
-            Consensus::Other(engine) => engine
+            _ if engine.is_plugin() => engine
                 .check(&self.chain.params, validators)
                 .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
-            Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
+            Makers::Validators if !has_room || validators < VALIDATORS_MIN => setting(
                 "validators",
                 "pbft needs from 4 to 128 validators, and each must be a full node; change \
                  `--validators` or `--nodes`",
             ),
-            Consensus::Pos
+            Makers::Stakers
                 if self.chain.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) =>
             {
                 setting(
@@ -101,7 +102,7 @@ impl Description {
                     "proof of stake needs 2s or more, because stakers have one attempt per second",
                 )
             }
-            Consensus::Pbft | Consensus::Pos | Consensus::Pow => self.chain_config().map(drop),
+            _ => self.chain_config().map(drop),
         }
     }
 

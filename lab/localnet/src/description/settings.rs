@@ -194,7 +194,7 @@ impl Default for Settings {
             prune: false,
             validators: 0,
             nodes: 5,
-            consensus: Consensus::Pow,
+            consensus: Consensus::default(),
             // The target is derived from the rate, so a higher rate would give the same lottery.
             // Even a single node with the shortest block time needs 200 hashes for a block.
             hash_rate: 2_000,
@@ -285,7 +285,8 @@ mod tests {
 
     #[test]
     fn more_nodes_than_validators_get_a_warning() {
-        let devnet = Settings { consensus: Consensus::Pbft, nodes: 129, ..Settings::default() };
+        let devnet =
+            Settings { consensus: Consensus::of("pbft"), nodes: 129, ..Settings::default() };
         let devnet = devnet.describe().expect("the settings are valid");
         assert!(
             devnet.validators_warning().is_some_and(|it| it.starts_with("only 128 of the 129"))

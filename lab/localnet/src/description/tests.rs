@@ -98,7 +98,8 @@ fn the_first_settings_fit_a_changed_network_and_undo_nothing() {
 
 #[test]
 fn validators_are_found_by_their_keys() {
-    let settings = Settings { consensus: Consensus::Pbft, validators: 4, ..Settings::default() };
+    let settings =
+        Settings { consensus: Consensus::of("pbft"), validators: 4, ..Settings::default() };
     let (dir, mut description) = created(&settings);
     description.nodes =
         (0..5).rev().map(NodeId).map(|index| description.nodes[index].clone()).collect();

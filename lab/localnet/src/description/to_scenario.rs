@@ -4,18 +4,18 @@
 use synod_consensus::PaymentRoute as Route;
 use synod_consensus::engine::EngineError;
 use synod_dht::OverlayKind;
-use synod_ledger::{EngineFields, Lottery as Draw};
+use synod_ledger::Lottery as Draw;
 use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use synod_peer::Behaviour;
 use synod_scenario::Scenario;
 use synod_scenario::config::{
     Action, AdversaryConfig, ChainConfig, Coins, EngineConfig, GossipConfig, LoadConfig, Lottery,
-    MeshConfig, OtherEngine, OverlaysConfig, PaymentRoute, Retarget, ValidatorBehaviour,
+    MeshConfig, OverlaysConfig, PaymentRoute, Retarget, ValidatorBehaviour,
 };
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
 use crate::description::selection::selection;
-use crate::description::settings::{Consensus, Gossip};
+use crate::description::settings::Gossip;
 use crate::description::{Description, NodeId};
 use crate::error::LocalnetError;
 
@@ -110,20 +110,17 @@ impl Description {
 
     /// The engine, with its own defaults.
     fn engine(&self) -> EngineConfig {
-        let validators = self.validators.count() as u32;
-        match self.chain.consensus {
-            Consensus::Other(engine) => {
-                let params = engine.complete(&EngineFields::new()).unwrap_or_default();
-                let validators = Some(validators);
-                EngineConfig::Other(OtherEngine { engine, validators, params })
-            }
-            Consensus::Pbft => EngineConfig::pbft(validators),
-            Consensus::Pos => {
-                let minters = self.nodes.founder_count() as u32;
-                EngineConfig::pos(minters, Coins(self.chain.stake), self.chain.slasher)
-            }
-            Consensus::Pow => EngineConfig::Pow,
-        }
+        let consensus = self.chain.consensus;
+        let makers = match consensus.has_validators() {
+            true => self.validators.count(),
+            false => self.nodes.founder_count(),
+        };
+        EngineConfig::of(
+            consensus.engine(),
+            makers as u32,
+            Coins(self.chain.stake),
+            self.chain.slasher,
+        )
     }
 }
 
@@ -173,8 +170,9 @@ mod tests {
     use synod_consensus::engine::params_of;
     use synod_scenario::config::Founders;
 
-    use super::*;
-    use crate::description::settings::Settings;
+    use synod_ledger::EngineFields;
+
+    use crate::description::settings::{Consensus, Settings};
 
     fn settings(consensus: Consensus, name: &str, value: impl Into<Value>) -> Settings {
         let params = [(name.to_owned(), value.into())].into();
@@ -190,7 +188,7 @@ mod tests {
     #[test]
     fn each_parameter_of_a_built_in_engine_changes_itself_and_no_other() {
         let mut tried = 0;
-        for consensus in [Consensus::Pbft, Consensus::Pos, Consensus::Pow] {
+        for consensus in [Consensus::of("pbft"), Consensus::of("pos"), Consensus::of("pow")] {
             let usual = Settings { consensus, ..Settings::default() };
             for (name, default) in usual.chain().all_params().expect("the defaults are valid") {
                 let changed = settings(consensus, &name.replace('_', "-"), 77);
@@ -209,10 +207,16 @@ mod tests {
     #[test]
     fn a_wrong_parameter_is_named() {
         let table = [
-            (settings(Consensus::Pow, "target", 1), "unknown parameter `target`; it has none"),
-            (settings(Consensus::Pbft, "validators", 4), "it has batch_delay_ms, batch_max, "),
-            (settings(Consensus::Pbft, "batch_max", "many"), "`batch_max`: invalid type"),
-            (settings(Consensus::Pos, "finder_share", 256), "`finder_share`: invalid value"),
+            (
+                settings(Consensus::of("pow"), "target", 1),
+                "unknown parameter `target`; it has none",
+            ),
+            (
+                settings(Consensus::of("pbft"), "validators", 4),
+                "it has batch_delay_ms, batch_max, ",
+            ),
+            (settings(Consensus::of("pbft"), "batch_max", "many"), "`batch_max`: invalid type"),
+            (settings(Consensus::of("pos"), "finder_share", 256), "`finder_share`: invalid value"),
         ];
         for (settings, expected) in table {
             let error = settings.describe().expect_err(expected).to_string();

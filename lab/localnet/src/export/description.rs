@@ -162,8 +162,11 @@ mod tests {
     fn the_genesis_counts_where_the_settings_lack_its_lottery() {
         let base = tempfile::tempdir().expect("a directory");
         let dir = base.path().join("net");
-        let settings =
-            Settings { consensus: Consensus::Pos, lottery: Lottery::Parent, ..Settings::default() };
+        let settings = Settings {
+            consensus: Consensus::of("pos"),
+            lottery: Lottery::Parent,
+            ..Settings::default()
+        };
         drop(Network::create(&dir, &settings, "-".as_ref()).expect("the directory is new"));
         let manifest = std::fs::read_to_string(dir.join(MANIFEST)).expect("a manifest");
         let of_first_release = manifest.replace("lottery = \"parent\"\n", "");

@@ -198,7 +198,7 @@ async fn a_network_that_was_small_at_times_stays_connected() {
 
 #[tokio::test]
 async fn an_added_node_has_no_stake_but_the_one_that_it_takes_over() {
-    let mut script = Script::new(&Settings { consensus: Consensus::Pos, ..three() });
+    let mut script = Script::new(&Settings { consensus: Consensus::of("pos"), ..three() });
     script.add();
     script.add();
     script.remove(NodeId(0));

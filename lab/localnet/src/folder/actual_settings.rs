@@ -8,10 +8,7 @@ use std::time::Duration;
 
 use synod_consensus::engine::params_of;
 use synod_experiment::protocols::Fingerprint;
-use synod_ledger::{
-    Amount, Balance, Engine, EngineFields, Genesis, LedgerParams, PosParams, PowParams, Retarget,
-    RulesVersion,
-};
+use synod_ledger::{Amount, Balance, EngineFields, Genesis, LedgerParams, Retarget, RulesVersion};
 use synod_node::config::{Config, load_genesis};
 use synod_scenario::config::staked_coins;
 
@@ -188,12 +185,11 @@ impl Settings {
             self.validators = engine.validators().len();
         }
         self.block_time = engine.block_time_ms().map_or(self.block_time, Duration::from_millis);
-        if let Engine::Pos(PosParams { retarget, .. }) | Engine::Pow(PowParams { retarget, .. }) =
-            engine
+        if let Some(retarget) = engine.retarget()
             && !genesis.is_on_demand()
         {
             self.retarget_window = match retarget {
-                Retarget::Lwma { window } => *window,
+                Retarget::Lwma { window } => window,
                 Retarget::Off => 0,
             };
         }
@@ -305,11 +301,11 @@ mod tests {
     fn the_genesis_counts_where_a_fixed_setting_was_edited() {
         let base = tempfile::tempdir().expect("a directory");
         let params = [("finder_share".to_owned(), 7.into())].into();
-        let settings = Settings { consensus: Consensus::Pos, params, ..Settings::default() };
+        let settings = Settings { consensus: Consensus::of("pos"), params, ..Settings::default() };
         let network = create(base.path(), &settings);
         let edits: [(&str, Edit); 12] = [
             ("block_time", |it| it.block_time *= 2),
-            ("consensus = pbft", |it| it.consensus = Consensus::Pbft),
+            ("consensus = pbft", |it| it.consensus = Consensus::of("pbft")),
             ("ledger.maturity", |it| it.ledger.maturity = 1),
             ("lottery", |it| it.lottery = Lottery::Parent),
             ("name", |it| it.name.push('x')),

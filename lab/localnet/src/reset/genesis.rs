@@ -163,7 +163,7 @@ mod tests {
 
     #[test]
     fn the_stake_of_a_light_client_is_never_the_only_one() {
-        let (_base, network) = create(Consensus::Pos, 2);
+        let (_base, network) = create(Consensus::of("pos"), 2);
         let mut changed = network.description().clone();
         changed.nodes[NodeId(0)].name = "stakeless".to_owned();
         changed.nodes[NodeId(1)].light = true;
@@ -173,7 +173,7 @@ mod tests {
 
     #[test]
     fn the_difficulty_is_that_of_a_new_network_with_the_present_nodes() {
-        for consensus in [Consensus::Pos, Consensus::Pow] {
+        for consensus in [Consensus::of("pos"), Consensus::of("pow")] {
             let (_base, network) = create(consensus, 3);
             let mut changed = network.description().clone();
             changed.nodes.remove(NodeId(0));

@@ -85,7 +85,7 @@ impl SeededScenario {
                 synod_scenario::swarm::SwarmTest::of_overlay(overlay).scenario(self.seed),
             )
         } else {
-            let swarm = self.swarm.unwrap_or(Swarm::Pow);
+            let swarm = self.swarm.unwrap_or_default();
             let options = EngineOptions {
                 engine: swarm,
                 gossip: self.gossip.as_deref(),

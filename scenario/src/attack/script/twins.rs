@@ -45,7 +45,7 @@ fn quorum(target: &Target) -> u64 {
 /// The same if there were this much stake in all.
 fn quorum_among(target: &Target, total: u64) -> u64 {
     let about = target.chain.about();
-    let stated = target.chain.other().and_then(|rule| rule.engine().quorum(total as usize));
+    let stated = target.chain.engine().quorum(total as usize);
     let implied = about.faults.quorum(total as usize) as u64;
     match stated {
         Some(stated) => stated as u64,
@@ -281,7 +281,7 @@ async fn give_up(stage: &mut Stage, far: &[usize], is_rival_final: bool) -> End 
     let wait = finality_wait(&attack);
     stage.give_up_after(wait, &lack).await;
     let name = target.chain.about().name;
-    if target.chain.other().is_some() && target.chain.stated_quorum_stake().is_none() {
+    if target.chain.engine().is_plugin() && target.chain.stated_quorum_stake().is_none() {
         stage
             .tell(format!("{name} states no quorum, so the attack has assumed {quorum} {unit}"))
             .await;

@@ -2,8 +2,7 @@
 
 use synod_consensus::engine::{self, About, EngineType, Makers, params_of};
 use synod_ledger::{
-    Amount, Engine, EngineFields, Era, FieldValue, Genesis, PosParams, PowParams,
-    STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN,
+    Amount, Engine, EngineFields, Era, FieldValue, Genesis, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX,
 };
 use synod_machine::PeerId;
 use synod_sim::model::Span;
@@ -74,7 +73,7 @@ impl Switch {
             None if present.is_empty() => full.iter().copied().take(VALIDATORS_MAX).collect(),
             None => present,
         };
-        let min = if EngineType::named(about.name).is_ok() { 1 } else { VALIDATORS_MIN };
+        let min = EngineType::find(about.name).map_or(1, |it| *it.validator_counts().start());
         let max = about.validators_max();
         if !(min..=max).contains(&nodes.len()) {
             let expected = format!("{min} to {max} full nodes for {}", about.name);
@@ -183,12 +182,7 @@ impl Past<'_> {
         let later = self.genesis.eras().iter().rev().map(Era::is_on_demand);
         let eras = self.engines().zip(later.chain([self.first.is_on_demand()]));
         let mut timed = eras.filter(|(_, is_on_demand)| !is_on_demand);
-        let last = timed.find_map(|(engine, _)| match *engine {
-            Engine::Other(_) | Engine::Pbft(_) => None,
-            Engine::Pos(PosParams { retarget, .. }) | Engine::Pow(PowParams { retarget, .. }) => {
-                Some(retarget)
-            }
-        });
+        let last = timed.find_map(|(engine, _)| engine.retarget());
         match last {
             Some(synod_ledger::Retarget::Lwma { window }) => Retarget::Lwma { window },
             Some(synod_ledger::Retarget::Off) => Retarget::Off,
@@ -228,7 +222,8 @@ impl Past<'_> {
             true => params_of(self.genesis),
             false => self.context.params.clone(),
         };
-        let Ok(engine) = EngineType::named(about.name) else { return params };
+        let plugin = EngineType::find(about.name).filter(|engine| engine.is_plugin());
+        let Some(engine) = plugin else { return params };
         // What followed from the old block time follows from the new one.
         if let Some(block_time_ms) = self.genesis.engine.block_time_ms() {
             let derived = engine.genesis(EngineFields::new(), Vec::new(), block_time_ms).params;
@@ -273,5 +268,5 @@ fn find_engine(name: &str) -> Result<&'static About, ScenarioError> {
 
 /// Whether a genesis has a block time for the engine, as for all but pBFT.
 fn has_block_time(about: &About) -> bool {
-    about.makers() != Makers::Validators || EngineType::named(about.name).is_ok()
+    EngineType::find(about.name).is_some_and(EngineType::has_block_time)
 }

@@ -54,7 +54,7 @@ pub(super) fn pending_payments(world: &World<Trial>) -> usize {
 /// validator any more.
 pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica> {
     let nodes = world.experiment().scenario_plan().validators();
-    let is_added = world.experiment().chain().other().is_some();
+    let is_added = world.experiment().chain().engine().is_plugin();
     let is_retired = move |peer: PeerId| {
         is_added && world.net().disk(peer).get(&Record::disk_loss_marker().0).is_some()
     };

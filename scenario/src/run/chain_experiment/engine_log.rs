@@ -40,7 +40,7 @@ impl EngineLog {
             earlier_rounds: 0,
             decided: BTreeMap::new(),
             commit_steps: BTreeMap::new(),
-            oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
+            oracle: chain.engine().oracle().map(Mutex::new),
             violation: None,
             conflict: None,
         }

@@ -190,7 +190,7 @@ mod tests {
                 "block_time = 2s, not 3s",
             ),
             (
-                Settings { consensus: Consensus::Pbft, ..current.clone() },
+                Settings { consensus: Consensus::of("pbft"), ..current.clone() },
                 "consensus = pow, not pbft",
             ),
             (Settings { slasher: false, ..current.clone() }, "slasher = true, not false"),
@@ -201,7 +201,7 @@ mod tests {
             let error = current.check_change(&new).expect_err(expected).to_string();
             assert_eq!(error, format!("this network was created with {expected}"));
         }
-        let voters = Settings { consensus: Consensus::Pbft, ..current };
+        let voters = Settings { consensus: Consensus::of("pbft"), ..current };
         let named = Settings { validators: 5, ..voters.clone() };
         voters.check_change(&named).expect("all five peers are validators already");
     }

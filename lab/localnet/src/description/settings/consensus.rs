@@ -1,47 +1,40 @@
 //! The consensus engine of a local network.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
-use synod_ledger::VALIDATORS_MIN;
+use synod_consensus::engine::{About, EngineError, EngineType, Makers};
 
 /// The consensus engine. Files store it by name.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Consensus {
-    /// An engine that the program has added.
-    Other(&'static EngineType),
-    /// Practical Byzantine fault tolerance (BFT): validators vote, and decided blocks are final.
-    Pbft,
-    /// Proof of stake: each staker has one attempt per second, with a chance proportional to its
-    /// stake.
-    Pos,
-    /// Proof of work with SHA-256 and a limited hash rate per node.
-    #[default]
-    Pow,
-}
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Consensus(&'static EngineType);
 
 impl Consensus {
     /// The engine of this program that has this name.
     pub fn named(name: &str) -> Result<Self, EngineError> {
-        let built_in = [Self::Pbft, Self::Pos, Self::Pow]
-            .into_iter()
-            .find(|engine| engine.about().name == name);
-        built_in.map_or_else(|| EngineType::named(name).map(Self::Other), Ok)
+        EngineType::named(name).map(Self)
+    }
+
+    /// The same for a name in the program's own code.
+    ///
+    /// # Panics
+    ///
+    /// If the program has no such engine.
+    pub fn of(name: &'static str) -> Self {
+        Self::named(name).expect("the program has the engine")
+    }
+
+    /// Its entry in the table of engines.
+    pub const fn engine(self) -> &'static EngineType {
+        self.0
     }
 
     /// The engine's description.
-    pub fn about(self) -> &'static About {
-        let name = match self {
-            Self::Other(engine) => return engine.about(),
-            Self::Pbft => "pbft",
-            Self::Pos => "pos",
-            Self::Pow => "pow",
-        };
-        engine::find(name).expect("the engine is built in")
+    pub const fn about(self) -> &'static About {
+        self.0.about()
     }
 
     /// Who makes the blocks.
-    pub fn makers(self) -> Makers {
-        self.about().makers()
+    pub const fn makers(self) -> Makers {
+        self.0.makers()
     }
 
     /// Whether the genesis names validators.
@@ -50,22 +43,24 @@ impl Consensus {
     }
 
     /// The minimum number of validators.
-    pub(crate) const fn validators_min(self) -> usize {
-        match self {
-            Self::Other(_) => 1,
-            Self::Pbft => VALIDATORS_MIN,
-            Self::Pos | Self::Pow => 0,
-        }
+    pub(crate) fn validators_min(self) -> usize {
+        *self.0.validator_counts().start()
     }
 
     /// Whether the genesis has a block time.
-    pub(crate) const fn has_block_time(self) -> bool {
-        !matches!(self, Self::Pbft)
+    pub(crate) fn has_block_time(self) -> bool {
+        self.0.has_block_time()
     }
 
     /// Whether hash rates decide who makes the blocks.
     pub fn has_miners(self) -> bool {
         self.makers() == Makers::Miners
+    }
+}
+
+impl Default for Consensus {
+    fn default() -> Self {
+        Self(EngineType::by_default())
     }
 }
 

@@ -35,7 +35,9 @@ pub(super) fn page() -> String {
 
 /// All parameters of a plugin as code spans. Only its error for an unknown one lists them.
 fn accepted_names(engine: &str) -> Vec<String> {
-    let Ok(engine) = EngineType::named(engine) else { return Vec::new() };
+    let Some(engine) = EngineType::find(engine).filter(|it| it.is_plugin()) else {
+        return Vec::new();
+    };
     let unknown = EngineFields::from([("x".to_owned(), Value::from(1))]);
     let error = engine.check(&unknown, 4).expect_err("no engine has `x`").to_string();
     let (_, names) = error.split_once("; it has ").expect("the error lists the parameters");
