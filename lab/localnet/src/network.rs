@@ -1,25 +1,27 @@
 //! A network's folder together with its processes.
 //!
-//! [`Network`] only opens a network, and starts, stops and signals its nodes. Every other operation
-//! is a function in a module of its own.
+//! [`Network`] only opens a network, starts, stops and signals its nodes, and reaches their stores.
+//! Every other operation is a function in a module of its own.
 
 pub mod watch;
 
-use std::ops::{Deref, DerefMut};
+use std::ops::{ControlFlow, Deref, DerefMut};
 use std::path::Path;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use serde::de::DeserializeOwned;
+use synod_parallel::ParallelMap;
 
 pub use self::watch::{ChangeWatch, is_down};
 use crate::description::NodeId;
 use crate::description::settings::Settings;
 use crate::error::LocalnetError;
 use crate::folder::lock::NetworkLock;
+use crate::folder::store_task::{StoreAnswer, StoreTask, do_store_task};
 use crate::folder::{Folder, create};
 use crate::poll::Poll;
-use crate::process::machines::{Machines, Placement, Request};
+use crate::process::machines::{self, Machines, Placement, Request};
 use crate::process::{PeerState, Processes};
 
 /// A network's folder, and the processes of its nodes. It dereferences to the [`Folder`].
@@ -256,6 +258,37 @@ impl Network {
             .await;
         remaining
     }
+
+    /// Runs a task on the machine that holds the node's folder.
+    pub(crate) fn on_store(
+        &self,
+        index: NodeId,
+        task: &StoreTask,
+    ) -> Result<StoreAnswer, LocalnetError> {
+        machines::unpack_returned(self, index)?;
+        match machines::holder_of(self, index) {
+            Some(machine) => self.machines().ask(machine, &Request::Store(index, task.clone())),
+            None => do_store_task(self, index, task),
+        }
+    }
+
+    /// Runs a task for several nodes in parallel. The answers are in the order of `indices`.
+    pub(crate) fn on_stores(
+        &self,
+        indices: &[NodeId],
+        task: &StoreTask,
+    ) -> Vec<Result<StoreAnswer, LocalnetError>> {
+        let mut answers = Vec::new();
+        _ = ParallelMap::new(indices.len().min(OPEN_STORES_MAX)).run(
+            indices.iter(),
+            |index, _| Some(self.on_store(*index, task)),
+            |answer| {
+                answers.extend(answer);
+                ControlFlow::Continue(())
+            },
+        );
+        answers
+    }
 }
 
 impl Deref for Network {
@@ -273,6 +306,9 @@ impl DerefMut for Network {
 }
 /// The maximum time for a killed process to disappear.
 pub(crate) const KILL_TIMEOUT: Duration = Duration::from_secs(10);
+/// The maximum number of stores that are open at once, which bounds the memory use of a switch.
+/// Work on a store mostly waits for the disk.
+const OPEN_STORES_MAX: usize = 16;
 
 #[cfg(test)]
 mod tests {

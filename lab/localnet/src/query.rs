@@ -1,8 +1,7 @@
 //! Reads the state of a network, of its nodes and of its ledger.
 //!
-//! No query changes a running node. But `stores` also runs tasks that write to the stores of
-//! stopped nodes, and reading a store or a log first unpacks any files that the node's machine has
-//! sent back.
+//! No query changes a node or its store. If a node's machine has sent its files back in an archive,
+//! the first query that needs them unpacks it.
 
 pub mod balances;
 pub mod block_tree;
@@ -15,6 +14,7 @@ pub mod ids;
 pub mod liveness;
 pub mod machines;
 pub mod merged_log;
+pub(crate) mod node_state;
 pub(crate) mod partition;
 pub mod processes;
 pub mod quorum;
@@ -22,7 +22,6 @@ pub mod reach;
 pub mod side;
 pub mod stakes;
 pub mod status;
-pub mod stores;
 pub mod transaction_proof;
 pub mod transaction_report;
 pub mod transactions;

@@ -23,8 +23,8 @@ use crate::folder::wallets::{FOLDER, Named, UnlockedWallet, Wallets, is_test};
 use crate::folder::{files, stores};
 use crate::network::Network;
 use crate::process::machines;
+use crate::query::node_state::node_states;
 use crate::query::reach;
-use crate::query::stores::node_states;
 
 /// The receiver of a node's block rewards.
 #[derive(Clone, Debug)]

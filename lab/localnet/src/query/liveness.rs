@@ -19,9 +19,9 @@ use crate::description::{Description, NodeId, peer_name};
 use crate::error::LocalnetError;
 use crate::folder::clock::now_unix_ms;
 use crate::network::Network;
+use crate::query::node_state::{self, NodeState};
 use crate::query::partition;
 use crate::query::quorum::{self, NextBlock};
-use crate::query::stores::{self, NodeState};
 use crate::query::{reach, witness};
 
 /// The state that determines a network's liveness, now or after a planned change.
@@ -191,7 +191,7 @@ pub(crate) async fn stall_without(
 ) -> Result<Option<Stall>, LocalnetError> {
     let description = network.description();
     let chain = network.chain()?;
-    let states = stores::node_states(network);
+    let states = node_state::node_states(network);
     let mut staying = description.nodes.full();
     staying.retain(|index| !leaving.contains(index));
     let sides = if states.values().any(NodeState::has_process) {

@@ -13,7 +13,6 @@ use crate::description::NodeId;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
-use crate::query::stores;
 use crate::switch::plan::Plan;
 use crate::switch::terminal::Stores;
 
@@ -89,9 +88,7 @@ fn can_download(plan: &Plan, sides: &[Vec<NodeId>], index: NodeId, source: NodeI
 impl Copies {
     pub(super) async fn make(&self, network: &Network) -> Result<(), LocalnetError> {
         let on_each = |nodes: &[NodeId], task: StoreTask| {
-            stores::on_stores(network, nodes, &task)
-                .into_iter()
-                .try_for_each(|answer| answer.map(drop))
+            network.on_stores(nodes, &task).into_iter().try_for_each(|answer| answer.map(drop))
         };
         on_each(&self.new_stores, StoreTask::Create)?;
         synod_crash::point("switch/stores-created");
@@ -100,14 +97,13 @@ impl Copies {
                 let mut rest = &blocks[..];
                 while !rest.is_empty() {
                     let wanted = rest.iter().copied().take(BATCH_BLOCKS_MAX).collect();
-                    let batch =
-                        match stores::on_store(network, *source, &StoreTask::ReadBlocks(wanted))? {
-                            StoreAnswer::Blocks(batch) if !batch.is_empty() => batch,
-                            _ => {
-                                let node = network.nodes()[receivers[0]].name.clone();
-                                return Err(SwitchError::Pruned { node }.into());
-                            }
-                        };
+                    let batch = match network.on_store(*source, &StoreTask::ReadBlocks(wanted))? {
+                        StoreAnswer::Blocks(batch) if !batch.is_empty() => batch,
+                        _ => {
+                            let node = network.nodes()[receivers[0]].name.clone();
+                            return Err(SwitchError::Pruned { node }.into());
+                        }
+                    };
                     rest = rest.get(batch.len()..).unwrap_or_default();
                     on_each(receivers, StoreTask::AddBlocks(batch))?;
                     tokio::task::yield_now().await;
@@ -172,7 +168,7 @@ impl Sources<'_> {
         if let Some(known) = self.has_body.get(&(index, block)) {
             return Ok(*known);
         }
-        let answer = stores::on_store(self.network, index, &StoreTask::HasBody(block))?;
+        let answer = self.network.on_store(index, &StoreTask::HasBody(block))?;
         let has_body = matches!(answer, StoreAnswer::HasBody(true));
         self.has_body.insert((index, block), has_body);
         Ok(has_body)

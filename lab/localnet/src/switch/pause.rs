@@ -19,8 +19,8 @@ use crate::folder::lock::NetworkLock;
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::process::{PeerState, STOP_GRACE};
+use crate::query::node_state::NodeState;
 use crate::query::processes;
-use crate::query::stores::NodeState;
 use crate::switch::Switched;
 use crate::switch::plan::Plan;
 

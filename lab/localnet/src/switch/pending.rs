@@ -26,7 +26,6 @@ use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
 use crate::query::partition;
 use crate::query::reach::{self, ReachablePeer};
-use crate::query::stores;
 use crate::switch::plan::Plan;
 
 /// The pending transactions to submit once the new era runs, and the warnings so far.
@@ -95,7 +94,7 @@ impl Pending {
             }
             let Some(successor) = find_successor(plan, index) else { continue };
             // An unreadable store has already caused a warning.
-            let answer = stores::on_store(network, index, &StoreTask::ReadTransactions);
+            let answer = network.on_store(index, &StoreTask::ReadTransactions);
             let Ok(StoreAnswer::Transactions(texts)) = answer else { continue };
             let txs = texts.iter().flat_map(|text| decode(text)).collect();
             if let Err(error) = within(limit, give(network, successor, txs)).await {

@@ -30,7 +30,7 @@ use crate::folder::{self, configs};
 use crate::network::Network;
 use crate::process::machines::check_engine_travels;
 use crate::query::machines;
-use crate::query::stores::{self, NodeState};
+use crate::query::node_state::{self, NodeState};
 use crate::switch::request::{SwitchRequest, ValidatorChange, invalid};
 use crate::switch::terminal::Stores;
 
@@ -98,7 +98,7 @@ impl Plan {
         check_route(&genesis, new.chain.payments)
             .map_err(|error| invalid(format!("{error}; add `--payments batches`")))?;
 
-        let nodes = stores::node_states(network);
+        let nodes = node_state::node_states(network);
         let is_running = nodes.values().any(NodeState::has_process);
         if is_running && manifest::check_protocol(&base).is_err() {
             return Err(SwitchError::ProtocolChanged { name: old.about().name }.into());

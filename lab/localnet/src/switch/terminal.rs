@@ -12,7 +12,7 @@ use crate::description::NodeId;
 use crate::error::{LocalnetError, SwitchError};
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
-use crate::query::{quorum, stores};
+use crate::query::quorum;
 use crate::switch::future::Objection;
 use crate::switch::plan::Plan;
 
@@ -39,8 +39,7 @@ impl Stores {
             network.indices().into_iter().partition(|index| plan.nodes[index].is_honest);
         indices.extend(byzantine);
         let mut stores = Self::default();
-        for (&index, answer) in
-            indices.iter().zip(stores::on_stores(network, &indices, &StoreTask::Summary))
+        for (&index, answer) in indices.iter().zip(network.on_stores(&indices, &StoreTask::Summary))
         {
             let node = &network.nodes()[index];
             let summary = match answer {
@@ -143,14 +142,11 @@ impl Stores {
     ) -> Result<Vec<(Address, Amount)>, LocalnetError> {
         let mut failure = None;
         for index in terminal.holders.iter().map(|holder| self.nodes[*holder]) {
-            failure =
-                Some(match stores::on_store(network, index, &StoreTask::Stakes(terminal.id)) {
-                    Ok(StoreAnswer::Stakes(Some(stakes))) => return Ok(stakes),
-                    Ok(_) => {
-                        SwitchError::Pruned { node: network.nodes()[index].name.clone() }.into()
-                    }
-                    Err(error) => error,
-                });
+            failure = Some(match network.on_store(index, &StoreTask::Stakes(terminal.id)) {
+                Ok(StoreAnswer::Stakes(Some(stakes))) => return Ok(stakes),
+                Ok(_) => SwitchError::Pruned { node: network.nodes()[index].name.clone() }.into(),
+                Err(error) => error,
+            });
         }
         if let Some(error) = failure {
             return Err(error);

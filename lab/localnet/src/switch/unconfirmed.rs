@@ -8,7 +8,6 @@ use synod_ledger::{BlockId, Height, TxId};
 use crate::error::LocalnetError;
 use crate::folder::store_task::{StoreAnswer, StoreTask};
 use crate::network::Network;
-use crate::query::stores;
 use crate::switch::terminal::Stores;
 
 /// Returns the transactions that are in a dropped block and in no kept block.
@@ -45,9 +44,7 @@ fn transactions_in(
         if wanted.is_empty() {
             continue;
         }
-        if let StoreAnswer::TxIds(lists) =
-            stores::on_store(network, index, &StoreTask::TxIds(wanted))?
-        {
+        if let StoreAnswer::TxIds(lists) = network.on_store(index, &StoreTask::TxIds(wanted))? {
             for (block, ids) in lists {
                 blocks.remove(&block);
                 transactions.extend(ids);
