@@ -70,8 +70,8 @@ const EDGES: [(&str, &[&str]); 43] = [
             "text",
         ],
     ),
-    ("lab/experiment/plots", &["consensus", "text"]),
-    ("lab/experiment/records", &["machine", "plots", "scenario", "text"]),
+    ("lab/experiment/plots", &["text"]),
+    ("lab/experiment/records", &["consensus", "machine", "plots", "scenario", "text"]),
     ("lab/experiment/report", &["experiment", "plots", "records", "scenario", "text"]),
     (
         "lab",

@@ -8,7 +8,6 @@ use synod_text::number;
 
 use super::axes::{self, AXIS_HEIGHT};
 use super::drawing::{Align, Area, BORDER, Drawing, GAP, WIDTH};
-use super::labels::{engine_index, group_of};
 use super::scale::{self, Scale};
 use super::style::{GRID, Style};
 use super::text::{self, LINE};
@@ -45,8 +44,8 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
     let mut categories = Vec::from_iter(0..plot.categories.len());
     let mut left = BORDER;
     if plot.series.len() == 1 {
-        categories.sort_by_key(|category| group_of(&plot.categories[*category]));
-        let rows = categories.iter().map(|&it| row(it, &plot.categories[it], 0, vec![it]));
+        categories.sort_by_key(|category| plot.categories[*category].group);
+        let rows = categories.iter().map(|&it| row(it, &plot.categories[it].name, 0, vec![it]));
         let heading = [&*plot.series[0].name];
         left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &heading, 1);
     } else {
@@ -66,7 +65,7 @@ pub(super) fn draw(plot: &Plot, drawing: &mut Drawing) {
             };
             let rows = series.iter().filter(|(index, _)| has_values(*index));
             let rows = rows.map(|&(index, it)| row(index, &it.name, index, band.to_vec()));
-            let headings = Vec::from_iter(band.iter().map(|it| &*plot.categories[*it]));
+            let headings = Vec::from_iter(band.iter().map(|it| &*plot.categories[*it].name));
             left = draw_band(plot, drawing, &scale, &Vec::from_iter(rows), &headings, across);
         }
     }
@@ -105,9 +104,7 @@ fn draw_band(
                 drawing.block(&row.name, at, Align::Right, BLACK);
             }
             drawing.line([(area.left, y), (area.right, y)], GRID);
-            // An engine keeps its look, whether it names the row or the panel.
-            let engine = engine_index(&plot.categories[row.categories[panel]]);
-            let style = engine.map_or(row.style, Style);
+            let style = plot.categories[row.categories[panel]].style.map_or(row.style, Style);
             let place = |value| (area.left + scale.offset(value, area.width()), y);
             let is_here =
                 |it: &Point| it.x.round() as usize == row.categories[panel] && !it.y.is_nan();

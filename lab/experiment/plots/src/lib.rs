@@ -8,7 +8,6 @@ mod dots;
 mod drawing;
 mod ends;
 mod font;
-pub mod labels;
 mod numbers;
 mod pdf;
 mod rows;
@@ -72,6 +71,17 @@ pub struct PublishedMarker {
     pub is_missed: bool,
 }
 
+/// A named position on an axis without numbers.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Category {
+    /// Its label.
+    pub name: String,
+    /// The style of its dots in every series, if it has one of its own.
+    pub style: Option<usize>,
+    /// In a plot of one series, the categories of a group stand together.
+    pub group: usize,
+}
+
 /// A plot.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Plot {
@@ -89,7 +99,7 @@ pub struct Plot {
     pub series: Vec<Series>,
     /// Names for the horizontal positions 0, 1, 2 and so on, if the axis has no numbers. The plot
     /// is then turned, and has dots in named rows.
-    pub categories: Vec<String>,
+    pub categories: Vec<Category>,
     /// Dashed vertical lines: the index of the series whose colour each has, and its position.
     /// The line of a series without values is labelled with the name of the series.
     pub marks: Vec<(usize, f64)>,
@@ -100,7 +110,7 @@ pub struct Plot {
     /// Published points.
     pub published: Vec<PublishedMarker>,
     /// The number of the colour and marker of each series, or of each category if there is only one
-    /// series. By default, a curve with the name of an engine looks like that engine.
+    /// series. By default, it is their index.
     pub styles: Vec<usize>,
     /// The group of each series. If the plot needs several panels, a group stays together.
     pub groups: Vec<usize>,
@@ -139,18 +149,11 @@ impl Plot {
         [&mut self.title, &mut self.x, &mut self.y, &mut self.marks_name]
             .into_iter()
             .chain(names)
-            .chain(&mut self.categories)
+            .chain(self.categories.iter_mut().map(|category| &mut category.name))
     }
 
     fn drawing(&self) -> Drawing {
-        let mut plot = self.escaped();
-        if plot.styles.is_empty() && plot.categories.is_empty() {
-            let names = Vec::from_iter(self.series.iter().map(|series| series.name.as_str()));
-            plot.styles = labels::styles_of(&names);
-            if plot.groups.is_empty() {
-                plot.groups = names.into_iter().map(labels::group_of).collect();
-            }
-        }
+        let plot = self.escaped();
         let mut drawing = Drawing::default();
         let title = text::wrap(&plot.title, WIDTH - 2 * BORDER);
         drawing.block(&title, (BORDER, BORDER), Align::Left, BLACK);

@@ -8,8 +8,8 @@ impl Plot {
         let mut rows = Vec::new();
         let mut add = |series: usize, kind: &str, x: f64, values: &[f64]| {
             let name = self.series.get(series).map(|it| it.name.clone()).unwrap_or_default();
-            let x =
-                self.categories.get(x.round() as usize).cloned().unwrap_or_else(|| x.to_string());
+            let category = self.categories.get(x.round() as usize);
+            let x = category.map_or_else(|| x.to_string(), |it| it.name.clone());
             let mut row = vec![name, kind.to_owned(), x];
             row.extend((0..3).map(|it| values.get(it).map(f64::to_string).unwrap_or_default()));
             rows.push(row);

@@ -51,7 +51,8 @@ fn no_two_labels_overlap_and_none_is_cut_off() {
             let mut plot = crowded(count, name, factor, is_log);
             assert_readable(&plot);
             for categories in [1, 5] {
-                plot.categories = vec![name.to_owned(); categories];
+                plot.categories =
+                    vec![Category { name: name.into(), ..Category::default() }; categories];
                 assert_readable(&plot);
             }
         }

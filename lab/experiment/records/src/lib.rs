@@ -5,6 +5,7 @@
 //! and report on them.
 
 mod definition;
+pub mod engine_styles;
 mod nodes;
 mod payments;
 mod record;

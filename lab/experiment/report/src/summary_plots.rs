@@ -6,6 +6,7 @@ mod styles;
 use synod_experiment::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use synod_experiment::words::{self, PAYMENTS_PER_SECOND, title};
 use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
+use synod_records::engine_styles;
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_text::capitalised;
 
@@ -95,7 +96,7 @@ pub(crate) fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric)
     let title = format!("{} against {}{place}", capitalised(&title(vertical)), title(horizontal));
     let is_log_x =
         other.is_log && other.series.iter().flat_map(|it| &it.points).all(|it| it.y > 0.0);
-    Some(Plot { title, x: other.y, is_log_x, categories: Vec::new(), ..plot })
+    Some(engine_styles::apply(Plot { title, x: other.y, is_log_x, categories: Vec::new(), ..plot }))
 }
 
 /// The end of a title that names the axes which are held at these values.
@@ -158,7 +159,7 @@ fn by_axis(
     }
     let (mut styles, groups) = styles::of_lines(summary, &first_cells, lines);
     if numbers.is_none() && series.len() == 1 {
-        styles = synod_plots::labels::styles_of(&axis.values);
+        styles = engine_styles::styles_of(&axis.values);
     }
     let lacks_line = |series: &Series| series.line.is_empty() && !series.points.is_empty();
     let lines = match theory {
@@ -171,7 +172,7 @@ fn by_axis(
         let shares = numbers.iter().flatten().map(|share| (*share, share * factor));
         series.push(Series { name: "honest".to_owned(), points: vec![], line: shares.collect() });
     }
-    Plot {
+    engine_styles::apply(Plot {
         title: format!(
             "{} by {}{lines}",
             capitalised(&title(metric)),
@@ -189,7 +190,7 @@ fn by_axis(
         } else {
             axis.values
                 .iter()
-                .map(|label| words::label_title(&axis.name, label).to_owned())
+                .map(|label| engine_styles::category(words::label_title(&axis.name, label)))
                 .collect()
         },
         series,
@@ -199,7 +200,7 @@ fn by_axis(
         styles,
         groups,
         gaps: Vec::new(),
-    }
+    })
 }
 
 /// A [`knee_plot`] for each group of rivals, that of the reference first.
@@ -235,20 +236,22 @@ fn knee_plot(summary: &Summary, cells: &[&CellSummary], place: &str) -> Option<P
         |(index, cell): (usize, &&CellSummary)| Some((index, cell.figure(ChainMetric::Knee)?.mean));
     let (styles, groups) = styles::of_lines(summary, cells, &Vec::from_iter(compared));
     let latency = ChainMetric::ClientLatencyP50.spec();
-    series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
-        title: format!("Latency by load{place}"),
-        x: with_unit("throughput", PAYMENTS_PER_SECOND),
-        y: with_unit(latency.title, latency.unit.symbol()),
-        is_log_x: ratio(series.iter().flat_map(|it| &it.points).map(|it| it.x)) > LOG_RATIO_MIN,
-        is_log: is_log(&series, LOG_RATIO_MIN),
-        series,
-        categories: Vec::new(),
-        marks: cells.iter().enumerate().filter_map(knee).collect(),
-        marks_name: "capacity".to_owned(),
-        published: Vec::new(),
-        styles,
-        groups,
-        gaps: Vec::new(),
+    series.iter().any(|series| !series.points.is_empty()).then(|| {
+        engine_styles::apply(Plot {
+            title: format!("Latency by load{place}"),
+            x: with_unit("throughput", PAYMENTS_PER_SECOND),
+            y: with_unit(latency.title, latency.unit.symbol()),
+            is_log_x: ratio(series.iter().flat_map(|it| &it.points).map(|it| it.x)) > LOG_RATIO_MIN,
+            is_log: is_log(&series, LOG_RATIO_MIN),
+            series,
+            categories: Vec::new(),
+            marks: cells.iter().enumerate().filter_map(knee).collect(),
+            marks_name: "capacity".to_owned(),
+            published: Vec::new(),
+            styles,
+            groups,
+            gaps: Vec::new(),
+        })
     })
 }
 

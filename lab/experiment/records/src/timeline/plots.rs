@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use synod_plots::{Plot, Series};
 
 use super::{Counts, EraSpan, Step, Timeline};
+use crate::engine_styles;
 
 /// A plot has at most this many points on a line, about three in two millimetres of a column.
 const POINTS_MAX: u64 = 120;
@@ -128,7 +129,7 @@ pub fn plots(setting: &str, timelines: &[(&str, &Timeline)]) -> [Plot; 2] {
     if let [_, .., most] = rates[..] {
         throughput.is_log = most > BURST_RATIO_MAX * rates[rates.len() / 2];
     }
-    [throughput, latency]
+    [throughput, latency].map(engine_styles::apply)
 }
 
 /// The values above 0 of all lines, in ascending order.

@@ -2,8 +2,8 @@
 
 use synod_experiment::summary::{CellSummary, Metric, Summary};
 use synod_experiment::words::{self, title};
-use synod_plots::labels::{engine_index, group_of, styles_of};
 use synod_plots::{Dot, Marks, Panel, Row, Rows};
+use synod_records::engine_styles::{engine_index, group_of, styles_of};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_text::{capitalised, list};
 

@@ -1,7 +1,7 @@
 //! Gives each rival its colour and marker, and its panel.
 
 use synod_experiment::summary::{CellSummary, Summary};
-use synod_plots::labels::{engine_index, group_of, styles_of};
+use synod_records::engine_styles::{engine_index, group_of, styles_of};
 
 /// [`Plot::styles`] and [`Plot::groups`] for the lines of these cells, which differ on `axes`.
 ///

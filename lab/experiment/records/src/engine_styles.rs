@@ -1,6 +1,24 @@
-//! The style and the panel of a series, by its label.
+//! Gives each engine the same colour, marker and panel in all plots.
 
 use synod_consensus::engine;
+use synod_plots::{Category, Plot};
+
+/// Makes the curves of a plot look like the engines that they name, unless they have styles.
+pub fn apply(mut plot: Plot) -> Plot {
+    if plot.styles.is_empty() && plot.categories.is_empty() {
+        let names = Vec::from_iter(plot.series.iter().map(|series| series.name.as_str()));
+        plot.styles = styles_of(&names);
+        if plot.groups.is_empty() {
+            plot.groups = names.into_iter().map(group_of).collect();
+        }
+    }
+    plot
+}
+
+/// The category of a label, which looks like the engine that it names.
+pub fn category(label: &str) -> Category {
+    Category { name: label.to_owned(), style: engine_index(label), group: group_of(label) }
+}
 
 /// The style of each of these labels. An engine's style is its place in the list of engines, so
 /// it is the same in all experiments. Other labels take the styles that are left.
