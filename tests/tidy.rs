@@ -14,8 +14,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on.
-const EDGES: [(&str, &[&str]); 43] = [
-    ("engines/subprocess", &["consensus", "ordering"]),
+const EDGES: [(&str, &[&str]); 44] = [
+    ("engines/subprocess", &["consensus", "ordering", "text"]),
     (
         "lab/classics",
         &[
@@ -64,6 +64,7 @@ const EDGES: [(&str, &[&str]); 43] = [
             "parallel",
             "peer",
             "records",
+            "resources",
             "scenario",
             "sim",
             "subprocess",
@@ -94,6 +95,7 @@ const EDGES: [(&str, &[&str]); 43] = [
             "peer",
             "plots",
             "report",
+            "resources",
             "scenario",
             "sim",
             "subprocess",
@@ -109,7 +111,6 @@ const EDGES: [(&str, &[&str]); 43] = [
             "consensus",
             "crash",
             "dht",
-            "experiment",
             "files",
             "ledger",
             "load",
@@ -117,12 +118,16 @@ const EDGES: [(&str, &[&str]); 43] = [
             "node",
             "parallel",
             "peer",
+            "records",
+            "resources",
             "scenario",
             "sim",
+            "subprocess",
             "text",
         ],
     ),
-    ("lab/localnet/load", &["consensus", "experiment", "ledger", "machine", "node", "scenario"]),
+    ("lab/localnet/load", &["consensus", "ledger", "machine", "node", "records", "scenario"]),
+    ("lab/resources", &["consensus", "dht", "machine", "scenario", "sim"]),
     ("machine", &[]),
     (
         "node",
@@ -175,6 +180,7 @@ const EDGES: [(&str, &[&str]); 43] = [
             "plots",
             "scenario",
             "sim",
+            "subprocess",
             "text",
         ],
     ),

@@ -348,7 +348,7 @@ pub(crate) fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
 /// What suggested commands need to reach the same network as this one.
 fn network_options(cli: &Cli) -> NetworkOptions {
     let dir = &cli.global.dir;
-    let protocols = synod_experiment::protocols::options();
+    let protocols = synod_subprocess::protocols::options();
     let is_default = dir.as_os_str() == DEFAULT_DIR && std::env::var_os("SYNOD_DIR").is_none();
     let all = match is_default {
         true => protocols.clone(),

@@ -1,9 +1,9 @@
 //! The exit codes of the program.
 
-use synod_experiment::protocols::ProtocolError;
 use synod_localnet::LocalnetError;
 use synod_node::api::client::ClientError;
 use synod_node_startup::StartError;
+use synod_subprocess::protocols::ProtocolError;
 
 /// The exit codes of `synod`. Scripts rely on them, so the meaning of a number never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,12 +1,12 @@
 //! Hints for errors of a local network, which name the commands that help.
 
 use synod_consensus::ChainError;
-use synod_experiment::protocols::ProtocolError;
 use synod_ledger::PaymentError;
 use synod_localnet::LocalnetError;
 use synod_localnet::folder::configs::FOREIGN_GENESIS;
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
+use synod_subprocess::protocols::ProtocolError;
 
 /// The hint for an engine that the program does not have.
 const LOAD_PROTOCOL: &str = "`--protocol FILE` or SYNOD_PROTOCOL loads a protocol of your own";

@@ -17,6 +17,7 @@ mod lines;
 mod notation;
 mod process;
 mod protocol;
+pub mod protocols;
 mod session;
 mod validator;
 mod value;

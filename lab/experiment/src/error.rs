@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 
 use synod_machine::text::TextError;
+use synod_resources::slurm::SlurmError;
 use synod_scenario::ScenarioError;
 use synod_scenario::config::TextPosition;
 
@@ -158,5 +159,11 @@ impl ExperimentError {
             | Self::Slurm(_)
             | Self::Syntax { .. } => self,
         }
+    }
+}
+
+impl From<SlurmError> for ExperimentError {
+    fn from(error: SlurmError) -> Self {
+        Self::Slurm(error.0)
     }
 }

@@ -21,10 +21,10 @@ use synod_files::{DEFAULT_MODE, Durability};
 use synod_machine::text;
 use synod_records::digest;
 pub use synod_records::file_digest;
+use synod_subprocess::protocols::Fingerprint;
 use sysinfo::{CpuRefreshKind, System};
 
 use crate::grid::GridCell;
-use crate::protocols::Fingerprint;
 use crate::record::{RunCost, RunOutcome, RunRecord};
 use crate::summary::{Metric, Platform, RunFailure, Summary};
 use crate::{Experiment, ExperimentError, precision};

@@ -1,13 +1,14 @@
 //! The grid of an experiment: a cell for each combination of the axes' values, except those that
 //! are skipped.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use synod_scenario::config::{ChainConfig, TextPosition};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::{Span, Topology};
+use synod_subprocess::protocols::Fingerprint;
 use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
@@ -379,4 +380,14 @@ fn with_fitting_topology(mut scenario: Scenario) -> Scenario {
 
 fn set(table: &mut Table, name: &str, value: Value) {
     table.insert(name.to_owned(), value);
+}
+
+/// The fingerprints of the loaded protocols that these cells run, by name.
+pub fn fingerprints(cells: &[GridCell]) -> Vec<Fingerprint> {
+    let engines = cells.iter().flat_map(|cell| match &cell.workload {
+        Workload::Attack(attack) => vec![attack.attacked_engine()],
+        Workload::Chain(scenario) => scenario.engines().iter().map(|it| it.name).collect(),
+        Workload::Search(_) => Vec::new(),
+    });
+    engines.collect::<BTreeSet<_>>().into_iter().filter_map(Fingerprint::of).collect()
 }

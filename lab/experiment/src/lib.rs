@@ -22,7 +22,6 @@ pub mod overrides;
 pub mod pool;
 pub mod precision;
 pub mod presets;
-pub mod protocols;
 mod ramp;
 pub mod record;
 pub mod recordings;

@@ -8,10 +8,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use synod_experiment::protocols::ProtocolError;
 use synod_ledger::{Amount, KeyFileError, PaymentError, TxId};
 use synod_node::api::client::ClientError;
 use synod_node::config::ConfigError;
+use synod_subprocess::protocols::ProtocolError;
 use synod_text::duration::format_duration;
 
 use self::node_list::PeerListError;
@@ -595,7 +595,7 @@ impl LocalnetError {
     }
 
     /// Creates the error for one scenario field that real nodes cannot run.
-    pub(crate) fn unreal(field: &str, reason: &'static str) -> Self {
+    pub fn unreal(field: &str, reason: &'static str) -> Self {
         Self::Unreal { fields: vec![(field.to_owned(), reason)] }
     }
 

@@ -5,27 +5,32 @@
 
 mod comparison;
 mod costs;
-mod experiment;
 mod figures;
-mod metrics;
 mod virtual_time;
 mod whole_run;
 mod window;
 
-use std::path::PathBuf;
-use std::sync::atomic::AtomicBool;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use std::{fs, io};
 
+use synod_scenario::metrics::ChainMetric;
+
+pub use self::comparison::comparison;
 pub use self::costs::{MeasuredSpan, MessageCosts, SentMessages};
-pub use self::experiment::RealPeers;
+pub use self::figures::Measured;
 pub use self::virtual_time::simulate;
 pub use self::whole_run::run;
+pub use self::window::window;
 use crate::control::up::{self, StartProgress};
 use crate::control::{deploy, down};
 use crate::error::LocalnetError;
 use crate::folder::files;
+use crate::folder::names::LOG;
 use crate::folder::scenario::RealScenario;
 use crate::network::Network;
+use crate::poll::Poll;
 use crate::process::machines::{Deadline, Placement};
 use crate::query::machines;
 use crate::scenario::first_peers;
@@ -44,6 +49,22 @@ pub struct Options<'a> {
 }
 
 impl Options<'_> {
+    /// Waits for a measurement. Returns `None` if [`stop`](Self::stop) is set first.
+    pub async fn unless_stopped(
+        &self,
+        measuring: impl Future<Output = Result<Measured, LocalnetError>>,
+    ) -> Result<Option<Measured>, LocalnetError> {
+        let poll = Poll::endless().every(Duration::from_millis(100));
+        tokio::select! {
+            biased;
+            _ = poll.until(|| self.stop.load(Ordering::Relaxed)) => Ok(None),
+            measured = measuring => match measured {
+                Err(LocalnetError::Interrupted) => Ok(None),
+                measured => measured.map(Some),
+            },
+        }
+    }
+
     /// Deploys a new network to its machines, runs `work` on the network, and stops it.
     async fn run<T>(
         &self,
@@ -67,6 +88,27 @@ impl Options<'_> {
         down::stop_after(network, placed).await
     }
 }
+
+/// Copies the nodes' logs from a network's directory.
+pub fn keep_logs(network: &Path, logs: &Path) -> io::Result<()> {
+    fs::create_dir_all(logs)?;
+    // A network that could not be created has no directory. The caller reports why.
+    let Ok(entries) = fs::read_dir(network) else { return Ok(()) };
+    for entry in entries {
+        let entry = entry?;
+        let log = entry.path().join(LOG);
+        if log.is_file() {
+            fs::copy(log, logs.join(entry.file_name()).with_extension("log"))?;
+        } else if entry.file_name() == MACHINES {
+            fs::copy(entry.path(), logs.join(MACHINES))?;
+        }
+    }
+    Ok(())
+}
+
+/// The metrics that real nodes have even without a chain.
+pub const OF_PROCESSES: [ChainMetric; 3] =
+    [ChainMetric::CpuCoresPerPeer, ChainMetric::MemoryPeak, ChainMetric::CoreWaitShare];
 
 /// The name of the file that records each machine's nodes and clock. It is kept with the logs.
 const MACHINES: &str = "machines.json";

@@ -10,8 +10,8 @@ mod repair;
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_experiment::protocols::Fingerprint;
 use synod_ledger::Height;
+use synod_subprocess::protocols::Fingerprint;
 
 use crate::control::up::{self, StartProgress};
 use crate::control::{change, deploy, down, faults, journal, miner};

@@ -6,9 +6,9 @@ use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use synod_experiment::protocols;
 use synod_localnet::folder::names::LOG;
 use synod_node::api::types::{Status, TransactionInfo, TransactionStatus};
+use synod_subprocess::protocols;
 use tempfile::TempDir;
 
 use crate::cli::signals::is_interrupted;

@@ -1,7 +1,7 @@
 //! What the adversaries of the engines do, in words.
 
 use synod_consensus::engine::EngineType;
-use synod_experiment::protocols::Fingerprint;
+use synod_subprocess::protocols::Fingerprint;
 
 /// What an adversary of an engine does. `None` for one that a user has written.
 pub(super) fn describe(engine: &str, name: &str) -> Option<String> {

@@ -7,10 +7,10 @@ use std::time::Duration;
 use clap::Subcommand;
 use serde_json::json;
 use synod_consensus::engine;
-use synod_experiment::memory::MemoryBound;
 use synod_localnet::LocalnetError;
 use synod_localnet::bench::{self, BenchReport, SIMULATOR, SyncSize};
 use synod_localnet::description::settings::Consensus;
+use synod_resources::memory::MemoryBound;
 
 use super::context::{Context, program};
 use super::signals::{is_interrupted, unless_interrupted, workers};

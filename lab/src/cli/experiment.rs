@@ -3,6 +3,7 @@
 
 mod execution;
 mod progress;
+mod real_runner;
 mod recordings;
 mod table;
 mod text;
@@ -12,23 +13,22 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use clap::{Args, ValueEnum};
-use synod_experiment::diff;
 use synod_experiment::folder::{
     ComputerInfo, EXPERIMENT_FILE, ExperimentFolder, MODELS, Manifest, Origin, Results, now,
 };
-use synod_experiment::grid::{GridCell, cells};
+use synod_experiment::grid::{self, GridCell, cells};
 use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
-use synod_experiment::protocols::{self, Fingerprint};
 use synod_experiment::record::RunOutcome;
 use synod_experiment::summary::Platform;
-use synod_experiment::{Experiment, ExperimentError, idle_fields, inputs, memory};
+use synod_experiment::{Experiment, ExperimentError, diff, idle_fields, inputs, memory};
 use synod_localnet::LocalnetError;
 use synod_localnet::process::machines::Placement;
 use synod_machine::text::decode;
 use synod_report::{page, run_label, write_results};
 use synod_scenario::input;
+use synod_subprocess::protocols;
 use synod_text::escape;
 
 use self::execution::{Execution, program_digest, run_all, run_part};
@@ -511,7 +511,7 @@ fn start(
         ended: None,
         origin: Origin {
             program: Some(program_digest()?),
-            protocols: Fingerprint::of_cells(&cells),
+            protocols: grid::fingerprints(&cells),
             ..origin
         },
     };

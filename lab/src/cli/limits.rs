@@ -1,8 +1,8 @@
 //! The limits of options that determine a size together. Those of single options are in their
 //! parsers.
 
-use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_localnet::bench::SyncSize;
+use synod_resources::memory::{MemoryBound, MemoryNeed};
 
 use crate::error::CommandError;
 

@@ -14,7 +14,6 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde_json::json;
-use synod_experiment::protocols;
 use synod_ledger::Genesis;
 use synod_localnet::LocalnetError;
 use synod_localnet::description::LOOPBACK;
@@ -22,6 +21,7 @@ use synod_localnet::description::settings::{Gossip, Transport};
 use synod_localnet::join::{JoinTarget, NewPeer, create_peer};
 use synod_node::config::{OverlaysConfig, load_genesis, parse_hash_rate};
 use synod_node::net::Multiaddr;
+use synod_subprocess::protocols;
 
 pub(super) use self::serve::{Origin, serve};
 use super::choices;

@@ -5,10 +5,10 @@ use std::ffi::OsString;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::OnceLock;
 
-use synod_experiment::protocols::{ProtocolError, inherited, is_failure};
 use synod_localnet::LocalnetError;
 use synod_node_startup::StartError;
 use synod_subprocess::Protocol;
+use synod_subprocess::protocols::{ProtocolError, inherited, is_failure};
 
 use crate::error::CommandError;
 use crate::exit::Exit;

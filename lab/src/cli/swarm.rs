@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use serde::{Serialize, Serializer};
 use synod_dht::OverlayKind;
-use synod_experiment::protocols;
 use synod_scenario::swarm::{EVENT_BUDGET, SeedRun, Swarm, SwarmTest};
+use synod_subprocess::protocols;
 
 use self::options::{EngineOptions, scenario_of};
 use super::COMMIT;

@@ -8,12 +8,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use synod_experiment::folder::ExperimentFolder;
-use synod_experiment::grid::GridCell;
-use synod_experiment::pool::{Progress, RunShare};
+use synod_experiment::grid::{self, GridCell};
+use synod_experiment::pool::{self, Progress, RunShare};
 use synod_experiment::record::{RunCost, RunOutcome, RunRecord, SimulationRunner};
-use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, grid, pool};
+use synod_experiment::{Experiment, ExperimentError, slurm};
+use synod_resources::slurm::{PollTimes, SlurmCluster, SlurmJob};
 
 use super::SMALL;
 use super::runs::manifest;
@@ -85,12 +85,11 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     folder
         .save(runs[2].0, runs[2].1, &RunOutcome::Failed(failure))
         .expect("the file can be written");
-    let job = slurm
-        .submit(&folder, &runs, Platform::Simulated)
+    let job = slurm::submit(&slurm, &folder, &runs, Platform::Simulated)
         .expect("the job is submitted")
         .expect("runs are pending");
     assert_eq!(job, SlurmJob { id: "42".to_owned(), cluster: Some("here".to_owned()), tasks: 8 });
-    assert_eq!(SlurmJob::load(&folder).expect("the job's file can be read"), Some(job.clone()));
+    assert_eq!(slurm::load_job(&folder).expect("the job's file can be read"), Some(job.clone()));
     let path = fs::canonicalize(folder.path()).expect("the directory exists").display().to_string();
     let arguments = fs::read_to_string(bin.path().join("arguments")).expect("`sbatch` was called");
     let expected = format!(
@@ -129,9 +128,10 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
         ),
     );
     let mut last = None;
-    let followed = slurm.follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| {
-        last = Some(progress.clone())
-    });
+    let followed =
+        slurm::follow(&slurm, &job, &runs, &folder, &AtomicBool::new(false), |progress| {
+            last = Some(progress.clone())
+        });
     assert!(followed.expect("the job ends"));
     let Progress { done, total, failed, .. } = last.expect("progress was reported");
     assert_eq!((done, total, failed), (8, 8, 2));
@@ -150,7 +150,7 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     let arguments = fs::read_to_string(format!("{flag}.arguments")).expect("`squeue` was called");
     assert_eq!(arguments, "--noheader --array --format=%T: %r --jobs 42 --clusters=here\n");
     assert_eq!(reason(3), "its task of job 42 ended without completing the run: out of memory");
-    let job_file = SlurmJob::load(&folder).expect("a missing file is not an error");
+    let job_file = slurm::load_job(&folder).expect("a missing file is not an error");
     assert_eq!(job_file, None, "the job's file must be removed when the job ends");
 }
 
@@ -161,8 +161,9 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
     let (folder, experiment, cells) = create_small_experiment(runs_dir.path());
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
-    let missing =
-        slurm.submit(&folder, &runs, Platform::Real).expect_err("there is no `sbatch`").to_string();
+    let missing = slurm::submit(&slurm, &folder, &runs, Platform::Real)
+        .expect_err("there is no `sbatch`")
+        .to_string();
     assert!(
         missing.contains("cannot run") && missing.contains("Slurm's commands installed"),
         "{missing}"
@@ -172,41 +173,40 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
         "sbatch",
         "echo 'sbatch: error: invalid partition specified: long' >&2; exit 1",
     );
-    let refused = slurm.submit(&folder, &runs, Platform::Real).expect_err("`sbatch` fails");
+    let refused =
+        slurm::submit(&slurm, &folder, &runs, Platform::Real).expect_err("`sbatch` fails");
     assert!(
         matches!(&refused, ExperimentError::Slurm(text) if text.contains("invalid partition")),
         "{refused}"
     );
-    assert_eq!(SlurmJob::load(&folder).expect("a missing file is not an error"), None);
+    assert_eq!(slurm::load_job(&folder).expect("a missing file is not an error"), None);
     for exit in [0, 1] {
         write_command(
             bin.path(),
             "sbatch",
             &format!("echo 'No project'; echo Bye >&2; exit {exit}"),
         );
-        let error = slurm.submit(&folder, &runs, Platform::Real).expect_err("there is no id");
+        let error =
+            slurm::submit(&slurm, &folder, &runs, Platform::Real).expect_err("there is no id");
         assert!(error.to_string().ends_with(": No project; Bye"), "{error}");
     }
     write_command(bin.path(), "sbatch", "echo 43");
     write_command(bin.path(), "squeue", "echo 'Unable to contact slurm controller' >&2; exit 1");
-    let job = slurm
-        .submit(&folder, &runs, Platform::Real)
+    let job = slurm::submit(&slurm, &folder, &runs, Platform::Real)
         .expect("the job is submitted")
         .expect("all runs are pending");
     assert!(
-        !slurm
-            .follow(&job, &runs, &folder, &AtomicBool::new(true), |_| {})
+        !slurm::follow(&slurm, &job, &runs, &folder, &AtomicBool::new(true), |_| {})
             .expect("Slurm is not queried")
     );
     assert_eq!(
-        SlurmJob::load(&folder).expect("the file can be read"),
+        slurm::load_job(&folder).expect("the file can be read"),
         Some(job.clone()),
         "the job must continue"
     );
     let unreachable = slurm.task_states(&job).expect_err("`squeue` fails").to_string();
     assert!(unreachable.contains("Unable to contact"), "{unreachable}");
-    slurm
-        .follow(&job, &runs, &folder, &AtomicBool::new(false), |_| {})
+    slurm::follow(&slurm, &job, &runs, &folder, &AtomicBool::new(false), |_| {})
         .expect_err("Slurm has not answered for too long");
     // A failed query is repeated until `silence_max` has passed.
     let flag = bin.path().join("queried").display().to_string();
@@ -220,15 +220,20 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
         ..slurm.clone()
     };
     let mut failed = 0;
-    let followed = retrying
-        .follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| failed = progress.failed);
+    let followed =
+        slurm::follow(&retrying, &job, &runs, &folder, &AtomicBool::new(false), |progress| {
+            failed = progress.failed
+        });
     assert!(followed.expect("the job ends"));
     assert_eq!(failed, 8, "all runs must count as failed, because none was completed");
     // Completed runs need no task.
     for run in &runs {
         folder.save(run.0, run.1, &completed(run)).expect("the file can be written");
     }
-    assert_eq!(slurm.submit(&folder, &runs, Platform::Real).expect("Slurm is not called"), None);
+    assert_eq!(
+        slurm::submit(&slurm, &folder, &runs, Platform::Real).expect("Slurm is not called"),
+        None
+    );
 }
 
 #[test]
@@ -239,8 +244,7 @@ fn a_quota_divides_the_runs_among_fewer_tasks_and_real_peers_get_a_whole_compute
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
     write_command(bin.path(), "sbatch", "echo 'error: AssocMaxSubmitJobLimit' >&2; exit 1");
-    let refused = slurm
-        .submit(&folder, &runs, Platform::Real)
+    let refused = slurm::submit(&slurm, &folder, &runs, Platform::Real)
         .expect_err("the quota is exceeded")
         .to_string();
     assert!(refused.contains("`--tasks N`"), "{refused}");
@@ -251,8 +255,7 @@ fn a_quota_divides_the_runs_among_fewer_tasks_and_real_peers_get_a_whole_compute
         &format!("printf '%s\\n' \"$@\" > {}; echo 44", path.display()),
     );
     let mut limited = SlurmCluster { tasks_max: Some(3), ..slurm };
-    let job = limited
-        .submit(&folder, &runs, Platform::Real)
+    let job = slurm::submit(&limited, &folder, &runs, Platform::Real)
         .expect("the job is submitted")
         .expect("runs are pending");
     assert_eq!(job.tasks, 3);
@@ -263,7 +266,7 @@ fn a_quota_divides_the_runs_among_fewer_tasks_and_real_peers_get_a_whole_compute
     );
     // A user's own limit of memory takes the place of ours.
     limited.options.push("--mem-per-cpu=4G".to_owned());
-    limited.submit(&folder, &runs, Platform::Real).expect("the job is submitted");
+    slurm::submit(&limited, &folder, &runs, Platform::Real).expect("the job is submitted");
     let arguments = fs::read_to_string(&path).expect("`sbatch` was called");
     assert!(
         arguments.contains("--mem-per-cpu=4G\n") && !arguments.contains("--mem=0"),

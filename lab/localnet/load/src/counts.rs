@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_experiment::timeline::Timeline;
 use synod_ledger::TxId;
+use synod_records::timeline::Timeline;
 use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 
 use crate::{LoadPlan, OwnCoin};

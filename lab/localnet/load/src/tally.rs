@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::time::{Duration, SystemTime};
 
-use synod_experiment::timeline::Timeline;
 use synod_ledger::{IdMap, IdSet, TxId};
 use synod_machine::Time;
+use synod_records::timeline::Timeline;
 use synod_scenario::measure::{LoggedEra, LoggedTx, RunLog, Throughput};
 use tokio::time::Instant;
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use synod_experiment::slurm::SlurmCluster;
 use synod_node::api::TOKEN_FILE;
+use synod_resources::slurm::SlurmCluster;
 
 use crate::control::collect::{self, LOST, Uncollected};
 use crate::control::{change, journal, miner, reconfigure};

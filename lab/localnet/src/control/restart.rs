@@ -3,9 +3,9 @@
 use std::process::Command;
 use std::time::Duration;
 
-use synod_experiment::protocols;
 use synod_scenario::config::{Action, Tail};
 use synod_sim::model::Span;
+use synod_subprocess::protocols;
 
 use crate::control::{change, deploy, faults, journal};
 use crate::description::NodeId;

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{EngineError, Makers};
-use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, EngineFields, Genesis, Lottery, VALIDATORS_MAX};
 use synod_scenario::config::staked_coins;
+use synod_subprocess::protocols::Fingerprint;
 
 use crate::description::pace::Pace;
 use crate::description::settings::{Consensus, LedgerSettings, WalletSettings};

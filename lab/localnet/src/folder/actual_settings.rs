@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use synod_consensus::engine::params_of;
-use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Amount, Balance, EngineFields, Genesis, LedgerParams, Retarget, RulesVersion};
 use synod_node::config::{Config, load_genesis};
 use synod_scenario::config::staked_coins;
+use synod_subprocess::protocols::Fingerprint;
 
 use crate::description::settings::{
     Consensus, LedgerSettings, PlaySettings, Settings, Transport, WalletSettings, first_difference,

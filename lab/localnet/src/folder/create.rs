@@ -22,10 +22,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use synod_experiment::protocols::Fingerprint;
 use synod_node::config::RunFile;
 use synod_node::net::Multiaddr;
 use synod_scenario::config::ChainConfig;
+use synod_subprocess::protocols::Fingerprint;
 
 pub(crate) use self::draft::create_with;
 pub(crate) use self::genesis::{
@@ -37,8 +37,7 @@ use crate::description::{Description, GENESIS, NodeId};
 use crate::error::LocalnetError;
 use crate::folder::configs::save_config;
 use crate::folder::lock::NetworkLock;
-use crate::folder::manifest;
-use crate::folder::manifest::MANIFEST;
+use crate::folder::manifest::{self, MANIFEST};
 use crate::folder::names::CONFIG;
 use crate::folder::scenario::RealScenario;
 use crate::folder::{files, ports};

@@ -11,9 +11,9 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
-use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{Address, Genesis};
 use synod_node::config::load_genesis;
+use synod_subprocess::protocols::Fingerprint;
 
 use crate::description::settings::{self, Settings};
 use crate::description::{Description, GENESIS, NodeId, Place};

@@ -13,9 +13,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use synod_experiment::protocols::Fingerprint;
 use synod_ledger::{BlockId, Height};
 use synod_machine::Bytes;
+use synod_subprocess::protocols::Fingerprint;
 
 use self::check::changed;
 pub(crate) use self::check::{copy_checked, saved_nodes};

@@ -10,10 +10,10 @@ use std::path::Path;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_consensus::PaymentRoute;
-use synod_experiment::protocols::Fingerprint;
 use synod_node::config::{ConfigError, OverlaysConfig, parse_genesis};
 use synod_node::net::Multiaddr;
 use synod_scenario::input;
+use synod_subprocess::protocols::Fingerprint;
 
 use crate::description::settings::{self, Gossip};
 use crate::error::LocalnetError;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use synod_experiment::timeline::Timeline;
 use synod_ledger::Amount;
 use synod_load::{Counts, EraCounts, LoadLimit, LoadPlan};
+use synod_records::timeline::Timeline;
 use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
 
 use crate::process::machines::ClockOffset;

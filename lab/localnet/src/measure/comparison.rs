@@ -1,12 +1,10 @@
-//! Runs an experiment's section `[search]` as a scenario, on real nodes and in the simulator.
+//! Runs a comparison of searches as a scenario, on real nodes and in the simulator.
 
 use std::sync::atomic::Ordering;
 
-use synod_experiment::search::SearchConfig;
 use synod_machine::Time;
 use synod_scenario::metrics::{ChainMetric, Figures, SearchMetric};
 use synod_scenario::overlay::compare::ShortComparison;
-use synod_scenario::real::PEERS_MAX;
 
 use crate::error::LocalnetError;
 use crate::folder::scenario::RealScenario;
@@ -15,20 +13,13 @@ use crate::measure::{Options, on_network};
 use crate::scenario::RunningScenario;
 use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
-/// Runs the searches of a cell. The nodes' processes end when this function returns or the calling
+/// Runs the searches. The nodes' processes end when this function returns or the calling
 /// thread ends.
-pub(super) async fn measure(
-    search: &SearchConfig,
+pub async fn comparison(
+    short: &ShortComparison,
     seed: u64,
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
-    let (config, settings) = search
-        .comparison(seed)
-        .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
-    if config.peers as usize > PEERS_MAX {
-        return Err(LocalnetError::unreal("search.peers", "a network has at most 500 nodes"));
-    }
-    let short = ShortComparison::new(&config, settings);
     let real = RealScenario::new(&short.scenario, seed, |_| unreachable!("it names no files"))?;
     let simulated = short.simulate(&|| options.stop.load(Ordering::Relaxed));
     let simulated = Figures::of_searches(&simulated.ok_or(LocalnetError::Interrupted)?);

@@ -16,10 +16,12 @@ use crate::scenario::meter::Meter;
 use crate::scenario::metrics_page::Counters;
 
 /// The log and the figures of a real run.
-pub(super) struct Measured {
+#[derive(Debug)]
+pub struct Measured {
     /// For a comparison of searches, the log has only the messages and the processor time.
-    pub(super) log: RunLog,
-    pub(super) figures: Figures,
+    pub log: RunLog,
+    /// The metrics.
+    pub figures: Figures,
 }
 
 /// How much of a run a window covers.

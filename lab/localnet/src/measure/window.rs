@@ -1,46 +1,38 @@
 //! Measures a scenario on real nodes: the chain within a time window, and the searches over the
 //! whole run.
 
+use std::ops::Range;
 use std::time::Duration;
 
-use synod_experiment::grid::Window;
-use synod_experiment::knee::Attempt;
 use synod_machine::Time;
+use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::EnergyModel;
 
 use crate::error::LocalnetError;
 use crate::folder::scenario::RealScenario;
 use crate::measure::figures::{self, Measured, Scope, WindowCounters};
-use crate::measure::metrics::OF_PROCESSES;
-use crate::measure::{Options, on_network};
+use crate::measure::{OF_PROCESSES, Options, on_network};
 use crate::scenario::RunningScenario;
 use crate::scenario::search_meter::{RealSearches, mark_unobserved};
 
 /// The interval between checks of whether the run can end.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Runs a scenario, with the rate and the window of `attempt` if one is given. After the window,
-/// the run ends early once all transactions from before the window's end are committed. The nodes'
+/// Runs a plan on the network of a scenario. The window moves later if the nodes start late. After
+/// it, the run ends early once all transactions from before its end are committed. The nodes'
 /// processes end when this function returns or the calling thread ends.
-pub(super) async fn measure(
+pub async fn window(
     real_scenario: &RealScenario,
-    attempt: Option<Attempt>,
-    window: Window,
+    plan: &ScenarioPlan,
+    window: Range<Time>,
     energy: &EnergyModel,
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
-    let mut plan = real_scenario.plan().clone();
-    let warm_up = Time(window.warm_up.nanos());
-    let mut duration = window.duration.duration();
-    if let Some(attempt) = attempt {
-        attempt.apply(&mut plan, warm_up + duration);
-        duration = attempt.end.since(warm_up);
-    }
     on_network(real_scenario, options, drop, async |network| {
         let mut run = RunningScenario::begin(network, &plan)?;
         run.follow_bursts();
-        let from = warm_up.max(run.now());
-        let window = from..from + duration;
+        let from = window.start.max(run.now());
+        let window = from..from + window.end.since(window.start);
         run.advance(window.start).await?;
         let before = run.runner.meter.total(run.network).await;
         run.advance(window.end).await?;
@@ -61,7 +53,7 @@ pub(super) async fn measure(
         }
         let seen = run.seen();
         let counters = WindowCounters::new(&run, &window, &ends);
-        let mut measured = figures::of_chain(&plan, &seen, window, Scope::Part, &counters, energy);
+        let mut measured = figures::of_chain(plan, &seen, window, Scope::Part, &counters, energy);
         if let Some(searches) = searches {
             let figures = &mut measured.figures;
             let of_processes = OF_PROCESSES.map(|metric| (metric, figures.get(metric)));

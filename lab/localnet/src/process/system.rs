@@ -16,7 +16,7 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::sys::signal::{self, Signal};
 use nix::unistd::{Pid, getpgid};
 use serde::{Deserialize, Serialize};
-use synod_experiment::protocols;
+use synod_subprocess::protocols;
 use sysinfo::{ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, System, UpdateKind};
 
 use super::core_wait::CoreWait;

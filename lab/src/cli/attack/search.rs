@@ -11,11 +11,11 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_attack_search::{Findings, Goal, Progress, Search, SearchError};
-use synod_experiment::protocols::{self, ProtocolError};
 use synod_ledger::OTHER_VALIDATORS_MAX;
 use synod_localnet::LocalnetError;
 use synod_localnet::description::settings::Consensus;
 use synod_scenario::ScenarioPlan;
+use synod_subprocess::protocols::{self, ProtocolError};
 
 use self::saving::Destination;
 use crate::cli::signals::workers;

@@ -9,13 +9,17 @@ use serde::Serialize;
 use synod_experiment::folder::{ExperimentFolder, file_digest, now};
 use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
-use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, protocols};
+use synod_experiment::{Experiment, ExperimentError, slurm};
+use synod_localnet::process::machines::{Host, Placement};
 use synod_report::write_results;
+use synod_resources::slurm::{PollTimes, SlurmCluster};
+use synod_scenario::real;
+use synod_subprocess::protocols;
 use synod_text::{counted, escape};
 
 use super::progress::ExperimentProgress;
+use super::real_runner::RealRunner;
 use super::recordings::record_runs;
 use super::text::{ExperimentResults, results_text, warn_of_letters};
 use super::{GridArgs, RunLocation, StoredExperiment};
@@ -27,15 +31,12 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
 use crate::shell::{Shell, path_text, write_remark};
-use synod_localnet::measure::RealPeers;
-use synod_localnet::process::machines::{Host, Placement};
-use synod_scenario::real;
 
 /// How the runs are executed.
 #[derive(Clone)]
 pub(super) struct Execution {
     /// Runs real nodes. `None` if the runs are simulated.
-    real: Option<RealPeers>,
+    real: Option<RealRunner>,
     /// The number of parallel runs on this machine.
     jobs: usize,
     /// The cluster that executes the runs. `None` if this machine does.
@@ -103,7 +104,7 @@ impl Execution {
             None => Placement::Here,
         };
         let digest = is_real.then(program_digest).transpose()?;
-        let real = digest.map(|digest| RealPeers { program, digest, logs: None, placement });
+        let real = digest.map(|digest| RealRunner { program, digest, logs: None, placement });
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
         Ok(Self {
             real,
@@ -226,7 +227,7 @@ fn run_stage(
         return submit_and_follow(shell, slurm, execution.runner().place(), runs, folder, stop)
             .map_err(to_error);
     }
-    if let Some(job) = SlurmJob::load(folder).map_err(to_error)? {
+    if let Some(job) = slurm::load_job(folder).map_err(to_error)? {
         let dir = quote_path(folder.path());
         let message = format!(
             "Slurm job {} runs this experiment; follow it with `synod run --resume {dir} --on \
@@ -334,7 +335,7 @@ fn submit_and_follow(
     folder: &ExperimentFolder,
     stop: &AtomicBool,
 ) -> Result<bool, ExperimentError> {
-    let submitted = match SlurmJob::load(folder)? {
+    let submitted = match slurm::load_job(folder)? {
         Some(job) => Some(job),
         None => {
             // A job whose id is not saved could never be followed.
@@ -344,9 +345,9 @@ fn submit_and_follow(
             }
             // Another process may have submitted the job before this process got the lock.
             let _lock = folder.lock()?;
-            match SlurmJob::load(folder)? {
+            match slurm::load_job(folder)? {
                 Some(job) => Some(job),
-                None => slurm.submit(folder, runs, platform)?,
+                None => slurm::submit(slurm, folder, runs, platform)?,
             }
         }
     };
@@ -361,7 +362,7 @@ fn submit_and_follow(
         job.id, job.id
     ));
     let mut bar = ExperimentProgress::new(shell, folder, platform, runs);
-    let is_complete = slurm.follow(&job, runs, folder, stop, |progress| bar.show(progress));
+    let is_complete = slurm::follow(slurm, &job, runs, folder, stop, |progress| bar.show(progress));
     bar.finish();
     is_complete
 }

@@ -7,9 +7,9 @@ use serde::Serialize;
 use synod_experiment::Summary;
 use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
-use synod_experiment::protocols;
 use synod_report::table::format_number;
 use synod_report::{REPORT_FILE, figures_warning, tables_warning};
+use synod_subprocess::protocols;
 use synod_text::{capitalised, counted, escape};
 
 use super::super::layout;

@@ -1,20 +1,19 @@
 //! Reads scenarios from files or from the program itself, applies the options of the command line,
 //! and plans runs.
 
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use clap::Args;
 use synod_dht::OverlayKind;
-use synod_experiment::memory::{MemoryBound, MemoryNeed};
-use synod_experiment::protocols;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_machine::text;
+use synod_resources::memory::{MemoryBound, MemoryNeed};
 use synod_scenario::config::PlanDraft;
 use synod_scenario::swarm::Swarm;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;
+use synod_subprocess::protocols;
 
 use super::{Overrides, fields};
 use crate::cli::choices;

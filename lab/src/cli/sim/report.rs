@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_experiment::protocols;
 use synod_machine::Reject;
 use synod_scenario::measure::waits::Explanation;
 use synod_scenario::measure::{Measurement, NodeCosts, Saturation, Stall};
@@ -13,6 +12,7 @@ use synod_scenario::metrics::{ChainMetric, Figures};
 use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
 use synod_sim::World;
+use synod_subprocess::protocols;
 use synod_text::escape;
 
 use super::file::ScenarioFile;

@@ -11,13 +11,13 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use synod_dht::OverlayKind;
 use synod_dht::search::Question;
-use synod_experiment::protocols;
 use synod_localnet::description::{NodeId, behaviours};
 use synod_localnet::export;
 use synod_machine::Bytes;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::Strategy;
 use synod_sim::model::Span;
+use synod_subprocess::protocols;
 
 use super::follow::Merged;
 use super::{RealNetwork, lock, modes};

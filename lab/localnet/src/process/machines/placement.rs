@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use synod_experiment::memory::{MemoryBound, MemoryNeed};
-use synod_experiment::protocols::Fingerprint;
+use synod_resources::memory::{MemoryBound, MemoryNeed};
+use synod_subprocess::protocols::Fingerprint;
 
 use super::approval::Approval;
 use super::hosts::Host;
@@ -13,9 +13,8 @@ use crate::description::pace::Feature;
 use crate::description::settings::Transport;
 use crate::description::{Description, NodeId, Nodes};
 use crate::error::LocalnetError;
-use crate::folder::files;
-use crate::folder::manifest;
 use crate::folder::names::PENDING;
+use crate::folder::{files, manifest};
 
 /// Where the nodes of a network run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

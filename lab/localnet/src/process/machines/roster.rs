@@ -7,8 +7,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use synod_experiment::slurm::SlurmJob;
 use synod_machine::Bytes;
+use synod_resources::slurm::SlurmJob;
 
 use super::approval::Approval;
 use super::channel::Key;

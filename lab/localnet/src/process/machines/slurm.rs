@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use synod_experiment::slurm::{SlurmCluster, SlurmJob};
+use synod_resources::slurm::{SlurmCluster, SlurmJob};
 use synod_text::escape;
 
 use super::deadline::Deadline;

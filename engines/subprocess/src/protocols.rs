@@ -3,14 +3,11 @@
 //! People pass networks and results around, so a file holds only a [`Fingerprint`]. No command that
 //! starts a protocol is ever read from a file.
 
-use std::collections::BTreeSet;
 use std::process::Command;
 
+use crate::{LoadError, Protocol};
 use serde::{Deserialize, Serialize};
-use synod_subprocess::{LoadError, Protocol};
 use synod_text::escape;
-
-use crate::grid::{GridCell, Workload};
 
 /// Identifies a protocol's code without saying how to run it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,24 +54,14 @@ pub enum ProtocolError {
 impl Fingerprint {
     /// The fingerprint of an engine, if it is a loaded protocol.
     pub fn of(engine: &str) -> Option<Self> {
-        let protocol = synod_subprocess::find(engine)?;
+        let protocol = crate::find(engine)?;
         Some(Self { name: engine.to_owned(), digest: protocol.digest().to_owned() })
-    }
-
-    /// The fingerprints of the loaded protocols that these cells run, by name.
-    pub fn of_cells(cells: &[GridCell]) -> Vec<Self> {
-        let engines = cells.iter().flat_map(|cell| match &cell.workload {
-            Workload::Attack(attack) => vec![attack.attacked_engine()],
-            Workload::Chain(scenario) => scenario.engines().iter().map(|it| it.name).collect(),
-            Workload::Search(_) => Vec::new(),
-        });
-        engines.collect::<BTreeSet<_>>().into_iter().filter_map(Self::of).collect()
     }
 
     /// Checks that a protocol of this name is loaded. That is enough to read what it has made.
     pub fn check_loaded(&self, subject: &'static str) -> Result<&Protocol, ProtocolError> {
         let missing = || ProtocolError::Missing { name: self.name.clone(), subject };
-        synod_subprocess::find(&self.name).ok_or_else(missing)
+        crate::find(&self.name).ok_or_else(missing)
     }
 
     /// Checks that the loaded protocol has this digest too, as it must before it runs.
@@ -95,13 +82,13 @@ pub fn options() -> String {
 }
 
 /// Like [`options`], for a command that runs in another folder.
-pub(crate) fn absolute_options() -> String {
+pub fn absolute_options() -> String {
     options_with(Protocol::command)
 }
 
 /// Gives another process of this program the protocols of this one, and no others.
 pub fn pass_to(process: &mut Command) -> &mut Command {
-    let commands = Vec::from_iter(synod_subprocess::loaded().into_iter().map(Protocol::command));
+    let commands = Vec::from_iter(crate::loaded().into_iter().map(Protocol::command));
     process.env(INHERITED, serde_json::Value::from(commands).to_string())
 }
 
@@ -117,11 +104,11 @@ const INHERITED: &str = "SYNOD_INHERITED_PROTOCOLS";
 /// Whether the reason of a failed run is a mistake of a loaded protocol. A run's failure is only a
 /// panic's message, so its words must tell.
 pub fn is_failure(reason: &str) -> bool {
-    let mut names = synod_subprocess::loaded().into_iter().map(Protocol::name);
+    let mut names = crate::loaded().into_iter().map(Protocol::name);
     names.any(|name| reason.contains(&format!("the protocol `{name}` ")))
 }
 
 fn options_with(command: impl Fn(&Protocol) -> String) -> String {
     let option = |protocol| format!(" --protocol {}", escape::shell(command(protocol)));
-    synod_subprocess::loaded().into_iter().map(option).collect()
+    crate::loaded().into_iter().map(option).collect()
 }

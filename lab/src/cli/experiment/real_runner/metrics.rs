@@ -3,6 +3,7 @@
 use synod_experiment::Experiment;
 use synod_experiment::record::{chain_metrics, with_searches};
 use synod_experiment::summary::Metric;
+use synod_localnet::measure::OF_PROCESSES;
 use synod_scenario::metrics::{ChainMetric, MetricId, SearchMetric};
 
 /// The metrics of a scenario: those of its chain and of its searches. If it has searches but no
@@ -29,10 +30,6 @@ pub(super) fn of_searches() -> impl Iterator<Item = MetricId> {
     let processes = OF_PROCESSES.map(MetricId::Chain);
     first.map(MetricId::Search).chain(processes).chain(last.map(MetricId::Search))
 }
-
-/// The metrics that real nodes have even without a chain.
-pub(super) const OF_PROCESSES: [ChainMetric; 3] =
-    [ChainMetric::CpuCoresPerPeer, ChainMetric::MemoryPeak, ChainMetric::CoreWaitShare];
 
 /// The order of the columns that programs may rely on. A new metric needs no entry here.
 const LEADING: [ChainMetric; 42] = [

@@ -1,9 +1,10 @@
 //! Runs an experiment's cells with real processes.
 
-use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
-use std::{fs, io};
+mod metrics;
+
+use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
+use std::time::Instant;
 
 use synod_experiment::Experiment;
 use synod_experiment::folder::file_digest;
@@ -12,32 +13,30 @@ use synod_experiment::knee::{Attempt, KneeSearch};
 use synod_experiment::record::{RunCost, RunRecord, Runner, computer_name, simulated_figures};
 use synod_experiment::summary::{Metric, Platform};
 use synod_experiment::timeline::Timeline;
+use synod_localnet::LocalnetError;
+use synod_localnet::folder::files::ScratchDir;
+use synod_localnet::folder::scenario::RealScenario;
+use synod_localnet::measure::{self, Measured, Options};
+use synod_localnet::process::machines::Placement;
 use synod_machine::Time;
 use synod_scenario::config::Bundle;
-
-use crate::error::LocalnetError;
-use crate::folder::files::ScratchDir;
-use crate::folder::names::LOG;
-use crate::folder::scenario::RealScenario;
-use crate::measure::figures::Measured;
-use crate::measure::{MACHINES, Options, comparison, metrics, window};
-use crate::poll::Poll;
-use crate::process::machines::Placement;
+use synod_scenario::overlay::compare::ShortComparison;
+use synod_scenario::real::PEERS_MAX;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]
-pub struct RealPeers {
+pub(super) struct RealRunner {
     /// The `synod` program that runs the nodes.
-    pub program: PathBuf,
+    pub(super) program: PathBuf,
     /// The [digest](file_digest) that its file must keep.
-    pub digest: String,
+    pub(super) digest: String,
     /// The directory where each run's logs are kept, if any.
-    pub logs: Option<PathBuf>,
+    pub(super) logs: Option<PathBuf>,
     /// The machines of each network.
-    pub placement: Placement,
+    pub(super) placement: Placement,
 }
 
-impl Runner for RealPeers {
+impl Runner for RealRunner {
     fn place(&self) -> Platform {
         Platform::Real
     }
@@ -108,7 +107,7 @@ impl Runner for RealPeers {
     }
 }
 
-impl RealPeers {
+impl RealRunner {
     /// Nodes start from the program's file, which an upgrade or a build may replace at any time.
     fn check_program(&self) -> Result<(), String> {
         let path = self.program.display();
@@ -141,64 +140,50 @@ impl RealPeers {
                 placement: self.placement.clone(),
                 stop,
             };
-            let measuring = async {
-                match &cell.workload {
-                    Workload::Attack(_) => {
-                        Err(LocalnetError::unreal("attack", "`synod attack` attacks real nodes"))
-                    }
-                    Workload::Chain(_) => {
-                        let scenario = cell
-                            .scenario_to_run(seed)
-                            .map_err(|message| LocalnetError::InvalidRequest { message })?;
-                        let real_scenario =
-                            RealScenario::new(&scenario, seed, |name| cell.read(name))?;
-                        window::measure(
-                            &real_scenario,
-                            attempt,
-                            cell.window,
-                            &experiment.energy,
-                            &options,
-                        )
-                        .await
-                    }
-                    Workload::Search(config) => comparison::measure(config, seed, &options).await,
-                }
-            };
-            tokio::select! {
-                biased;
-                () = stopped(stop) => Ok(None),
-                measured = measuring => match measured {
-                    Err(LocalnetError::Interrupted) => Ok(None),
-                    measured => measured.map(Some),
-                },
-            }
+            options.unless_stopped(measure_cell(experiment, cell, seed, attempt, &options)).await
         });
         let logs_copied =
-            self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
+            self.logs.as_deref().map_or(Ok(()), |logs| measure::keep_logs(&dir, &logs.join(&name)));
         let measured = measured.map_err(|error| error.to_string())?;
         logs_copied.map_err(|error| format!("keeping the nodes' logs: {error}"))?;
         Ok(measured)
     }
 }
 
-/// Copies the nodes' logs from a network's directory.
-fn keep_logs(network: &Path, logs: &Path) -> io::Result<()> {
-    fs::create_dir_all(logs)?;
-    // A network that could not be created has no directory. The caller reports why.
-    let Ok(entries) = fs::read_dir(network) else { return Ok(()) };
-    for entry in entries {
-        let entry = entry?;
-        let log = entry.path().join(LOG);
-        if log.is_file() {
-            fs::copy(log, logs.join(entry.file_name()).with_extension("log"))?;
-        } else if entry.file_name() == MACHINES {
-            fs::copy(entry.path(), logs.join(MACHINES))?;
+async fn measure_cell(
+    experiment: &Experiment,
+    cell: &GridCell,
+    seed: u64,
+    attempt: Option<Attempt>,
+    options: &Options<'_>,
+) -> Result<Measured, LocalnetError> {
+    let invalid = |message| LocalnetError::InvalidRequest { message };
+    match &cell.workload {
+        Workload::Attack(_) => {
+            Err(LocalnetError::unreal("attack", "`synod attack` attacks real nodes"))
+        }
+        Workload::Chain(_) => {
+            let scenario = cell.scenario_to_run(seed).map_err(invalid)?;
+            let real_scenario = RealScenario::new(&scenario, seed, |name| cell.read(name))?;
+            let mut plan = real_scenario.plan().clone();
+            let warm_up = Time(cell.window.warm_up.nanos());
+            let mut window = warm_up..warm_up + cell.window.duration.duration();
+            if let Some(attempt) = attempt {
+                attempt.apply(&mut plan, window.end);
+                window.end = attempt.end;
+            }
+            measure::window(&real_scenario, &plan, window, &experiment.energy, options).await
+        }
+        Workload::Search(search) => {
+            let (config, settings) =
+                search.comparison(seed).map_err(|error| invalid(error.to_string()))?;
+            if config.peers as usize > PEERS_MAX {
+                return Err(LocalnetError::unreal(
+                    "search.peers",
+                    "a network has at most 500 nodes",
+                ));
+            }
+            measure::comparison(&ShortComparison::new(&config, settings), seed, options).await
         }
     }
-    Ok(())
-}
-
-/// Waits until `stop` becomes true.
-async fn stopped(stop: &AtomicBool) {
-    Poll::endless().every(Duration::from_millis(100)).until(|| stop.load(Ordering::Relaxed)).await;
 }
