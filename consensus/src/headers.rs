@@ -186,11 +186,11 @@ impl Headers {
             self.proved_final = self.tree.index_of(&id).expect("it has an ancestor in the tree");
         } else if common.id() != id {
             let height = common.height().next();
-            let mut rivals = [known, id].map(|last| {
+            let mut conflicting = [known, id].map(|last| {
                 self.tree.ancestor(&last, height).expect("both are above their common ancestor")
             });
-            rivals.sort_by_key(|node| node.arrival());
-            let headers = rivals.map(|node| node.shared_header().clone());
+            conflicting.sort_by_key(|node| node.arrival());
+            let headers = conflicting.map(|node| node.shared_header().clone());
             self.violation = Some(Box::new(SafetyViolation { height, headers }));
         }
         self.is_halted()

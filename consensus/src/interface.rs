@@ -92,7 +92,7 @@ pub enum Command {
         seen: Solution,
     },
     /// Makes blocks and moves the time of a devnet.
-    Play(OnDemandCommand),
+    OnDemand(OnDemandCommand),
     /// Submits a transaction of this node's user; answered by [`Event::Submitted`].
     Submit {
         /// A number that the answer repeats.

@@ -63,6 +63,6 @@ pub use pbft_engine::{AcceptedReply, PbftRule};
 pub use pos::{LastSigned, PENDING_EVIDENCE_MAX, PendingEvidence, PosRule, SEARCHED_BRANCHES_MAX};
 pub use pow::PowRule;
 pub use record::{Record, StoredCoin, StoredHeader, TxStatus};
-pub use replica::{Replica, Waiting, WaitingFor, play};
+pub use replica::{Replica, Waiting, WaitingFor, on_demand};
 pub use rule::{HeaderError, Rule};
 pub use table::ChainError;

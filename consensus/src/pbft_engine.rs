@@ -462,7 +462,7 @@ fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx
     let mut payments: Vec<Tx> = Vec::new();
     let mut chosen: IdSet<TxId> = IdSet::default();
     for tx in cx.pool.oldest_after(branch.iter().rev().flat_map(|block| block.payments())) {
-        // A rival of the open proposals may have created the UTXO.
+        // A proposal that conflicts with the open ones may have created the UTXO.
         let is_unspent = |coin: &OutPoint| state.is_loaded(coin) && state.coin(coin).is_some();
         let exists = |coin: &OutPoint| chosen.contains(&coin.tx) || is_unspent(coin);
         if !tx.inputs.iter().all(|input| exists(&input.coin)) {

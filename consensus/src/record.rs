@@ -101,7 +101,7 @@ pub enum Record {
     /// The stakes of the blocks before it, for judging other branches.
     StakeHistory(Box<StoredStakeHistory>),
     /// The earliest time of the next block, on a devnet.
-    PlayTime(Time),
+    OnDemandTime(Time),
     /// The encoded record of a plugin engine or, in a keyspace of its own, the id of the disk's
     /// era.
     Other(#[serde(with = "serde_bytes")] Vec<u8>),
@@ -220,7 +220,7 @@ impl Record {
     }
 
     /// The key of the earliest time of the next block.
-    pub(crate) const fn play_time_key() -> Key {
+    pub(crate) const fn on_demand_time_key() -> Key {
         Key::new(KEYSPACE_PLAY_TIME, Bytes::ZERO)
     }
 
@@ -259,7 +259,7 @@ impl Wire for Record {
             Self::Header(_) => "header",
             Self::Other(_) => "engine",
             Self::Payment(_) => "payment",
-            Self::PlayTime(_) => "play_time",
+            Self::OnDemandTime(_) => "play_time",
             Self::Signed(_) => "signed",
             Self::Snapshot(_) => "snapshot",
             Self::StakeHistory(_) => "stake_history",

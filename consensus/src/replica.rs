@@ -11,7 +11,7 @@ mod built_in;
 mod delayed_payments;
 mod engine_calls;
 mod inputs;
-pub mod play;
+pub mod on_demand;
 mod queries;
 mod restore;
 mod syncing;

@@ -59,7 +59,7 @@ pub(crate) struct ChainStore {
     /// Whether a reorganisation has disconnected the snapshot's block.
     has_left_snapshot: bool,
     /// The earliest time of the next block, on a devnet.
-    pub(crate) play_time: Time,
+    pub(crate) on_demand_time: Time,
     /// Those of the current step, if the engine chooses the head.
     candidate_changes: Vec<CandidateChange>,
 }
@@ -93,7 +93,7 @@ impl ChainStore {
             coins_max: disk_coins::coins_max(limits.bodies_bytes_max),
             loaded_max: 2 * disk_coins::coins_max(limits.bodies_bytes_max),
             has_left_snapshot: false,
-            play_time: Time::ZERO,
+            on_demand_time: Time::ZERO,
             candidate_changes: Vec::new(),
         }
     }

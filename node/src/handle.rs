@@ -134,7 +134,7 @@ pub struct FullChainView<'a> {
     /// nothing to users.
     pub is_loading: bool,
     /// The time of the next block, at the earliest, if the chain is a devnet.
-    pub play_time: Option<Time>,
+    pub on_demand_time: Option<Time>,
 }
 
 impl FullChainView<'_> {
@@ -148,13 +148,14 @@ impl<'a> View<'a> {
     /// The view of a full node.
     pub fn full(replica: &'a Replica, counters: &'a Counters, node: &'a NodeInfo) -> Self {
         let state = replica.state();
-        let play_time = replica.chain().genesis().is_on_demand().then(|| replica.play_time());
+        let on_demand_time =
+            replica.chain().genesis().is_on_demand().then(|| replica.on_demand_time());
         let full = FullChainView {
             mempool: replica.mempool(),
             recent: replica,
             state,
             is_loading: false,
-            play_time,
+            on_demand_time,
         };
         Self {
             chain: replica.chain(),

@@ -1,6 +1,6 @@
-//! What a node is asked to do on a devnet ([`synod_consensus::play`]).
+//! What a node is asked to do on a devnet ([`synod_consensus::on_demand`]).
 
-use synod_consensus::play::DraftError;
+use synod_consensus::on_demand::DraftError;
 use synod_ledger::{Address, BlockId, Height, Tx};
 use synod_machine::Time;
 use tokio::sync::oneshot;

@@ -111,7 +111,7 @@ pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
             | Command::Mined { .. }
             | Command::Misbehave(_)
             | Command::MoreFollows(_)
-            | Command::Play(_)
+            | Command::OnDemand(_)
             | Command::SetMiner(_)
             | Command::SuspendMinting(_),
         )

@@ -210,7 +210,7 @@ impl Context<'_> {
     /// The time of a new child of `parent`: the local time, or that of a devnet.
     pub fn time_after(&self, parent: &Header) -> Time {
         if self.chain().genesis().is_on_demand() {
-            next_time(parent, self.store.play_time)
+            next_time(parent, self.store.on_demand_time)
         } else {
             self.now
         }

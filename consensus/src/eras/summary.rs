@@ -29,7 +29,7 @@ pub struct StoreSummary {
     pub(super) violation: Option<Height>,
     /// The block whose UTXOs are on disk.
     snapshot: Option<BlockId>,
-    pub(super) play_time: Time,
+    pub(super) on_demand_time: Time,
     next_arrival: u64,
 }
 
@@ -196,7 +196,7 @@ impl StoreSummary {
     ) -> Result<Self, UnknownEra> {
         let mut stored = Vec::new();
         let mut snapshot = None;
-        let mut play_time = Time::ZERO;
+        let mut on_demand_time = Time::ZERO;
         let mut era = DiskEra::default();
         for (key, record) in records {
             era.read(&key, &record);
@@ -204,8 +204,8 @@ impl StoreSummary {
                 stored.push(header);
             } else if let Record::Snapshot(state) = record {
                 snapshot = Some(state.tip());
-            } else if let Record::PlayTime(time) = record {
-                play_time = time;
+            } else if let Record::OnDemandTime(time) = record {
+                on_demand_time = time;
             }
         }
         let is_current = stored_era(chain, era.record.as_ref())? == chain.genesis().era_number();
@@ -221,7 +221,7 @@ impl StoreSummary {
         let is_later = |kept: &BlockId| tree.is_on_chain(&tree.last_final().id(), kept);
         let last_final = era.kept.filter(is_later).unwrap_or(tree.last_final().id());
         let summary = Self::from_headers(headers, is_light);
-        Ok(Self { has_lost_disk, last_final, snapshot, play_time, ..summary })
+        Ok(Self { has_lost_disk, last_final, snapshot, on_demand_time, ..summary })
     }
 
     fn from_headers(mut headers: Headers, is_light: bool) -> Self {
@@ -262,7 +262,7 @@ impl StoreSummary {
             last_final: tree.last_final().id(),
             violation: headers.violation.as_ref().map(|violation| violation.height),
             snapshot: None,
-            play_time: Time::ZERO,
+            on_demand_time: Time::ZERO,
             next_arrival: tree.iter().map(BlockNode::arrival).max().unwrap_or(0) + 1,
         }
     }

@@ -115,7 +115,7 @@ pub fn choose_terminal(
     Ok(Terminal {
         id,
         height: Height(ids.len() as u64 - 1),
-        time: stores.iter().map(|store| store.play_time).fold(time, Time::max),
+        time: stores.iter().map(|store| store.on_demand_time).fold(time, Time::max),
         holders: (0..stores.len()).filter(|it| stores[*it].connected(&id).is_some()).collect(),
         dropped: dropped.into_iter().collect(),
         dropped_final: dropped_final.len(),

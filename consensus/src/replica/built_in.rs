@@ -9,7 +9,7 @@ use synod_ledger::{
 use synod_machine::{Out, Time};
 
 use super::Replica;
-use super::play::DraftError;
+use super::on_demand::DraftError;
 use crate::contract::{BuiltIn, ChainEvent};
 use crate::interface::{Event, MiningJob};
 use crate::pbft::{Agreement, View};

@@ -46,7 +46,7 @@ impl Replica {
             Command::MoreFollows(is_so) => {
                 self.more_follows = is_so && !self.chain().genesis().is_on_demand()
             }
-            Command::Play(command) => self.on_play_command(now, command, out),
+            Command::OnDemand(command) => self.on_demand_command(now, command, out),
             Command::SetMiner(miner) => self.set_miner(now, miner, out),
             Command::Submit { ticket, tx } => {
                 let result = self.submit(now, tx, out);

@@ -27,7 +27,7 @@ impl Replica {
         let mut snapshot = None;
         let mut stakes = None;
         let mut decided = Vec::new();
-        let mut play_time = Time::ZERO;
+        let mut on_demand_time = Time::ZERO;
         let mut relayed = Vec::new();
         let mut era = DiskEra::default();
         for (key, record) in disk {
@@ -49,7 +49,7 @@ impl Replica {
                     }
                     local_txs.insert(tx);
                 }
-                Record::PlayTime(time) => play_time = time,
+                Record::OnDemandTime(time) => on_demand_time = time,
                 Record::Snapshot(stored) => snapshot = Some(*stored),
                 Record::Stakes(stored) => stakes = Some(*stored),
                 Record::Body(_) | Record::Coin(_) | Record::Undo(_) => {}
@@ -64,7 +64,7 @@ impl Replica {
             engine_records.clear();
         }
         let mut store = ChainStore::restore(headers, &params.limits, snapshot);
-        store.play_time = play_time;
+        store.on_demand_time = on_demand_time;
         let mempool = Mempool::new(params.limits.mempool)
             .with_bundling(params.chain.bundling())
             .with_replacement(params.chain.replaces_by_fee() && params.chain.can_replace());

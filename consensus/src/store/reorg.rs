@@ -294,7 +294,7 @@ impl ChainStore {
             | Record::Header(_)
             | Record::Other(_)
             | Record::Payment(_)
-            | Record::PlayTime(_)
+            | Record::OnDemandTime(_)
             | Record::Signed(_)
             | Record::Snapshot(_)
             | Record::StakeHistory(_)

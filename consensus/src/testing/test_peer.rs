@@ -59,7 +59,7 @@ impl Tested for Light {
             Command::Loaded { .. }
             | Command::Mined { .. }
             | Command::Misbehave(_)
-            | Command::Play(_)
+            | Command::OnDemand(_)
             | Command::SetMiner(_)
             | Command::MoreFollows(_)
             | Command::SuspendMinting(_) => {
@@ -360,7 +360,7 @@ impl<P: Tested> TestPeer<P> {
                 | Record::Decided(_)
                 | Record::Other(_)
                 | Record::Payment(_)
-                | Record::PlayTime(_)
+                | Record::OnDemandTime(_)
                 | Record::Signed(_)
                 | Record::Snapshot(_)
                 | Record::StakeHistory(_)

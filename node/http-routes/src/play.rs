@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use synod_consensus::play::DraftError;
+use synod_consensus::on_demand::DraftError;
 use synod_machine::Time;
 use synod_node::api::Api;
 use synod_node::api::error::Failure;
@@ -102,7 +102,7 @@ pub(crate) async fn mine(
 pub(crate) async fn time(State(api): State<Api>) -> Result<Json<ChainTime>, Failure> {
     let read_view = |view: &View<'_>| {
         let ChainView::Full(full) = &view.chain_view else { return Err(MineError::Light) };
-        let time = full.play_time.ok_or(DraftError::NoPlay)?;
+        let time = full.on_demand_time.ok_or(DraftError::NotOnDemand)?;
         Ok(ChainTime { time_unix_ms: view.chain.genesis().time_unix_ms + time.as_millis() })
     };
     Ok(Json(api.handle.query(read_view).await??))
@@ -130,7 +130,7 @@ pub(crate) async fn set_time(
     let genesis = api
         .handle
         .query(|view| (view.chain.genesis().is_on_demand(), view.chain.genesis().time_unix_ms));
-    let (true, genesis) = genesis.await? else { return Err(DraftError::NoPlay.into()) };
+    let (true, genesis) = genesis.await? else { return Err(DraftError::NotOnDemand.into()) };
     let time = time_unix_ms.checked_sub(genesis).map(Time::from_millis).ok_or(MineError::Past)?;
     api.handle.play(|reply| PlayRequest::SetTime { time, reply }).await??;
     self::time(State(api)).await

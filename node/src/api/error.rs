@@ -4,7 +4,7 @@ use axum::Json;
 use axum::extract::rejection::{BytesRejection, JsonRejection, PathRejection, QueryRejection};
 use axum::http::{Method, StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
-use synod_consensus::play::DraftError;
+use synod_consensus::on_demand::DraftError;
 use synod_dht::search::TextError;
 use synod_ledger::{Height, ReplacementError, TxError};
 use synod_machine::{Reject, WireError};
@@ -239,7 +239,7 @@ impl From<StoreError> for Failure {
 impl From<MineError> for Failure {
     fn from(error: MineError) -> Self {
         let (status, code, hint) = match error {
-            MineError::Draft(DraftError::NoPlay) => (
+            MineError::Draft(DraftError::NotOnDemand) => (
                 StatusCode::CONFLICT,
                 "no_play",
                 "`synod switch --mine on-demand` changes that, and keeps the ledger",

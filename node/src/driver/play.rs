@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use synod_consensus::OnDemandCommand;
-use synod_consensus::play::{Draft, DraftError};
+use synod_consensus::on_demand::{Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, Tx, TxId};
 use synod_machine::Time;
@@ -172,7 +172,7 @@ impl Driver {
     fn check_time(&self, time: Time) -> Result<(), MineError> {
         let replica = self.replica()?;
         if !replica.chain().genesis().is_on_demand() {
-            return Err(DraftError::NoPlay.into());
+            return Err(DraftError::NotOnDemand.into());
         }
         if replica.tree().best_header().header().time > time {
             return Err(MineError::Past);
@@ -259,7 +259,7 @@ impl Driver {
     }
 
     fn play_command(&mut self, command: OnDemandCommand) {
-        self.command(Command::Replica(ReplicaCommand::Play(command)));
+        self.command(Command::Replica(ReplicaCommand::OnDemand(command)));
     }
 
     /// Makes blocks one after the other, and returns their ids.
@@ -309,7 +309,7 @@ impl Driver {
     fn release_payments(&mut self, order: &MineOrder) -> Result<Vec<TxId>, MineError> {
         let replica = self.replica()?;
         if !replica.chain().genesis().is_on_demand() {
-            return Err(DraftError::NoPlay.into());
+            return Err(DraftError::NotOnDemand.into());
         }
         if order.blocks != 1
             || order.to.is_some()

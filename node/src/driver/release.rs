@@ -72,7 +72,7 @@ impl Driver {
             }
             Effect::Send { to, message } => self.send_message(&[to], message).await?,
             // The disk thread has written the records, and `Host` keeps the timers.
-            Effect::Persist { record: Record::Replica(ReplicaRecord::PlayTime(_)), .. } => {
+            Effect::Persist { record: Record::Replica(ReplicaRecord::OnDemandTime(_)), .. } => {
                 self.parts.play.on_time_stored();
             }
             Effect::Persist { key, record } => {

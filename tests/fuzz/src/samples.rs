@@ -223,7 +223,7 @@ pub fn records() -> Vec<Record> {
         Record::Header(stored),
         Record::Other(vec![1, 2, 3]),
         Record::Payment(tx()),
-        Record::PlayTime(Time(1_000_000_000)),
+        Record::OnDemandTime(Time(1_000_000_000)),
         Record::Signed(block()),
         Record::Undo(Arc::new(undo())),
     ];

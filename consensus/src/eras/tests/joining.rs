@@ -63,14 +63,14 @@ fn show(node: &mut TestReplica, blocks: &[Block]) {
 fn past_headers_are_stored_only_if_they_lead_to_the_era_block_and_lose_their_votes() {
     let old = pbft();
     let mut branch = Branch::new(&old);
-    let rivals = branch.fork(1).append_empty(4);
+    let conflicting = branch.fork(1).append_empty(4);
     let blocks: Vec<Block> = branch.append_empty(2).iter().map(with_invalid_vote).collect();
     let first = branch.switch(&old);
     let backdated = branch.changed_block(&[], |header, _| header.chain = old.era_id());
     let mut node = TestReplica::on(&branch.chain);
     for known in [1, 4] {
-        show(&mut node, &rivals);
-        node.gossip_blocks(P1, &rivals);
+        show(&mut node, &conflicting);
+        node.gossip_blocks(P1, &conflicting);
         assert_eq!(node.peer.tree().len(), known);
         show(&mut node, &[&blocks[..], &[first.clone(), backdated.clone()]].concat());
         node.receive_blocks(P1, &blocks);
@@ -106,11 +106,11 @@ fn a_trusted_block_of_any_era_holds_together_with_the_era_block() {
     let dropped = branch.fork(1).append(&[]);
     let server: TestReplica = with(&old, &[early.clone(), branch.append(&[])]);
     branch.switch(&old);
-    let rival = branch.fork(1).append(&[]);
+    let sibling = branch.fork(1).append(&[]);
     let late = branch.append(&[]);
     let mut server = moved(&server, &branch.chain);
     deliver(&mut server, core::slice::from_ref(&late));
-    for (trusted, height) in [(&early, 4), (&late, 4), (&dropped, 0), (&rival, 0)] {
+    for (trusted, height) in [(&early, 4), (&late, 4), (&dropped, 0), (&sibling, 0)] {
         let mut node =
             TestReplica::on(&branch.chain.clone().with_trusted_block(Some(trusted.id())));
         show(&mut node, &[early.clone(), dropped.clone()]);

@@ -109,13 +109,13 @@ fn a_node_that_is_behind_rests_on_its_tip_and_makes_no_block_until_it_has_the_er
 fn peers_that_have_halted_follow_the_side_that_the_owner_has_chosen() {
     let old = pbft();
     let mut branch = Branch::new(&old);
-    let rivals = [branch.fork(1).append(&[]), branch.append(&[])];
-    let node: TestReplica = with(&old, &rivals);
-    let light: TestLight = with(&old, &rivals);
+    let conflicting = [branch.fork(1).append(&[]), branch.append(&[])];
+    let node: TestReplica = with(&old, &conflicting);
+    let light: TestLight = with(&old, &conflicting);
     assert!(node.peer.violation().is_some() && light.peer.violation().is_some());
     let first = branch.switch(&old);
     let mut node = moved(&node, &branch.chain);
-    meet(&mut node, &mut moved(&with(&old, &rivals[1..]), &branch.chain));
+    meet(&mut node, &mut moved(&with(&old, &conflicting[1..]), &branch.chain));
     assert_eq!((node.peer.tip(), node.peer.violation()), (first.id(), None));
     let light = moved(&light, &branch.chain).peer;
     assert_eq!((light.best_header().id(), light.violation()), (first.id(), None));
@@ -139,7 +139,7 @@ fn an_era_may_follow_a_branch_that_a_node_has_given_up() {
 fn a_guest_keeps_its_final_block() {
     let old = pbft();
     let mut branch = Branch::new(&old);
-    let rivals = branch.fork(1).append_empty(3);
+    let conflicting = branch.fork(1).append_empty(3);
     let blocks = branch.append_empty(2);
     let first = branch.switch(&work());
     let new = &branch.chain;
@@ -148,10 +148,12 @@ fn a_guest_keeps_its_final_block() {
         let guest: TestReplica = with(&old, own);
         summary(&guest, &old).final_block_dropped_by(new).map(|(_, height)| height.0)
     };
-    let cases = [&blocks[..], &rivals[..1], &rivals[..2], &rivals[..]];
+    let cases = [&blocks[..], &conflicting[..1], &conflicting[..2], &conflicting[..]];
     assert_eq!(cases.map(dropped), [None, None, Some(2), Some(3)]);
 
-    for (own, tip, halts_at) in [(&blocks, &first, None), (&rivals, &rivals[0], Some(Height(1)))] {
+    for (own, tip, halts_at) in
+        [(&blocks, &first, None), (&conflicting, &conflicting[0], Some(Height(1)))]
+    {
         let mut guest: TestReplica = with(&old, &own[..1]);
         guest.disk.extend([summary(&guest, &old).keep_final_record()]);
         assert_eq!(summary(&guest, new).last_final().0, own[0].id());

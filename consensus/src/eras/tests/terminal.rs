@@ -88,14 +88,14 @@ fn a_network_switches_again_without_having_run() {
 fn copied_blocks_bring_a_node_over_two_eras_without_any_peer() {
     let first = work();
     let mut branch = Branch::new(&first);
-    let rivals = branch.fork(1).append_empty(9);
+    let conflicting = branch.fork(1).append_empty(9);
     let blocks = branch.append_empty(2);
     branch.switch(&pbft());
     let second = branch.chain.clone();
     let mut holder: TestReplica = moved(&with(&first, &blocks), &second);
     deliver(&mut holder, &branch.append_empty(2));
     let era_block = branch.switch(&first);
-    for own in [&[], &blocks[..], &rivals[..]] {
+    for own in [&[], &blocks[..], &conflicting[..]] {
         let mut node: TestReplica = with(&first, own);
         let mut stores = [summary(&node, &second), summary(&holder, &second)];
         let terminal = choose_terminal(&second, &stores, None).expect("no conflict");

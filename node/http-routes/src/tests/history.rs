@@ -426,7 +426,7 @@ fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
                 recent: &NoRecentBlocks,
                 state: &state,
                 is_loading: false,
-                play_time: None,
+                on_demand_time: None,
             }),
             node: &node_info(),
             overlays: None,

@@ -17,13 +17,13 @@ use crate::testing::{address, chain_with, coin, key, params, pay};
 use crate::{Chain, Command, Params, Timer, TxStatus};
 
 /// The same chain, as a devnet.
-fn for_play(chain: &Chain) -> Arc<Chain> {
+fn on_demand(chain: &Chain) -> Arc<Chain> {
     Chain::real(chain.genesis().clone().on_demand()).expect("a valid genesis")
 }
 
 /// A proof-of-work chain with real nonces.
 fn work_chain() -> Arc<Chain> {
-    for_play(&chain_with(|genesis| {
+    on_demand(&chain_with(|genesis| {
         if let Engine::Pow(params) = &mut genesis.engine {
             params.declared = false;
         }
@@ -31,7 +31,7 @@ fn work_chain() -> Arc<Chain> {
 }
 
 fn command(node: &mut TestReplica, command: OnDemandCommand) -> Vec<String> {
-    node.step(Input::Command(Command::Play(command)))
+    node.step(Input::Command(Command::OnDemand(command)))
 }
 
 /// Makes a block for user 9, and returns it.
@@ -64,10 +64,10 @@ fn the_time_moves_by_commands_and_survives_a_restart() {
     let mut node = TestReplica::on(&chain);
     command(&mut node, OnDemandCommand::SetTime(Time::from_millis(3_600_500)));
     let mut node = node.restarted();
-    assert_eq!(node.peer.play_time(), Time::from_secs(3_601), "the next whole second");
+    assert_eq!(node.peer.on_demand_time(), Time::from_secs(3_601), "the next whole second");
     let block = mine(&mut node, chain.id(), &[]).expect("a block");
     assert_eq!(block.header().time, Time::from_secs(3_601));
-    assert_eq!(node.peer.play_time(), Time::from_secs(3_602));
+    assert_eq!(node.peer.on_demand_time(), Time::from_secs(3_602));
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_longer_branch_returns_the_payments_of_the_old_one() {
 
 #[test]
 fn a_wallet_signs_no_two_blocks_of_one_height() {
-    let chain = for_play(&staking::chain(true));
+    let chain = on_demand(&staking::chain(true));
     let node = |user| TestReplica::new(Params { signer: Some(key(user)), ..params(&chain, None) });
     let mut first = node(1);
     let mut second = node(2);
@@ -114,7 +114,7 @@ fn a_wallet_signs_no_two_blocks_of_one_height() {
 
 #[test]
 fn payments_wait_until_they_are_released_to_the_validators() {
-    let chain = for_play(&validators::chain());
+    let chain = on_demand(&validators::chain());
     let mut node = TestReplica::on(&chain);
     node.connect(P1);
     node.authenticate(P1, validator_key(0).public());
@@ -137,6 +137,9 @@ fn payments_wait_until_they_are_released_to_the_validators() {
 fn other_chains_make_no_blocks_on_demand() {
     let chain = crate::testing::chain();
     let mut node = TestReplica::on(&chain);
-    assert_eq!(mine(&mut node, chain.id(), &[]).expect_err("not for play"), DraftError::NoPlay);
+    assert_eq!(
+        mine(&mut node, chain.id(), &[]).expect_err("not on demand"),
+        DraftError::NotOnDemand
+    );
     assert_eq!(command(&mut node, OnDemandCommand::SetTime(Time::from_secs(9))), vec![""; 0]);
 }

@@ -40,7 +40,7 @@ pub enum DraftError {
     },
     /// The chain has timed blocks.
     #[error("this chain has timed blocks, and makes none on demand")]
-    NoPlay,
+    NotOnDemand,
     /// The peer does not know the parent, or the parent belongs to a past era.
     #[error("this node does not know the parent")]
     Parent,
@@ -69,7 +69,7 @@ impl Replica {
     pub fn draft(&self, draft: &Draft) -> Result<Block, DraftError> {
         let chain = self.chain();
         if !chain.genesis().is_on_demand() {
-            return Err(DraftError::NoPlay);
+            return Err(DraftError::NotOnDemand);
         }
         let parent = self.tree().get(&draft.parent).ok_or(DraftError::Parent)?.header();
         if chain.is_past(parent) {
@@ -86,7 +86,7 @@ impl Replica {
         let extra = self.extra.wrapping_add(self.tree().children(&draft.parent).count() as u64);
         let coinbase = Coinbase { chain: rules.chain, height, extra, outputs };
         let root = Block::root_of(&coinbase, &draft.payments);
-        let time = next_time(parent, self.store.play_time);
+        let time = next_time(parent, self.store.on_demand_time);
         let header = Header {
             chain: parent.chain,
             parent: parent.id(),
@@ -100,11 +100,11 @@ impl Replica {
     }
 
     /// The time of the next block, at the earliest. Only meaningful on a devnet.
-    pub fn play_time(&self) -> Time {
-        next_time(self.store.tip().header(), self.store.play_time)
+    pub fn on_demand_time(&self) -> Time {
+        next_time(self.store.tip().header(), self.store.on_demand_time)
     }
 
-    pub(crate) fn on_play_command(
+    pub(crate) fn on_demand_command(
         &mut self,
         now: Time,
         command: OnDemandCommand,
@@ -127,8 +127,8 @@ impl Replica {
                 }
             }
             OnDemandCommand::SetTime(time) => {
-                self.store.play_time = time;
-                out.persist(Record::play_time_key(), Record::PlayTime(time));
+                self.store.on_demand_time = time;
+                out.persist(Record::on_demand_time_key(), Record::OnDemandTime(time));
             }
         }
     }
