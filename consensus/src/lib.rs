@@ -1,16 +1,30 @@
 //! The consensus protocols of a chain, and the replicas that follow them.
 //!
-//! A genesis names one of three consensus engines: proof of work ([`PowRule`]), proof of stake
-//! ([`PosRule`]), or a fixed set of validators that vote ([`PbftRule`]). A program can add its own
-//! ([`engine`]). [`Rule`] stands for any of them. It checks headers and weighs branches.
+//! A genesis names a consensus engine. Proof of work, proof of stake and pBFT are in this crate,
+//! and a program can add others ([`engine`]). One table has them all, and [`Rule`] stands for any
+//! of them. It checks headers and weighs branches.
 //!
 //! [`Replica`] is a full node: a block tree, a mempool, synchronisation with other replicas, and
 //! the making of blocks. [`Light`] follows the same chain by its headers alone. Both are state
 //! machines without I/O ([`Protocol`](synod_machine::Protocol)). Their host connects to peers,
 //! gossips blocks and transactions, and mines.
 //!
-//! [`pbft`] is the protocol by which validators agree on blocks, and [`adversary`] has participants
-//! that break the rules.
+//! The modules are layers. Each imports only those that are named before it:
+//!
+//! | Modules | Job |
+//! |---|---|
+//! | `validators`, `about`, `behaviour`, `description`, `parameters`, `retarget`, `costs` | plain values |
+//! | `rule`, `chain` | which headers are valid; what all nodes of a chain share |
+//! | [`pbft`] | agreement on any kind of proposal. It lies low because messages and records name its types |
+//! | [`message`], `record`, `interface` | what a replica sends, stores and exchanges with its host |
+//! | `headers`, `store`, [`eras`], `sync`, `pool`, `committee` | the parts of a replica, which know no engine |
+//! | `contract` | the trait of engines, and the context in which they run |
+//! | `plugin`, [`pow`], `pos`, `pbft_engine` | the host of added engines, and the three built-in ones |
+//! | `table` | finds an engine by its name, and makes its rule and its chain |
+//! | `replica`, [`light`], [`adversary`] | whole nodes, honest or not |
+//! | [`engine`] | exports what an engine needs |
+//!
+//! The one exception is the alias `interface::Effects`, which names the replica.
 
 #![no_std]
 
