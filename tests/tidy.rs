@@ -475,20 +475,23 @@ fn added_engines_are_short_and_no_other_crate_names_them() {
 
 /// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
 /// oracles and forgers, benchmarks, and helpers of tests.
-const MAY_NAME_ENGINES: [&str; 27] = [
+const MAY_NAME_ENGINES: &[&str] = &[
     "lab/classics/src/state/ledger_snapshot.rs",
-    "consensus",
+    "consensus/src/adversary",
+    "consensus/src/light.rs",
+    "consensus/src/pbft_engine",
+    "consensus/src/pos",
+    "consensus/src/pos.rs",
+    "consensus/src/pow",
+    "consensus/src/pow.rs",
+    "consensus/src/replica/built_in.rs",
+    "consensus/src/table/built_in.rs",
+    "consensus/src/testing",
+    "consensus/src/testing.rs",
     "ledger",
     "lab/localnet/src/bench",
-    "lab/localnet/src/export/description.rs",
     "lab/localnet/src/export/makers.rs",
-    "lab/localnet/src/description/chain.rs",
-    "lab/localnet/src/description/check.rs",
-    "lab/localnet/src/description/to_scenario.rs",
-    "lab/localnet/src/folder/actual_settings.rs",
     "lab/localnet/src/reset/genesis.rs",
-    "lab/localnet/src/description/settings.rs",
-    "lab/localnet/src/description/settings",
     "node/src/testing.rs",
     "peer/benches",
     "scenario/src/attack",
@@ -499,7 +502,6 @@ const MAY_NAME_ENGINES: [&str; 27] = [
     "scenario/src/forge",
     "scenario/src/forge.rs",
     "scenario/src/oracle",
-    "scenario/src/oracle.rs",
     "scenario/src/swarm",
     "scenario/src/testing.rs",
     "tests",
@@ -507,11 +509,11 @@ const MAY_NAME_ENGINES: [&str; 27] = [
 
 #[test]
 fn no_other_code_asks_which_engine_runs() {
-    let enums = ["Consensus", "Engine", "EngineConfig", "Rule"];
+    let enums = ["Engine", "EngineConfig"];
     let variants = enums.iter().flat_map(|name| {
         ["Other", "Pbft", "Pos", "Pow"].map(|variant| format!("{name}::{variant}"))
     });
-    let getters = [".other()", ".pbft()", ".pos()", ".pow()"].map(String::from);
+    let getters = [".pbft()", ".pos()", ".pow()"].map(String::from);
     let questions: Vec<String> = variants.chain(getters).collect();
     let mut asking = Vec::new();
     for (path, text) in our_files("rs") {

@@ -1,67 +1,140 @@
-//! The modules of `localnet` are layers, and each imports only those before it.
+//! The modules of `consensus`, `scenario` and `localnet` are layers, and each imports only those
+//! before it. Each crate's `lib.rs` describes them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::{our_files, root};
+use self::source::{
+    Source, first_segments, impl_blocks, imports, methods, module_of, public_types, root_exports,
+};
+use crate::root;
 
-/// The modules of `localnet`, from the lowest to the highest. Its `lib.rs` describes them.
-const LAYERS: [&str; 24] = [
-    "error",
-    "poll",
-    "description",
-    "folder",
-    "process",
-    "network",
-    "query",
-    "control",
-    "pay",
-    "search",
-    "mine",
-    "explorer",
-    "load",
-    "switch",
-    "membership",
-    "snapshot",
-    "reset",
-    "join",
-    "export",
-    "scenario",
-    "measure",
-    "attack",
-    "bench",
-    "supervisor",
-];
+#[path = "layers/source.rs"]
+mod source;
+
+/// A crate whose modules are layers.
+struct Layers {
+    folder: &'static str,
+    /// From the lowest to the highest.
+    modules: &'static [&'static str],
+    /// The one line that may name a higher module.
+    exemption: Option<&'static str>,
+}
+
+const CONSENSUS: Layers = Layers {
+    folder: "consensus/src",
+    modules: &[
+        "validators",
+        "about",
+        "behaviour",
+        "description",
+        "parameters",
+        "retarget",
+        "costs",
+        "rule",
+        "chain",
+        "pbft",
+        "message",
+        "record",
+        "interface",
+        "headers",
+        "store",
+        "eras",
+        "sync",
+        "pool",
+        "committee",
+        "contract",
+        "plugin",
+        "pow",
+        "pos",
+        "pbft_engine",
+        "table",
+        "replica",
+        "light",
+        "adversary",
+        "engine",
+    ],
+    // The parts of a replica write to its effects.
+    exemption: Some("pub(crate) type Effects = Out<crate::replica::Replica>;"),
+};
+
+const LOCALNET: Layers = Layers {
+    folder: "lab/localnet/src",
+    modules: &[
+        "error",
+        "poll",
+        "description",
+        "folder",
+        "process",
+        "network",
+        "query",
+        "control",
+        "pay",
+        "search",
+        "mine",
+        "explorer",
+        "load",
+        "switch",
+        "membership",
+        "snapshot",
+        "reset",
+        "join",
+        "export",
+        "scenario",
+        "measure",
+        "attack",
+        "bench",
+        "supervisor",
+    ],
+    exemption: None,
+};
+
+const CRATES: [Layers; 2] = [CONSENSUS, LOCALNET];
 
 #[test]
-fn no_module_of_localnet_imports_a_higher_one() {
-    let sources = sources();
-    let modules = BTreeSet::from_iter(sources.iter().map(|(path, _)| module_of(path)));
-    assert_eq!(modules, BTreeSet::from(LAYERS), "`LAYERS` must list all modules");
-    for (path, code) in &sources {
-        let higher = higher_imports(path, code);
-        assert!(higher.is_empty(), "{} must not import {higher:?}", path.display());
+fn no_module_imports_a_higher_one() {
+    let mut upward = Vec::new();
+    for layers in CRATES {
+        let sources = source::read(layers.folder);
+        let modules = BTreeSet::from_iter(sources.iter().map(|it| module_of(&it.path)));
+        let listed = BTreeSet::from_iter(layers.modules.iter().copied());
+        assert_eq!(modules, listed, "the layers of {} must be all its modules", layers.folder);
+        for Source { path, code } in &sources {
+            let higher = layers.higher_imports(path, code);
+            if !higher.is_empty() {
+                upward.push(format!("{}/{}: {higher:?}", layers.folder, path.display()));
+            }
+        }
     }
+    assert!(upward.is_empty(), "these files import higher modules: {upward:#?}");
 }
 
 /// A method call needs no import, so the test above would not see it.
 #[test]
+fn no_module_calls_a_method_that_a_higher_one_adds() {
+    let mut upward = Vec::new();
+    for layers in CRATES {
+        upward.extend(layers.higher_calls(&source::read(layers.folder)));
+    }
+    assert!(upward.is_empty(), "these files call methods of higher modules: {upward:#?}");
+}
+
+#[test]
 fn only_the_module_network_gives_network_methods() {
-    let mut sources = sources();
-    sources.retain(|(_, code)| !impl_blocks("Network", code).is_empty());
-    assert_eq!(Vec::from_iter(sources.iter().map(|(path, _)| path)), [Path::new("network.rs")]);
+    let mut sources = source::read(LOCALNET.folder);
+    sources.retain(|it| !impl_blocks("Network", &it.code).is_empty());
+    assert_eq!(Vec::from_iter(sources.iter().map(|it| &it.path)), [Path::new("network.rs")]);
 }
 
 #[test]
 fn a_type_of_localnet_gets_no_public_methods_in_a_higher_module() {
-    let sources = sources();
-    for (home, definitions) in &sources {
-        for name in public_types(definitions) {
-            for (path, code) in &sources {
-                let is_higher = rank(module_of(path)) > rank(module_of(home));
-                let is_added = is_higher
-                    && has_public_methods_of(name, code)
-                    && imports(code, module_of(home), name);
+    let sources = source::read(LOCALNET.folder);
+    for home in &sources {
+        for name in public_types(&home.code) {
+            for Source { path, code } in &sources {
+                let is_added = LOCALNET.is_above(path, &home.path)
+                    && impl_blocks(name, code).iter().any(|block| block.contains("\n    pub"))
+                    && imports(code, module_of(&home.path), name);
                 assert!(!is_added, "{} adds methods to `{name}`", path.display());
             }
         }
@@ -79,91 +152,110 @@ fn each_way_to_name_a_higher_module_is_found() {
         ("query/status.rs", "use super::load;", &[]),
         ("query.rs", "use super::load;", &["load"]),
     ] {
-        assert_eq!(higher_imports(Path::new(file), code), expected, "{code}");
+        assert_eq!(LOCALNET.higher_imports(Path::new(file), code), expected, "{code}");
     }
 }
 
-/// Returns each file's path below `src`, and its code without comments and tests.
-fn sources() -> Vec<(PathBuf, String)> {
-    let folder = root().join("lab/localnet/src");
-    let mut sources = Vec::new();
-    for (path, text) in our_files("rs") {
-        if let Ok(path) = path.strip_prefix(&folder)
-            && !["lib.rs", "testing.rs", "tests.rs"].iter().any(|name| path.ends_with(name))
-        {
-            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-            sources.push((path.to_path_buf(), Vec::from_iter(lines).join("\n")));
+#[test]
+fn a_higher_module_is_found_behind_an_export_of_the_root() {
+    let found = CONSENSUS.higher_imports(Path::new("pool.rs"), "use crate::{Chain, Replica};");
+    assert_eq!(found, ["replica"]);
+}
+
+#[test]
+fn a_call_of_a_higher_method_is_found() {
+    let source = |path: &str, code: &str| Source { path: PathBuf::from(path), code: code.into() };
+    let sources = [
+        source("chain.rs", "pub struct Chain;"),
+        source("pool.rs", "fn f(chain: Chain) { chain.engine() }"),
+        source("table.rs", "\nimpl Chain {\n    pub fn engine(&self) {}\n}"),
+        source("replica.rs", "fn f(chain: Chain) { chain.engine() }"),
+    ];
+    assert_eq!(
+        CONSENSUS.higher_calls(&sources).into_iter().collect::<Vec<_>>(),
+        ["consensus/src/pool.rs: Chain::engine"]
+    );
+}
+
+impl Layers {
+    fn rank(&self, module: &str) -> Option<usize> {
+        self.modules.iter().position(|layer| *layer == module)
+    }
+
+    fn is_above(&self, one: &Path, other: &Path) -> bool {
+        self.rank(module_of(one)) > self.rank(module_of(other))
+    }
+
+    /// The higher modules that a file names in a path from the crate's root.
+    fn higher_imports(&self, path: &Path, code: &str) -> Vec<String> {
+        let exports = root_exports(&root().join(self.folder).join("lib.rs"));
+        let mut code = code.replace(&"super::".repeat(path.iter().count()), "crate::");
+        if let Some(line) = self.exemption {
+            code = code.replace(line, "");
         }
+        let names = code.split("crate::").skip(1).flat_map(first_segments);
+        let modules = names.map(|name| exports.get(name).map_or(name, String::as_str));
+        let higher = modules.filter(|module| self.rank(module) > self.rank(module_of(path)));
+        higher.map(String::from).collect()
     }
-    sources
-}
 
-fn module_of(path: &Path) -> &str {
-    let first = path.iter().next().and_then(|part| part.to_str()).expect("the path has a name");
-    first.trim_end_matches(".rs")
-}
-
-fn rank(module: &str) -> Option<usize> {
-    LAYERS.iter().position(|layer| *layer == module)
-}
-
-/// The higher modules that a file names in a path from the crate's root.
-fn higher_imports(path: &Path, code: &str) -> Vec<String> {
-    let code = code.replace(&"super::".repeat(path.iter().count()), "crate::");
-    let mut names = Vec::from_iter(code.split("crate::").skip(1).flat_map(first_segments));
-    names.retain(|name| rank(name) > rank(module_of(path)));
-    names.into_iter().map(String::from).collect()
-}
-
-/// The name with which a text begins, or the first name of each entry of its `{…}`.
-fn first_segments(text: &str) -> Vec<&str> {
-    if !text.starts_with('{') {
-        return vec![first_word(text)];
-    }
-    let mut names = Vec::new();
-    let mut depth = 0;
-    for (index, letter) in text.char_indices() {
-        depth += i32::from(letter == '{') - i32::from(letter == '}');
-        match (depth, letter) {
-            (0, _) => break,
-            (1, '{' | ',') => names.push(first_word(&text[index + 1..])),
-            _ => {}
+    /// The calls of methods that a higher module adds to a lower one's type. Without the types of
+    /// expressions, a call counts unless the caller can see another function of that name.
+    fn higher_calls(&self, sources: &[Source]) -> BTreeSet<String> {
+        let mut calls = BTreeSet::new();
+        for added in self.added_methods(sources) {
+            let AddedMethod { home, file, owner, name } = added;
+            let definition = format!("fn {name}");
+            for caller in sources {
+                let is_between =
+                    !self.is_above(home, &caller.path) && self.is_above(file, &caller.path);
+                let is_called = [format!(".{name}("), format!("{owner}::{name}(")]
+                    .iter()
+                    .any(|call| caller.code.contains(call));
+                let mut visible =
+                    sources.iter().filter(|it| !self.is_above(&it.path, &caller.path));
+                if is_between && is_called && !visible.any(|it| it.code.contains(&definition)) {
+                    let path = caller.path.display();
+                    calls.insert(format!("{}/{path}: {owner}::{name}", self.folder));
+                }
+            }
         }
+        calls
     }
-    names
+
+    fn added_methods<'a>(&self, sources: &'a [Source]) -> Vec<AddedMethod<'a>> {
+        let mut added = Vec::new();
+        for home in sources {
+            for owner in public_types(&home.code) {
+                let higher = sources.iter().filter(|it| self.is_above(&it.path, &home.path));
+                // A higher module may have a type of the same name.
+                let has_own = |source: &&Source| {
+                    let mut module =
+                        sources.iter().filter(|it| module_of(&it.path) == module_of(&source.path));
+                    module.any(|it| public_types(&it.code).contains(&owner))
+                };
+                for Source { path, code } in higher
+                    .filter(|it| !impl_blocks(owner, &it.code).is_empty())
+                    .filter(|it| !has_own(it))
+                {
+                    let names = impl_blocks(owner, code).into_iter().flat_map(methods);
+                    added.extend(names.map(|name| AddedMethod {
+                        home: &home.path,
+                        file: path,
+                        owner,
+                        name,
+                    }));
+                }
+            }
+        }
+        added
+    }
 }
 
-fn first_word(text: &str) -> &str {
-    let mut words =
-        text.trim_start().split(|letter: char| !letter.is_alphanumeric() && letter != '_');
-    words.next().unwrap_or_default()
-}
-
-fn public_types(code: &str) -> Vec<&str> {
-    let definitions = code.lines().filter(|line| line.starts_with("pub"));
-    let names =
-        definitions.filter_map(|line| line.split_once(" struct ").or(line.split_once(" enum ")));
-    names.map(|(_, rest)| first_word(rest)).collect()
-}
-
-fn has_public_methods_of(name: &str, code: &str) -> bool {
-    impl_blocks(name, code).iter().any(|block| block.contains("\n    pub"))
-}
-
-/// The `impl` blocks of a type that implement no trait.
-fn impl_blocks<'a>(name: &str, code: &'a str) -> Vec<&'a str> {
-    let is_of_type = |block: &&str| {
-        let line = block.lines().next().unwrap_or_default();
-        !line.contains(" for ") && line.split([' ', ':']).any(|part| first_word(part) == name)
-    };
-    let blocks = code.split("\nimpl").skip(1).filter_map(|rest| rest.split("\n}").next());
-    blocks.filter(is_of_type).collect()
-}
-
-/// Whether the code imports an item of this name from a module.
-fn imports(code: &str, module: &str, name: &str) -> bool {
-    let start = format!("use crate::{module}::");
-    let mut lists = code.split(&start).skip(1).filter_map(|rest| rest.split(';').next());
-    lists.any(|list| list.split([':', '{', ',']).any(|part| first_word(part) == name))
+/// A method that `file` adds to the type `owner`, which `home` defines.
+struct AddedMethod<'a> {
+    home: &'a Path,
+    file: &'a Path,
+    owner: &'a str,
+    name: &'a str,
 }
