@@ -56,11 +56,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// [weight](Self::weight).
     const CHOOSES_HEAD: bool = false;
 
-    /// Whether it weighs validators by [`Config::stakes`](crate::engine::Config::stakes). Other engines refuse unequal stakes.
+    /// Whether it weighs validators by [`Config::stakes`](crate::engine::Config::stakes). Other
+    /// engines refuse unequal stakes.
     const WEIGHS_STAKES: bool = false;
 
-    /// Whether it draws its leaders itself, and never calls [`turns`](crate::engine::Stakes::turns). Its genesis then
-    /// names no schedule.
+    /// Whether it draws its leaders itself, and never calls
+    /// [`turns`](crate::engine::Stakes::turns). Its genesis then names no schedule.
     #[doc(hidden)]
     const DRAWS_LEADERS: bool = false;
 
@@ -69,7 +70,8 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// transactions.
     const SPREADS_PAYMENTS: bool = false;
 
-    /// The parameters that it has in common with other engines ([`Config::shared`](crate::engine::Config::shared)).
+    /// The parameters that it has in common with other engines
+    /// ([`Config::shared`](crate::engine::Config::shared)).
     const SHARED_PARAMS: SharedParams = SharedParams::NONE;
 
     /// Raise it when earlier versions of the engine would misunderstand its messages. Real nodes
@@ -167,9 +169,9 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// How many of these validators must vote to make a block final, if that is not what
     /// [`About::faults`] implies. With unequal stakes, each unit of stake counts as a validator.
     ///
-    /// [`Config::stakes`](crate::engine::Config::stakes), attacks and hints follow it, and the engine is taken to tolerate no more
-    /// faults than such quorums can. For n − f votes of n = 5f + 1, return
-    /// `Some(validators - (validators - 1) / 5)`. There is at least one validator.
+    /// [`Config::stakes`](crate::engine::Config::stakes), attacks and hints follow it, and the
+    /// engine is taken to tolerate no more faults than such quorums can. For n − f votes of n = 5f
+    /// + 1, return `Some(validators - (validators - 1) / 5)`. There is at least one validator.
     fn quorum(_validators: usize) -> Option<usize> {
         None
     }

@@ -11,18 +11,18 @@
 //!
 //! The modules are layers. Each imports only those that are named before it:
 //!
-//! | Modules | Job |
-//! |---|---|
-//! | `validators`, `about`, `behaviour`, `description`, `parameters`, `retarget`, `costs` | plain values |
-//! | `rule`, `chain` | which headers are valid; what all nodes of a chain share |
-//! | [`pbft`] | agreement on any kind of proposal. It lies low because messages and records name its types |
-//! | [`message`], `record`, `interface` | what a replica sends, stores and exchanges with its host |
-//! | `headers`, `store`, [`eras`], `sync`, `pool`, `committee` | the parts of a replica, which know no engine |
-//! | `contract` | the trait of engines, and the context in which they run |
-//! | `plugin`, [`pow`], `pos`, `pbft_engine` | the host of added engines, and the three built-in ones |
-//! | `table` | finds an engine by its name, and makes its rule and its chain |
-//! | `replica`, [`light`], [`adversary`] | whole nodes, honest or not |
-//! | [`engine`] | exports what an engine needs |
+//! 1. `validators`, `about`, `behaviour`, `description`, `parameters`, `retarget` and `costs` are
+//!    plain values.
+//! 2. `rule` says which headers are valid, and `chain` has what all nodes of a chain share.
+//! 3. [`pbft`] agrees on any kind of proposal. It lies low because messages and records name its
+//!    types.
+//! 4. [`message`], `record` and `interface` are what a replica sends, stores and tells its host.
+//! 5. `headers`, `store`, [`eras`], `sync`, `pool` and `committee` are the parts of a replica. They
+//!    know no engine.
+//! 6. `contract` has the trait of engines, and the context in which they run.
+//! 7. `plugin` hosts added engines. [`pow`], `pos` and `pbft_engine` are the built-in ones.
+//! 8. `table` finds an engine by its name, and makes its rule and its chain.
+//! 9. `replica`, [`light`] and [`adversary`] are whole nodes. [`engine`] only exports.
 //!
 //! The one exception is the alias `interface::Effects`, which names the replica.
 

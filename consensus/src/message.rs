@@ -125,8 +125,8 @@ impl Message {
         if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }
     }
 
-    /// The values on a message of an engine, as [the engine](crate::engine::Engine::describe_message)
-    /// gives them.
+    /// The values on a message of an engine, as [the
+    /// engine](crate::engine::Engine::describe_message) gives them.
     pub fn describe(&self) -> Option<String> {
         match self {
             Self::Agreement(message) => message.describe(),

@@ -81,8 +81,8 @@ pub(crate) struct PaymentPool {
     timer_at: Option<Time>,
     /// The transactions that the current offer has yet to name, the last one first.
     unoffered: Vec<TxId>,
-    /// While the transactions of this node's user are held back ([`on_demand`](crate::on_demand)): all
-    /// others. The engine sees only these.
+    /// While the transactions of this node's user are held back ([`on_demand`](crate::on_demand)):
+    /// all others. The engine sees only these.
     released: Option<Box<Mempool>>,
     /// Until the start: those in `local` that this node has acknowledged as a light client.
     relayed: Vec<Tx>,

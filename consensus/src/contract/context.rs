@@ -163,7 +163,8 @@ impl<'a> Context<'a> {
         self.pool.local().open()
     }
 
-    /// The status of a transaction of this node's user, as in [`Replica::tx_status`](crate::Replica::tx_status).
+    /// The status of a transaction of this node's user, as in
+    /// [`Replica::tx_status`](crate::Replica::tx_status).
     pub fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         self.pool.local().status(id)
     }

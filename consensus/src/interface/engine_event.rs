@@ -17,7 +17,8 @@ pub enum EngineEvent {
     /// The validator has [executed](crate::engine::Context::execute) a block, which has no
     /// certificate yet.
     Decided(BlockId),
-    /// A validator [reports](crate::engine::Context::report) a fact to the [`Oracle`](crate::engine::Oracle).
+    /// A validator [reports](crate::engine::Context::report) a fact to the
+    /// [`Oracle`](crate::engine::Oracle).
     Fact(ValidatorId, Arc<dyn Any + Send + Sync>),
     /// This validator has lost its records or cannot read them. It follows the chain but signs
     /// nothing, because it could contradict what it has signed before.

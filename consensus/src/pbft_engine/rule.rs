@@ -1,8 +1,8 @@
 //! The header rule of a chain whose validators vote with PBFT: a header needs the commits of a
 //! quorum, and is final with them.
 //!
-//! [`Agreement`](crate::pbft::Agreement) is the protocol by which the validators vote. A peer that only
-//! follows the chain needs nothing but the validators' keys.
+//! [`Agreement`](crate::pbft::Agreement) is the protocol by which the validators vote. A peer that
+//! only follows the chain needs nothing but the validators' keys.
 //!
 //! All headers have the same weight. While fewer than 2q − n validators are faulty, there is only
 //! one branch, because any two quorums share an honest validator.

@@ -1,9 +1,9 @@
 //! Blocks on demand ([`Genesis::is_on_demand`](synod_ledger::Genesis::is_on_demand)):
 //! blocks are made when somebody asks for them, and nobody else makes any.
 //!
-//! The host drafts a block ([`Replica::draft`]) and adds it ([`OnDemandCommand::AddBlock`]). Validators
-//! make theirs by votes as on every chain, but a transaction can wait at its peer until the host
-//! lets it go ([`OnDemandCommand::HoldPayments`]).
+//! The host drafts a block ([`Replica::draft`]) and adds it ([`OnDemandCommand::AddBlock`]).
+//! Validators make theirs by votes as on every chain, but a transaction can wait at its peer until
+//! the host lets it go ([`OnDemandCommand::HoldPayments`]).
 //!
 //! The chain's time moves by its blocks, one second each, and the host can set it forward
 //! ([`OnDemandCommand::SetTime`]). Timers follow the host's clock as always.

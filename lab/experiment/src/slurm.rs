@@ -34,8 +34,8 @@ pub fn load_job(folder: &ExperimentFolder) -> Result<Option<SlurmJob>, Experimen
 }
 
 /// Submits an array job for the runs that have not been completed. Each task does one run, or
-/// several if there are more runs than [`tasks_max`](SlurmCluster::tasks_max). Returns `None` if all
-/// runs are completed.
+/// several if there are more runs than [`tasks_max`](SlurmCluster::tasks_max). Returns `None` if
+/// all runs are completed.
 pub fn submit(
     cluster: &SlurmCluster,
     folder: &ExperimentFolder,
