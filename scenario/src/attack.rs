@@ -32,7 +32,6 @@ mod long_range;
 pub mod merchant;
 mod model;
 mod optimal_selfish;
-pub(crate) mod orphaning;
 mod pre_mining;
 pub mod script;
 pub mod selfish;
@@ -42,7 +41,6 @@ mod study;
 mod tally;
 #[cfg(test)]
 mod tests;
-pub mod theory;
 mod validators;
 
 use serde::Serialize;

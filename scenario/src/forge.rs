@@ -8,6 +8,7 @@
 
 mod flood;
 mod neighbour;
+mod order;
 
 use std::time::Duration;
 
@@ -20,10 +21,9 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, PeerId, Time};
 
-use crate::attack::script::Order;
-
 pub(crate) use self::flood::flood;
 pub(crate) use self::neighbour::{CheapBranch, repeated_greeting};
+pub use self::order::Order;
 use crate::oracle::headers::{HeaderSummary, median};
 
 /// The sender of forgeries. No simulated node has this number.

@@ -28,6 +28,7 @@ mod run;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;
+pub mod theory;
 
 pub use config::{Scenario, ScenarioError};
 pub use plan::arrival_schedule::ArrivalSchedule;

@@ -13,7 +13,6 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
 use synod_consensus::Chain;
 use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
@@ -23,34 +22,7 @@ use crate::run::direct_replica::{
     BLOCK_TIME, BLOCKS_MAX, DirectReplica, LEDGER, chain, exchange_chains, race,
 };
 use crate::run::mining_process::Race;
-
-/// The parameters of a duel.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DuelParams {
-    /// The hash power of the honest side, in any unit.
-    pub honest: u64,
-    /// The hash power of the attacker, in the same unit.
-    pub attacker: u64,
-    /// The number of confirmations after which the merchant delivers; 1 is the block with the
-    /// payment. At least 1.
-    pub confirmations: u64,
-    /// The length of the attacker's private branch when the merchant is paid, in blocks.
-    pub in_hand: u64,
-    /// How honest blocks are timed until the payment has its confirmations.
-    pub wait: Wait,
-    /// After delivery, the attacker gives up when its branch is this many blocks behind.
-    pub behind_max: u64,
-}
-
-/// How honest blocks are timed until the merchant's payment has its confirmations.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Wait {
-    /// At exactly their expected times, as Nakamoto 2008 assumes.
-    Held,
-    /// At random times, like the attacker's blocks, as Rosenfeld 2014 assumes.
-    Raced,
-}
+use crate::theory::{DuelParams, Wait};
 
 /// The result of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

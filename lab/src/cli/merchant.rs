@@ -10,8 +10,7 @@ use synod_localnet::pay::merchant::{Change, Merchant, MerchantEvent, Notice, is_
 use synod_localnet::query::reach::ReachablePeer;
 use synod_localnet::query::witness::CATCH_UP_TIME;
 use synod_node::api::types::TransactionStatus;
-use synod_scenario::attack::theory;
-use synod_scenario::private_mining::Wait;
+use synod_scenario::theory::{self, Wait};
 use synod_text::counted;
 
 use super::context::{Context, PeerArg};

@@ -11,8 +11,7 @@ use synod_localnet::attack::AttackStep;
 use synod_node::api::types::TransactionOutcome;
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
-use synod_scenario::attack::theory;
-use synod_scenario::private_mining::{DuelParams, Wait};
+use synod_scenario::theory::{self, DuelParams, Wait};
 
 use crate::Narration;
 use crate::paths::Hop;

@@ -4,9 +4,10 @@ use serde::Serialize;
 use statrs::distribution::{ContinuousCDF, Normal};
 use synod_ledger::Amount;
 
-use super::{Case, Finding, Findings, Model, SIGNIFICANCE, theory};
+use super::{Case, Finding, Findings, Model, SIGNIFICANCE};
 use crate::run::direct_replica::LEDGER;
 use crate::stats::Interval;
+use crate::theory;
 
 /// What a double spend can win and lose, in coins.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]

@@ -8,7 +8,7 @@ use synod_consensus::engine::About;
 use synod_ledger::Lottery;
 
 use super::stake::Branches;
-use crate::private_mining::{DuelParams, Wait};
+use crate::theory::{DuelParams, Wait};
 
 /// One combination of parameters. A [`Model`](super::Model) reads only those that it lists.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -24,9 +24,10 @@ use super::case::{Case, PARTS, Parameter};
 use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::tally::{SUCCESSES_MIN, Tally};
-use super::{Finding, Findings, SIGNIFICANCE, theory};
+use super::{Finding, Findings, SIGNIFICANCE};
 use crate::run::direct_replica::{BLOCK_TIME, DirectReplica, chain, exchange_chains, race};
 use crate::stats::{Interval, probability};
+use crate::theory;
 
 pub(super) static MODEL: Model = Model {
     name: "partition",

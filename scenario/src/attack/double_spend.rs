@@ -12,14 +12,15 @@ use std::collections::BTreeMap;
 use synod_consensus::engine::Makers;
 use synod_machine::Rng;
 
+use super::SIGNIFICANCE;
 use super::case::{Case, Parameter};
 use super::delay::{self, DelayedOutcome};
 use super::depth::{EXPECTED_MIN, ReorgDepth};
 use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Run, Runs};
 use super::tally::{SUCCESSES_MIN, Tally};
-use super::{SIGNIFICANCE, theory};
-use crate::private_mining::{DuelSetup, Wait};
+use crate::private_mining::DuelSetup;
+use crate::theory::{self, BEHIND_MAX, Wait};
 
 pub(super) static MODEL: Model = Model {
     name: "majority",
@@ -116,8 +117,5 @@ pub(super) fn seed_of(case: &Case, run: Run<'_>, strategy: &'static str) -> u64 
 
 /// The maximum number of confirmations and of blocks mined in advance.
 pub const BLOCKS_MAX: u64 = 1_000;
-/// The maximum of [`Case::give_up`]. With equal hash power, the length of a race grows with its
-/// square.
-pub const BEHIND_MAX: u64 = 100;
 /// The maximum delay: one block time.
 pub const DELAY_MAX: f64 = 1.0;

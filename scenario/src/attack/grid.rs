@@ -8,7 +8,7 @@ use synod_ledger::Lottery;
 use super::model::{Model, Runs};
 use super::stake::Branches;
 use super::{Case, Study};
-use crate::private_mining::Wait;
+use crate::theory::Wait;
 
 /// A model with values for each of its parameters.
 ///

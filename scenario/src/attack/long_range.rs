@@ -23,10 +23,9 @@ use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, Measure, Model, Prepared, Runs};
 use super::stake::{self, CONFIRMATIONS_MAX, MERCHANT, SECRET, SHARE_MIN};
 use super::tally::Tally;
-use super::theory;
 use crate::payer::{key, signer};
-use crate::private_mining::DuelParams;
 use crate::run::direct_replica::{DirectReplica, exchange_chains};
+use crate::theory::{self, DuelParams};
 
 pub(super) static MODEL: Model = Model {
     name: "long-range",

@@ -22,8 +22,8 @@ use super::case::{Case, PARTS, Parameter, parts};
 use super::model::{Measure, Model, Prepared};
 use super::selfish::{self, POOL};
 use super::tally::Tally;
-use super::theory;
 use crate::run::direct_replica::{DirectReplica, chain, race};
+use crate::theory;
 
 pub(super) static MODEL: Model = Model {
     name: "optimal",

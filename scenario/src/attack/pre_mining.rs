@@ -9,13 +9,13 @@ use synod_consensus::engine::Makers;
 use synod_machine::{PeerId, Rng, Time};
 
 use super::case::{Case, PARTS, Parameter, parts};
-use super::double_spend::{BEHIND_MAX, BLOCKS_MAX, seed_of};
+use super::double_spend::{BLOCKS_MAX, seed_of};
 use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
-use super::theory;
 use crate::private_mining::DuelSetup;
 use crate::run::direct_replica::{DirectReplica, race};
+use crate::theory::{self, BEHIND_MAX};
 
 pub(super) static MODEL: Model = Model {
     name: "pre-mining",

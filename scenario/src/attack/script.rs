@@ -11,7 +11,6 @@ mod grinding;
 mod long_range;
 mod majority;
 mod nothing_at_stake;
-mod order;
 mod outbid;
 mod partition;
 mod play;
@@ -38,7 +37,6 @@ use synod_consensus::engine::{Makers, ValidatorId};
 use synod_ledger::Amount;
 use synod_text::{counted, list};
 
-pub use self::order::Order;
 pub use self::play::{Play, Step};
 pub use self::request::{
     Answer, BlocksFound, Branch, Forfeit, NodeState, PaymentStatus, Payments, Power, Request,
@@ -50,6 +48,7 @@ pub use self::split::{Side, Split};
 use self::strategy::Script;
 pub use self::strategy::{Family, Strategy};
 pub(super) use self::twins::colluders_needed;
+use crate::forge::Order;
 
 /// The network under attack. Its nodes are the indices of `names`.
 #[derive(Clone, Debug)]

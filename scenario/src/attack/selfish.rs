@@ -32,10 +32,10 @@ use super::case::{Case, PARTS, Parameter, parts};
 use super::grid::Axis;
 use super::model::{Figure, Measure, Model, Prepared, Run, Runs};
 use super::tally::Tally;
-use super::theory::{selfish_revenue, selfish_threshold};
 use crate::payer::unspendable_reward_address;
 use crate::run::direct_replica::{DirectReplica, chain};
 use crate::stats::Counts;
+use crate::theory::{selfish_revenue, selfish_threshold};
 
 pub(super) static MODEL: Model = Model {
     name: "eyal-sirer",

@@ -15,16 +15,15 @@ mod vector76;
 
 use synod_machine::Rng;
 
-use super::case::{Case, PARTS, Parameter, parts};
-use super::model::{ATTACKER_BLOCKS, Figure, Prepared, Runs};
-use super::tally::Tally;
-use super::theory;
-use crate::private_mining::DuelSetup;
-
 pub(super) use self::eclipse::MODEL as ECLIPSE;
 pub(super) use self::outbid::MODEL as OUTBID;
 pub(super) use self::race::MODEL as RACE;
 pub(super) use self::vector76::MODEL as VECTOR76;
+use super::case::{Case, PARTS, Parameter, parts};
+use super::model::{ATTACKER_BLOCKS, Figure, Prepared, Runs};
+use super::tally::Tally;
+use crate::private_mining::DuelSetup;
+use crate::theory;
 
 /// The maximum number of confirmations.
 pub const BLOCKS_MAX: u64 = 1_000;

@@ -11,7 +11,7 @@ use super::model::{Measure, Model, Prepared, Run};
 use super::tally::{self, SampleSize};
 use super::{GridProgress, validators};
 use crate::Watch;
-use crate::private_mining::Wait;
+use crate::theory::Wait;
 
 /// A model and the cases to play.
 ///

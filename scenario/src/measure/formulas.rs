@@ -14,7 +14,6 @@ use super::simulated::SimulatedRun;
 use super::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
 use super::{LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, RunLog, ratio, secs, theory};
 use crate::ScenarioPlan;
-use crate::attack::orphaning;
 use crate::energy::{EnergyModel, Usage};
 use crate::metrics::{ChainMetric, Figure, Figures};
 
@@ -115,7 +114,7 @@ fn formula(metric: ChainMetric) -> Formula {
         M::StaleRate => Both(|run| run.log.stale_rate()),
         M::HonestBlocksFound => Simulated(|_, sim| Ok(sim.honest_blocks().len() as f64)),
         M::HonestStaleRate => Simulated(|_, sim| sim.honest_stale_rate()),
-        M::HonestStaleRateTheory => Simulated(|run, _| orphaning::honest_stale_rate(run.plan)),
+        M::HonestStaleRateTheory => Simulated(|run, _| theory::honest_stale_rate(run.plan)),
         M::ForkRate => Both(|run| run.log.fork_rate()),
         M::ReorganisationDepth => Both(|run| Ok(run.log.reorganisation_depth as f64)),
         M::BlockDelayP50 => Simulated(|run, sim| sim.block_delay(run, 50)),

@@ -14,11 +14,10 @@ use super::totals::Totals;
 use super::{
     LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs,
 };
-use crate::attack::theory::{confirmations, confirmations_against_pre_mining, share_with_forks};
 use crate::metrics::{Figure, NEVER_SAFE};
-use crate::private_mining::Wait;
 use crate::run::chain_experiment::FullPeers;
 use crate::run::outcome::{main_chain_blocks, stakes};
+use crate::theory::{Wait, confirmations, confirmations_against_pre_mining, share_with_forks};
 use crate::{Acknowledged, Found, REACHES, Trial};
 
 /// A simulated run, seen through a window.

@@ -87,3 +87,14 @@ fn mean_delay(plan: &ScenarioPlan) -> f64 {
         .collect();
     ratio(delays.iter().sum(), delays.len() as f64).unwrap_or(0.0)
 }
+
+/// The share of the honest blocks that the Byzantine validators orphan.
+pub(super) fn honest_stale_rate(plan: &ScenarioPlan) -> Figure {
+    let mut behaviours = plan.adversaries.values();
+    let first = behaviours.next().ok_or("the run has no Byzantine validator")?;
+    if behaviours.any(|other| other != first) {
+        return Err("the Byzantine validators have several behaviours");
+    }
+    let rate = plan.chain.honest_stale_rate(first.name(), plan.adversaries.len());
+    rate.ok_or("the adversary has no formula for this network")
+}

@@ -6,8 +6,8 @@
 //! them first. Seeds are 0, 1, 2, … and were not selected by result.
 
 use synod_machine::{PeerId, Time};
-use synod_scenario::attack::theory::selfish_revenue;
 use synod_scenario::stats::ratio;
+use synod_scenario::theory::selfish_revenue;
 use synod_scenario::{Ended, Found, Scenario, Watch};
 
 /// The probability that a confidence interval does not contain the true revenue.

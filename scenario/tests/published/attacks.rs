@@ -2,7 +2,7 @@
 //!
 //! Nakamoto's and Rosenfeld's tables are in `double_spend.rs`. This file covers attackers that give
 //! up early or have a majority, for which no paper prints probabilities;
-//! `scenario/src/attack/theory.rs` derives them. It also covers selfish mining (Eyal and Sirer
+//! `scenario/src/theory.rs` derives them. It also covers selfish mining (Eyal and Sirer
 //! 2014, "Majority is not enough: Bitcoin mining is vulnerable"): equation 8, and the threshold of
 //! observation 1.
 
@@ -43,7 +43,7 @@ fn attackers_that_give_up_early_succeed_as_often_as_theory_predicts() {
 }
 
 /// In the papers, miners receive each other's blocks at once. With longer delays, more honest
-/// blocks become stale, which helps the attacker; `scenario/src/attack/theory.rs` derives by how
+/// blocks become stale, which helps the attacker; `scenario/src/theory.rs` derives by how
 /// much. The delay of 0.021 block times is the mean of 12.6 s that Decker and Wattenhofer 2013
 /// measured for Bitcoin.
 #[test]

@@ -3,13 +3,14 @@
 //!
 //! Heilman, Kendler, Zohar and Goldberg 2015, "Eclipse attacks on Bitcoin's peer-to-peer network",
 //! section 1.1, describe the effect of an eclipse, but give no probability.
-//! `scenario/src/attack/theory.rs` derives it from the Poisson distribution of the blocks found in
+//! `scenario/src/theory.rs` derives it from the Poisson distribution of the blocks found in
 //! a given time (Nakamoto 2008, section 11). Karame, Androulaki and Capkun 2012, "Double-spending
 //! fast payments in Bitcoin", count races that succeeded on Bitcoin's network, where payments take
 //! time to spread; here, payments arrive at once.
 
-use synod_scenario::attack::{Axis, Finding, Model, theory};
+use synod_scenario::attack::{Axis, Finding, Model};
 use synod_scenario::stats::probability;
+use synod_scenario::theory;
 
 use crate::grids::findings;
 use crate::{SIGNIFICANCE, sample_multiplier};

@@ -2,18 +2,17 @@
 
 use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::attack::theory::{rosenfeld, share_with_forks};
 use synod_scenario::metrics::ChainMetric;
+use synod_scenario::theory::{rosenfeld, share_with_forks};
 use synod_text::{counted, list, number, percent};
 
 use super::engines::awaited;
 use super::published::tally;
 use super::{Column, Entry, PointVerdict, Row, Table, conditions};
-use crate::Experiment;
 use crate::config::RealChain;
 use crate::grid::GridCell;
 use crate::summary::{CellSummary, Metric, Summary};
-use crate::words;
+use crate::{Experiment, words};
 
 /// Opens an answer with the experiment's real chains, if any of them has a result.
 pub(super) fn with_chains(

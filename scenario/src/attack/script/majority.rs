@@ -5,7 +5,8 @@ use synod_consensus::engine::Makers;
 use super::double_spend::when_behind;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Params, Script, Spend, Strategy, Target, Timeout};
-use crate::attack::{Case, Model, theory};
+use crate::attack::{Case, Model};
+use crate::theory;
 
 pub(super) static STRATEGY: Strategy = Strategy {
     name: "majority",

@@ -6,7 +6,8 @@ use super::double_spend::when_behind;
 use super::majority::pay_and_race;
 use super::stage::{End, Stage};
 use super::{Family, Needs, Script, Spend, Strategy, Timeout};
-use crate::attack::{Model, theory};
+use crate::attack::Model;
+use crate::theory;
 
 pub(super) static STRATEGY: Strategy = Strategy {
     name: "pre-mining",

@@ -13,8 +13,8 @@ use super::{
     Family, Needs, NodeState, Params, Request, Rewards, Script, Strategy, Target, Timeout,
 };
 use crate::attack::Model;
-use crate::attack::theory::selfish_revenue;
 use crate::stats::{self, Counts, Interval};
+use crate::theory::selfish_revenue;
 
 pub(super) static STRATEGY: Strategy = Strategy {
     name: "eyal-sirer",

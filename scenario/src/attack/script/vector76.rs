@@ -10,7 +10,8 @@ use std::time::Duration;
 use super::double_spend::at_limit;
 use super::stage::{End, Stage};
 use super::{Family, Needs, NodeState, Params, Script, Spend, Strategy, Target, Timeout};
-use crate::attack::{Model, theory};
+use crate::attack::Model;
+use crate::theory;
 
 pub(super) static STRATEGY: Strategy = Strategy {
     name: "vector76",

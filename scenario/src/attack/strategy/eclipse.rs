@@ -15,9 +15,9 @@ use super::{AttackOutcome, AttackParams, CONFIRMATIONS, FIGURES, RUNS, SHARES, S
 use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
-use crate::attack::theory;
 use crate::private_mining::DuelSetup;
 use crate::run::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
+use crate::theory;
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "eclipse",

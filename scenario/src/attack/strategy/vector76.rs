@@ -21,9 +21,9 @@ use super::{
 use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
-use crate::attack::theory;
 use crate::private_mining::DuelSetup;
 use crate::run::direct_replica::{DirectReplica, race};
+use crate::theory;
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "vector76",

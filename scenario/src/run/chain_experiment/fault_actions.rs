@@ -13,10 +13,10 @@ use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
-use crate::attack::script::Order;
 use crate::config::{Action, PeerSelection};
 use crate::forge::{
-    CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
+    CheapBranch, Forgery, Order, STRANGER, flood, forge, repeated_greeting, spend_rewards,
+    spend_twice,
 };
 use crate::payer::signer;
 use crate::plan::by_role::{Roles, Standing};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use synod_ledger::Tx;
 use synod_node::api::types::{AddressQuery, CoinInfo};
-use synod_scenario::attack::script::Order;
+use synod_scenario::forge::Order;
 
 use super::{AttackedNetwork, POLL};
 use crate::error::LocalnetError;

@@ -10,7 +10,7 @@ use synod_localnet::description::{NodeId, peer_name};
 use synod_scenario::Watch;
 use synod_scenario::attack::script::{Strategy, Target, simulated};
 use synod_scenario::attack::{Axis, Model, Prices};
-use synod_scenario::private_mining::Wait;
+use synod_scenario::theory::Wait;
 
 use super::DoubleSpendArgs;
 use super::report::Narrator;

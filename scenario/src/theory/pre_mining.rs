@@ -8,8 +8,7 @@
 //! tie, the next block is on its branch with the probability q + γp, and else the deficit is 1. So
 //! it wins a tie with the probability (q + γp) / (1 − (1 − γ)·p·h(1)).
 
-use super::{Attack, TERM_SHARE_MIN, catch_up, fewest_confirmations};
-use crate::private_mining::Wait;
+use super::{Attack, TERM_SHARE_MIN, Wait, catch_up, fewest_confirmations};
 
 /// Returns the probability that a pre-mining attacker with this share of the hash power reverses a
 /// payment with this number of confirmations. In a tie, the share `gamma` of the honest miners

@@ -9,9 +9,7 @@
 //! p·F(d + 1), with F(−1) = F(B) = 0. An attacker with a blocks at delivery forfeits
 //! a·L(d) + F(d).
 
-use super::{Attack, catch_up, fewest};
-use crate::attack::double_spend::BEHIND_MAX;
-use crate::private_mining::DuelParams;
+use super::{Attack, BEHIND_MAX, DuelParams, catch_up, fewest};
 
 /// Returns the amount, in block rewards, at which this attacker neither gains nor loses on average.
 /// It is infinite if the attacker cannot succeed.
@@ -110,10 +108,18 @@ impl Delivery {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::attack::Case;
+    use crate::theory::Wait;
 
     fn duel(share: f64, confirmations: u64, give_up: u64) -> DuelParams {
-        Case { share, confirmations, give_up, ..Case::default() }.duel()
+        let attacker = (share * 1e6).round() as u64;
+        DuelParams {
+            honest: 1_000_000 - attacker,
+            attacker,
+            confirmations,
+            in_hand: 1,
+            wait: Wait::Raced,
+            behind_max: give_up,
+        }
     }
 
     /// The values come from the exact Markov chain, which another program has solved.

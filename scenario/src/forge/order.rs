@@ -24,7 +24,7 @@ impl Order {
     }
 
     /// The same with the least fee by which the conflicting transaction replaces the payment.
-    pub(super) fn outbidding(self) -> Self {
+    pub(crate) fn outbidding(self) -> Self {
         Self { rival_fee: Amount(self.fee.0.saturating_add(self.fee.0.max(1))), ..self }
     }
 

@@ -9,7 +9,7 @@
 //! branch becomes longer, but lets the attacker mine one block in advance; Nakamoto requires only a
 //! tie. Both conditions are equivalent.
 //!
-//! **The simulated race** ([`crate::private_mining`]). A replica reorganises only to a branch with
+//! **The simulated race** ([`DuelParams`]). A replica reorganises only to a branch with
 //! strictly more work, and all blocks have the same work, so the attacker's branch must be one
 //! block longer. The attacker has mined `in_hand` blocks when the payment is made. After delivery,
 //! it gives up when its branch is `behind_max` blocks behind. Let d be the attacker's deficit in
@@ -57,11 +57,39 @@
 mod break_even;
 mod pre_mining;
 
+use serde::Serialize;
 use statrs::function::gamma::gamma_lr;
 
 pub use self::break_even::{best_give_up, break_even, safe_confirmations};
 pub use self::pre_mining::{confirmations_against_pre_mining, pre_mining, time_to_lead};
-use crate::private_mining::{DuelParams, Wait};
+
+/// The parameters of a duel: a race between the merchant's branch and the attacker's secret one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DuelParams {
+    /// The hash power of the honest side, in any unit.
+    pub honest: u64,
+    /// The hash power of the attacker, in the same unit.
+    pub attacker: u64,
+    /// The number of confirmations after which the merchant delivers; 1 is the block with the
+    /// payment. At least 1.
+    pub confirmations: u64,
+    /// The length of the attacker's private branch when the merchant is paid, in blocks.
+    pub in_hand: u64,
+    /// How honest blocks are timed until the payment has its confirmations.
+    pub wait: Wait,
+    /// After delivery, the attacker gives up when its branch is this many blocks behind.
+    pub behind_max: u64,
+}
+
+/// How honest blocks are timed until the merchant's payment has its confirmations.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Wait {
+    /// At exactly their expected times, as Nakamoto 2008 assumes.
+    Held,
+    /// At random times, like the attacker's blocks, as Rosenfeld 2014 assumes.
+    Raced,
+}
 
 /// Returns the probability that an attacker with this share of the hash power, which never gives
 /// up, reverses a payment with this number of confirmations (Nakamoto 2008, section 11).
@@ -75,9 +103,9 @@ pub fn rosenfeld(share: f64, confirmations: u64) -> f64 {
     Attack { share, confirmations, in_hand: 1, wait: Wait::Raced, behind_max: None }.success()
 }
 
-/// Returns the probability that [`DuelSetup::run`](crate::private_mining::DuelSetup::run) ends with
-/// the payment reversed. With one block mined in advance and a large `behind_max`, this is close to
-/// Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
+/// Returns the probability that a duel ends with the payment reversed. With one block mined in
+/// advance and a large `behind_max`, this is close to Rosenfeld's value or, for [`Wait::Held`],
+/// Nakamoto's.
 pub fn success(params: &DuelParams) -> f64 {
     Attack::new(params, Some(params.behind_max)).success()
 }
@@ -449,6 +477,10 @@ const TOLERANCE: f64 = 1e-14;
 
 /// The summation stops when a term is below this fraction of the sum and terms are decreasing.
 const TERM_SHARE_MIN: f64 = 1e-19;
+
+/// The maximum of [`DuelParams::behind_max`]. With equal hash power, the length of a race grows
+/// with its square.
+pub const BEHIND_MAX: u64 = 100;
 
 #[cfg(test)]
 mod tests;
