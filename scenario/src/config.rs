@@ -10,9 +10,7 @@ mod bundles;
 mod certificates;
 mod chain;
 mod coins;
-mod draft;
 mod eras;
-mod error;
 mod genesis;
 mod gossip;
 mod kinds;
@@ -33,54 +31,48 @@ mod switch;
 mod transport;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
-use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
-use synod_machine::{PeerId, Rng, Time};
+use synod_machine::{PeerId, Time};
 use synod_sim::model::{Links, Processor, Regions, Span, Topology, Transport};
 
-use crate::overlay::OverlayPlan;
-use crate::plan::Roster;
-use crate::plan::twins;
-use crate::{ChurnSchedule, Load, ScenarioPlan, Stop, input};
-
-pub(crate) use actions::Impact;
-pub use actions::{Action, Direction, Tail};
-pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
-pub use certificates::Certificates;
-pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
-pub use draft::PlanDraft;
-pub use eras::PlannedEra;
-pub(crate) use eras::{Boundary, EraPlan};
-pub use error::{ScenarioError, TextPosition};
-pub use genesis::Founders;
-pub use gossip::{
+pub(crate) use self::actions::Impact;
+pub use self::actions::{Action, Direction, Forgery, Tail};
+pub use self::adversaries::{AdversaryConfig, ValidatorBehaviour};
+pub use self::certificates::Certificates;
+pub use self::chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
+pub use self::eras::PlannedEra;
+pub(crate) use self::eras::{Boundary, EraPlan, check_no_schedule};
+pub use self::genesis::Founders;
+pub use self::gossip::{
     FloodConfig, GossipConfig, Interest, KadcastConfig, MeshConfig, Mode, Phase, PlumtreeConfig,
     RumourConfig,
 };
-pub use kinds::kinds_with_field;
-pub use load::{Arrivals, Bundle, ClientsConfig, LoadConfig, RateChange};
-pub use mining::{MiningConfig, Power};
-pub use other_engine::{OtherEngine, validator_limit_warning};
-pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
-pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig, SybilsConfig};
-pub use peer_selection::{PeerRange, PeerSelection};
-pub use places::PlaceConfig;
-pub use reference::{reference, schema};
-pub(crate) use schedule::SCHEDULED;
-pub use schedule::{Move, MoveKind, Mutation};
-pub use sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
-pub use signatures::{SignatureCosts, SignatureScheme};
-pub(crate) use size::PEERS_MAX;
-pub(crate) use stakes::STAKES;
-pub use stakes::read_stakes;
-pub use stakes::{StakeTable, expand_stakes, read_stake_table, staked_coins, takes_stakes};
-pub use switch::Switch;
-pub use switch::{NextEra, SwitchContext};
+pub use self::kinds::kinds_with_field;
+pub use self::load::{Bundle, ClientsConfig, LoadConfig, RateChange};
+pub use self::mining::{MiningConfig, Power};
+pub use self::other_engine::{OtherEngine, validator_limit_warning};
+pub(crate) use self::overlays::{COPIES_MAX, DrawnOverlays, SEARCHES_MAX};
+pub use self::overlays::{
+    FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig, SybilsConfig,
+};
+pub use self::peer_selection::{PeerRange, PeerSelection};
+pub use self::places::PlaceConfig;
+pub use self::reference::{reference, schema};
+pub(crate) use self::schedule::SCHEDULED;
+pub use self::schedule::{Move, MoveKind, Mutation};
+pub use self::sections::{Check, ChurnConfig, DiskConfig, LimitsConfig, OutputsConfig, StopConfig};
+pub use self::signatures::{SignatureCosts, SignatureScheme};
+pub(crate) use self::size::PEERS_MAX;
+pub(crate) use self::stakes::STAKES;
+pub use self::stakes::{
+    StakeTable, expand_stakes, read_stake_table, read_stakes, staked_coins, takes_stakes,
+};
+pub use self::switch::{NextEra, Switch, SwitchContext};
+use crate::{ChurnSchedule, Load, ScenarioError, input};
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the
 /// program version determine a run.
@@ -279,123 +271,10 @@ impl Scenario {
         self.draw_peers(self.seed).map(|_| ())
     }
 
-    /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
-    /// scenario names, by its path relative to the scenario's folder.
-    pub fn draw(
-        &self,
-        seed: u64,
-        read: impl Fn(&str) -> io::Result<String>,
-    ) -> Result<ScenarioPlan, ScenarioError> {
-        self.draft(seed, read)?.finish()
-    }
-
-    /// The first step of [`Scenario::draw`], after which the memory of the run can be estimated.
-    pub fn draft(
-        &self,
-        seed: u64,
-        read: impl Fn(&str) -> io::Result<String>,
-    ) -> Result<PlanDraft, ScenarioError> {
-        self.draft_with(seed, &read)
-    }
-
-    /// Like [`draft`](Self::draft), but compiled once, in this crate.
-    fn draft_with(
-        &self,
-        seed: u64,
-        read: &dyn Fn(&str) -> io::Result<String>,
-    ) -> Result<PlanDraft, ScenarioError> {
-        self.check()?;
-        let mut with_stakes = self.clone();
-        with_stakes.name_transport(Transport::default());
-        let stake_warnings = with_stakes.read_stakes(read)?;
-        let mut drawn = with_stakes.draw_peers(seed)?;
-        let mut rng = Rng::new(seed, 0, "topology");
-        let graph = self.topology.build_with_warnings(self.peers, &mut rng, read);
-        let (graph, mut warnings) =
-            graph.map_err(|error| ScenarioError::model("topology", error))?;
-        let graph = twins::add_copies(graph, &mut drawn.adversaries)
-            .map_err(|error| ScenarioError::model("adversaries", error))?;
-        twins::include_copies(&mut drawn.absent, self.peers, &drawn.adversaries);
-        // A link has two ends, so it names the originals only.
-        let actions = drawn.actions.iter_mut().filter(|it| !matches!(it, Action::Link { .. }));
-        for selection in actions.flat_map(Action::selections_mut) {
-            let mut peers = selection.listed().collect();
-            twins::include_copies(&mut peers, self.peers, &drawn.adversaries);
-            *selection = PeerSelection::of(peers);
-        }
-        drawn.power.resize(graph.peer_count() as usize, 0);
-        let links = with_stakes.links.compile(seed, read).map_err(|it| self.links_error(it))?;
-        warnings.extend_from_slice(links.warnings());
-        let (graph, links) = self.place_peers(seed, graph, links)?;
-        let gaps = links.check_gaps(graph.peer_count(), seed);
-        gaps.map_err(|error| ScenarioError::model("links", error))?;
-        let gossip = self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
-        if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
-            overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
-        }
-        warnings.extend(stake_warnings);
-        warnings.extend(self.validators_warning());
-        if let Some(load) = &self.load {
-            load.complete(&mut drawn.load, read, &mut warnings)?;
-        }
-        let bundle = drawn.load.bundle;
-        let coins = self.coins_for(&drawn.load)?;
-        let chain = with_stakes.draw_chain(seed, self.chain.coins, bundle)?;
-        warnings.extend(self.bundle_warning(&chain));
-        if !drawn.replacing.is_empty() && !chain.can_replace() {
-            let engine = chain.about().name;
-            warnings.push(format!(
-                "`replace-by-fee` has no effect on {engine}, which takes each transaction at once"
-            ));
-        }
-        let plan = ScenarioPlan {
-            name: self.name.clone(),
-            seed,
-            chain,
-            gossip,
-            limits: self.limits.limits().map_err(|error| error.within("limits"))?,
-            power: drawn.power,
-            hash_rate: self.mining.hash_rate,
-            graph,
-            links,
-            disk_sync: self.disk.sync.duration(),
-            codec: self.codec,
-            load: drawn.load,
-            actions: drawn.actions,
-            churn: drawn.churn,
-            stop: Stop {
-                blocks: self.stop.blocks.unwrap_or(u64::MAX),
-                time: Time(self.stop.time.nanos()),
-            },
-            absent: drawn.absent,
-            confirmations: self.confirmations,
-            adversaries: drawn.adversaries,
-            schedule: self.schedule.clone(),
-            stall_max: self.stall_max.map(Span::duration),
-            roster: Roster {
-                has_chain: self.chain.enabled,
-                light: drawn.light,
-                replacing: drawn.replacing,
-            },
-            overlays: drawn.overlays,
-            eras: drawn.eras.with_bundling(self.bundling(bundle)),
-            signatures: self.chain.signatures,
-            has_real_signatures: self.real_signatures,
-            warnings,
-        };
-        Ok(PlanDraft { scenario: with_stakes, plan, coins })
-    }
-
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
     /// nodes. Stakes in a file count as equal until they are [read](Self::read_stakes).
     pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
         self.draw_chain(self.seed, self.coins(), self.bundle_size())
-    }
-
-    /// Like [`Scenario::draw`], with the files in `folder`, in any form that
-    /// [`text::decode`](synod_machine::text::decode) reads.
-    pub fn draw_in(&self, seed: u64, folder: &Path) -> Result<ScenarioPlan, ScenarioError> {
-        self.draw(seed, |name| input::read_data(&folder.join(name)))
     }
 
     /// The paths of the files that the scenario names: its regions, edges, times of arrivals and
@@ -417,7 +296,7 @@ impl Scenario {
     }
 
     /// Draws everything but the topology and the links.
-    fn draw_peers(&self, seed: u64) -> Result<Drawn, ScenarioError> {
+    pub(crate) fn draw_peers(&self, seed: u64) -> Result<Drawn, ScenarioError> {
         let chain = self.draw_chain(seed, self.chain.coins, self.bundle_size())?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         let mut actions = Vec::new();
@@ -492,20 +371,20 @@ impl Scenario {
     }
 
     /// The overlays, without their searches.
-    fn draw_overlays(&self, seed: u64) -> Result<Option<OverlayPlan>, ScenarioError> {
+    fn draw_overlays(&self, seed: u64) -> Result<Option<DrawnOverlays>, ScenarioError> {
         let needed = self.gossip.table();
         let Some(config) = self.overlays.clone().or(needed.map(|_| OverlaysConfig::default()))
         else {
             let wrong = || ScenarioError::field("searches", "a section `overlays`, too", "none");
             return self.searches.as_ref().map_or(Ok(None), |_| Err(wrong()));
         };
-        let plan = config.plan(needed, self.peers, seed).map_err(|it| it.within("overlays"))?;
+        let drawn = config.draw(needed, self.peers, seed).map_err(|it| it.within("overlays"))?;
         if let Some(searches) = &self.searches {
             searches
-                .check(&plan.modes, self.peers, &self.stop)
+                .check(&drawn.modes, self.peers, &self.stop)
                 .map_err(|it| it.within("searches"))?;
         }
-        Ok(Some(plan))
+        Ok(Some(drawn))
     }
 
     /// Refuses what makes no sense without a chain.
@@ -534,17 +413,17 @@ fn is_nobody(peers: &PeerSelection) -> bool {
 }
 
 /// The result of [`Scenario::draw_peers`].
-struct Drawn {
-    power: Vec<u64>,
-    light: BTreeSet<PeerId>,
-    replacing: BTreeSet<PeerId>,
-    overlays: Option<OverlayPlan>,
-    load: Load,
-    actions: Vec<Action>,
-    churn: Vec<(PeerId, ChurnSchedule)>,
-    absent: Vec<PeerId>,
-    adversaries: BTreeMap<PeerId, adversary::Behaviour>,
-    eras: EraPlan,
+pub(crate) struct Drawn {
+    pub(crate) power: Vec<u64>,
+    pub(crate) light: BTreeSet<PeerId>,
+    pub(crate) replacing: BTreeSet<PeerId>,
+    pub(crate) overlays: Option<DrawnOverlays>,
+    pub(crate) load: Load,
+    pub(crate) actions: Vec<Action>,
+    pub(crate) churn: Vec<(PeerId, ChurnSchedule)>,
+    pub(crate) absent: Vec<PeerId>,
+    pub(crate) adversaries: BTreeMap<PeerId, adversary::Behaviour>,
+    pub(crate) eras: EraPlan,
 }
 
 /// The maximum length of a name in bytes, which is also the limit for a chain's name.

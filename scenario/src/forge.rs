@@ -12,8 +12,6 @@ mod order;
 
 use std::time::Duration;
 
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use synod_consensus::Replica;
 use synod_ledger::{
     Address, Amount, Block, Coin, Coinbase, CompactTarget, Header, Height, INPUTS_MAX, OutPoint,
@@ -24,56 +22,10 @@ use synod_machine::{Bytes, PeerId, Time};
 pub(crate) use self::flood::flood;
 pub(crate) use self::neighbour::{CheapBranch, repeated_greeting};
 pub use self::order::Order;
-use crate::oracle::headers::{HeaderSummary, median};
+use crate::config::Forgery;
 
 /// The sender of forgeries. No simulated node has this number.
 pub(crate) const STRANGER: PeerId = PeerId(u32::MAX - 1);
-
-/// The rule that a forgery violates.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum Forgery {
-    /// The coinbase claims one unit more than the subsidy and the fees.
-    Claim,
-    /// Two transactions of the block spend the same UTXO.
-    DoubleSpend,
-    /// A transaction spends a mining reward one block before it matures.
-    Early,
-    /// The block has the easiest possible target.
-    Easy,
-    /// The block's time is one millisecond too far in the future.
-    Future,
-    /// A neighbour repeats a message that a validator of pBFT has signed, to pass as that
-    /// validator.
-    Greeting,
-    /// The block's target claims 65,536 times the required work.
-    Hard,
-    /// A neighbour claims the heaviest chain, and sends headers of a branch that starts at the
-    /// genesis and has little work. Only on long chains of work.
-    Headers,
-    /// A transaction's outputs exceed its inputs by one unit.
-    Overspend,
-    /// The block exceeds the maximum size.
-    Oversize,
-    /// The block's time equals the median time of the last blocks, but must be later.
-    Past,
-    /// A transaction spends a UTXO that does not exist.
-    Phantom,
-    /// The Merkle root does not match the block's contents.
-    Root,
-    /// The proof of work is invalid. On a chain of stake, a flood of blocks by signers without
-    /// stake; on a chain of validators, a flood of blocks without a quorum.
-    Seal,
-    /// A transaction spends another owner's UTXO, with the key and the signature of the thief.
-    Stranger,
-    /// A transaction has two inputs that spend the same UTXO. On a chain of stake, a flood of
-    /// blocks by the signer of the tip for the same win.
-    Twice,
-    /// A transaction has the key of the UTXO's owner, but the signature of another key.
-    Unsigned,
-}
 
 /// The forged blocks and transactions, in alphabetical order.
 pub(crate) const FORGERIES: [Forgery; 15] = [
@@ -155,8 +107,7 @@ pub(crate) fn forge(
         Forgery::Past => {
             let headers = replica.tree().ancestry(&replica.tip());
             let in_era = headers.take_while(|header| !replica.chain().is_past(header));
-            let times = in_era.map(|header| HeaderSummary::of(header));
-            draft.time = median(&times.collect::<Vec<_>>());
+            draft.time = median_time(in_era.map(|header| header.time));
         }
         Forgery::Phantom => {
             let outpoint = OutPoint { tx: TxId(Bytes([draw as u8; 32])), index: 0 };
@@ -391,3 +342,13 @@ const FUTURE_MIN: Duration = Duration::from_secs(10);
 /// The minimum encoded size of an output in bytes: the amount, the length of the address, and its
 /// 20 bytes.
 const OUTPUT_BYTES_MIN: usize = 22;
+
+/// The median of the latest of these times, which begin with the newest.
+fn median_time(times: impl Iterator<Item = Time>) -> Time {
+    let mut times = Vec::from_iter(times.take(MEDIAN_OF));
+    times.sort();
+    times[times.len() / 2]
+}
+
+/// A block must be later than the median time of this many blocks before it (Bitcoin's rule).
+const MEDIAN_OF: usize = 11;

@@ -7,8 +7,7 @@ use std::path::Path;
 pub use synod_tables::Choices;
 use toml::de::{DeTable, DeValue};
 
-use crate::ScenarioError;
-use crate::config::TextPosition;
+use crate::{ScenarioError, TextPosition};
 
 /// The maximum size of a file of settings, such as a scenario or an experiment. Parsing takes many
 /// times this memory.

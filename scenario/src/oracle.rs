@@ -9,7 +9,7 @@
 mod chains;
 mod coins;
 mod eras;
-pub(crate) mod headers;
+mod headers;
 mod model;
 pub(crate) mod partitions;
 mod pause;
@@ -43,7 +43,7 @@ use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
 use crate::config::Action;
-use crate::payer::signer;
+use crate::keys::signer;
 use crate::run::chain_experiment::FullPeers;
 use crate::{ScenarioPlan, Trial};
 

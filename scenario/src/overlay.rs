@@ -9,24 +9,16 @@
 mod attribution;
 pub mod censorship;
 pub mod compare;
-pub(crate) mod content;
 mod host;
 mod log;
-mod plan;
 mod results;
 mod searches;
 mod theory;
 mod truth;
 
-pub(crate) use self::content::Catalogue;
 pub(crate) use self::host::{OverlayHost, routing};
 pub(crate) use self::log::Search;
-pub use self::plan::OverlayPlan;
-pub(crate) use self::plan::{SearchPlan, node_of};
-pub use self::results::{SearchResults, Superpeers};
+pub use self::log::{DueSearch, SearchLog};
+pub use self::results::{OverlayCounts, SearchResults, Superpeers};
 pub use self::theory::SearchTheory;
-pub use self::{
-    log::{DueSearch, SearchLog},
-    results::OverlayCounts,
-    truth::Ring,
-};
+pub use self::truth::Ring;

@@ -6,21 +6,18 @@
 //! spends: a conflicting transaction, which spends the same UTXOs, is submitted to another node.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use synod_consensus::Chain;
 use synod_ledger::{
-    Address, Amount, Balance, Coin, Height, OTHER_VALIDATORS_MAX, OutPoint, Payment,
-    PaymentBuilder, SecretKey, Tx, TxId,
+    Address, Amount, Coin, Height, OutPoint, Payment, PaymentBuilder, SecretKey, Tx, TxId,
 };
-use synod_machine::{Bytes, PeerId, Rng};
+use synod_machine::{PeerId, Rng};
 
 use crate::config::ChainConfig;
+use crate::keys::{PEOPLE, key};
 use crate::padding;
 
-/// The number of simulated users.
-pub const PEOPLE: u8 = 8;
 /// The delay between the two conflicting transactions of a double spend.
 pub const CONFLICT_DELAY: Duration = Duration::from_millis(1);
 /// The number of random nodes that a user tries until one is online.
@@ -28,27 +25,6 @@ pub const SUBMISSION_DRAWS: usize = 8;
 
 /// Fees differ by less than this, so that a full mempool can rank the transactions.
 const FEE_SPREAD: u64 = 100;
-
-/// The key of a user, the same on every simulated chain.
-pub fn key(user: u8) -> SecretKey {
-    static KEYS: [OnceLock<SecretKey>; PEOPLE as usize] = [const { OnceLock::new() }; _];
-    derive_once(KEYS.get(usize::from(user)), [user + 1; 32])
-}
-
-/// Deriving a key takes as long as dozens of events, and a swarm has thousands of short runs.
-fn derive_once(known: Option<&OnceLock<SecretKey>>, seed: [u8; 32]) -> SecretKey {
-    let derive = || SecretKey::from_bytes(seed);
-    known.map_or_else(derive, |known| known.get_or_init(derive).clone())
-}
-
-/// The users' balances in the genesis: `coins` UTXOs of `amount` each.
-pub fn balances(coins: u32, amount: Amount) -> Vec<Balance> {
-    let balance = |user: u8| {
-        let name = format!("person{user}");
-        Balance { name, address: key(user).address(), amount, coins, stake: Amount::ZERO }
-    };
-    (0..PEOPLE).map(balance).collect()
-}
 
 /// A transaction and, for a double spend, the conflicting transaction.
 #[derive(Debug)]
@@ -265,21 +241,6 @@ impl Payer {
         }
         Some(payment.into())
     }
-}
-
-/// The address that receives a node's mining rewards. No simulated user has its key.
-pub(crate) fn unspendable_reward_address(peer: u32) -> Address {
-    let mut bytes = [0xa5; 20];
-    bytes[..4].copy_from_slice(&peer.to_le_bytes());
-    Address(Bytes(bytes))
-}
-
-/// The key with which a node signs blocks or votes.
-pub fn signer(peer: PeerId) -> SecretKey {
-    static KEYS: [OnceLock<SecretKey>; OTHER_VALIDATORS_MAX] = [const { OnceLock::new() }; _];
-    let mut bytes = [0x5a; 32];
-    bytes[..4].copy_from_slice(&peer.0.to_le_bytes());
-    derive_once(KEYS.get(peer.0 as usize), bytes)
 }
 
 #[cfg(test)]

@@ -3,9 +3,10 @@
 
 pub(crate) mod arrival_schedule;
 pub(crate) mod by_role;
-pub(crate) mod churn_schedule;
+mod draft;
+mod eras;
+pub(crate) mod overlays;
 pub(crate) mod twins;
-pub(crate) mod validator_nodes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,11 +18,11 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 
-use crate::ChurnSchedule;
-use crate::config::{Action, Arrivals, EraPlan, Impact, Move};
-use crate::overlay::OverlayPlan;
-use crate::plan::arrival_schedule::{Pace, exponential, wait};
-use crate::plan::validator_nodes::ValidatorNodes;
+pub use self::draft::PlanDraft;
+pub use self::overlays::{Ground, OverlayPlan, Target};
+use crate::config::{Action, EraPlan, Impact, Move};
+use crate::terms::{Arrivals, Pace, ValidatorNodes, exponential, wait};
+use crate::{ChurnSchedule, Load};
 
 /// The plan of one run.
 #[derive(Clone, Debug)]
@@ -194,81 +195,6 @@ fn with_own_stream(mut gossip: Gossip, seed: u64, peer: PeerId) -> Gossip {
         _ => {}
     }
     gossip
-}
-
-/// The transactions of a run.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Load {
-    /// The mean number of transactions per second of virtual time. It is 0 without transactions and
-    /// with a closed loop of clients. If the rate changes or a file has the times, another value
-    /// above 0 does not change the [schedule](crate::ArrivalSchedule).
-    pub rate: f64,
-    /// The clients of a closed loop, if there is one.
-    pub clients: Option<Clients>,
-    /// The distribution of the times between transactions, or of the clients' think times.
-    pub arrivals: Arrivals,
-    /// The Zipf exponent of the users' activity; at 0 all users send equally often.
-    pub hot: f64,
-    /// The maximum number of inputs of a transaction.
-    pub inputs: usize,
-    /// The number of outputs of a transaction, including the change.
-    pub outputs: usize,
-    /// The share of transactions that are double spends.
-    pub conflicts: f64,
-    /// The time of the first transaction.
-    pub from: Time,
-    /// No transaction is made after this time.
-    pub until: Time,
-    /// How many transactions each simulated one stands for.
-    pub bundle: u32,
-    /// The size that a transaction counts with, if not its own.
-    pub transaction_bytes: Option<u32>,
-    /// The share of transactions that are replaced with a higher fee.
-    pub replacements: f64,
-    pub(crate) pace: Pace,
-}
-
-/// A closed loop of clients: each submits a transaction after its previous one is committed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Clients {
-    /// The number of clients.
-    pub count: u32,
-    /// The mean time between a committed transaction and the next one.
-    pub think: Duration,
-    /// The delay before a refused or unanswered transaction is replaced by another.
-    pub retry: Duration,
-}
-
-impl Load {
-    /// No transactions.
-    pub const NONE: Self = Self {
-        rate: 0.0,
-        clients: None,
-        arrivals: Arrivals::Poisson,
-        hot: 0.0,
-        inputs: 1,
-        outputs: 2,
-        conflicts: 0.0,
-        from: Time::ZERO,
-        until: Time::ZERO,
-        bundle: 1,
-        transaction_bytes: None,
-        replacements: 0.0,
-        pace: Pace::Steady,
-    };
-
-    /// Draws a client's think time, or else the time between two transactions at the mean rate. The
-    /// transactions of an open loop follow an [`ArrivalSchedule`](crate::ArrivalSchedule).
-    pub fn draw_wait(&self, rng: &mut Rng) -> Duration {
-        let factor = match self.arrivals {
-            Arrivals::Constant => 1.0,
-            Arrivals::Poisson => exponential(rng),
-        };
-        match self.clients {
-            Some(clients) => clients.think.mul_f64(factor),
-            None => wait(factor, self.rate),
-        }
-    }
 }
 
 /// The end of a run: whichever condition is met first.

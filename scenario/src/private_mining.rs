@@ -17,7 +17,7 @@ use synod_consensus::Chain;
 use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
 
-use crate::payer::key;
+use crate::keys::key;
 use crate::run::direct_replica::{
     BLOCK_TIME, BLOCKS_MAX, DirectReplica, LEDGER, chain, exchange_chains, race,
 };

@@ -12,6 +12,7 @@ use crate::config::{
     Action, ClientsConfig, DiskConfig, FloodConfig, GossipConfig, LimitsConfig, LoadConfig,
     PeerRange, PeerSelection, Power, Retarget,
 };
+use crate::terms::roles::is_role;
 
 /// The result of [`shrink`].
 #[derive(Clone, Debug)]
@@ -256,7 +257,7 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     let mut candidate = Scenario { peers, ..scenario.clone() };
     let remove_others = |selection: &mut PeerSelection| {
         if let PeerSelection::Listed(ranges) = selection {
-            let stays = |peer: &PeerId| peer.0 < peers || crate::plan::by_role::is_role(*peer);
+            let stays = |peer: &PeerId| peer.0 < peers || is_role(*peer);
             *selection = PeerSelection::of(peers_in(ranges).map(PeerId).filter(stays));
         }
     };

@@ -12,7 +12,7 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Distribution, Links, Span, Topology};
 
 use crate::config::Action;
-use crate::payer::balances;
+use crate::keys::balances;
 use crate::plan::Roster;
 use crate::{Load, ScenarioPlan, Stop};
 

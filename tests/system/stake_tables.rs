@@ -7,7 +7,7 @@ use synod_consensus::Chain;
 use synod_consensus::engine::params_of;
 use synod_ledger::Amount;
 use synod_machine::PeerId;
-use synod_scenario::payer::signer;
+use synod_scenario::keys::signer;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::eras::assert_refused;

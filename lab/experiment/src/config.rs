@@ -15,14 +15,12 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_scenario::config::TextPosition;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::input;
+use synod_scenario::{TextPosition, input};
 use synod_sim::model::Span;
 use toml::{Table, Value};
 
-pub use self::axis::label;
-pub use self::axis::{AxisConfig, Case};
+pub use self::axis::{AxisConfig, Case, label};
 pub(crate) use self::axis::{matches_rule, parse_label};
 pub use self::chains::{PublishedEnergy, RealChain};
 pub use self::published::{Published, PublishedPoint};

@@ -5,8 +5,7 @@ use std::path::PathBuf;
 
 use synod_machine::text::TextError;
 use synod_resources::slurm::SlurmError;
-use synod_scenario::ScenarioError;
-use synod_scenario::config::TextPosition;
+use synod_scenario::{ScenarioError, TextPosition};
 
 /// Why an experiment cannot be run or read.
 #[derive(Debug)]

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use synod_scenario::config::{ChainConfig, TextPosition};
-use synod_scenario::{Scenario, ScenarioError};
+use synod_scenario::config::ChainConfig;
+use synod_scenario::{Scenario, ScenarioError, TextPosition};
 use synod_sim::model::{Span, Topology};
 use synod_subprocess::protocols::Fingerprint;
 use toml::{Table, Value};

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use synod_records::digest;
-use synod_scenario::config::PlanDraft;
+use synod_scenario::plan::PlanDraft;
 use synod_scenario::readings::FILE as READINGS_FILE;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 

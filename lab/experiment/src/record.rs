@@ -8,10 +8,11 @@ use nix::time::{ClockId, clock_gettime};
 use nix::unistd::gethostname;
 use synod_machine::Time;
 pub use synod_records::{RunCost, RunOutcome, RunRecord, SentMessages};
-use synod_scenario::config::{Arrivals, Bundle};
+use synod_scenario::config::Bundle;
 use synod_scenario::measure::waits::explain;
 use synod_scenario::measure::{CoreUse, MeasureParams, Measurement};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, Figures, SearchMetric};
+use synod_scenario::terms::Arrivals;
 use synod_scenario::{ScenarioPlan, Trial, Watch};
 
 use crate::Experiment;

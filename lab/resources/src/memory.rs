@@ -11,9 +11,10 @@ use std::num::NonZero;
 use synod_consensus::engine::{Family, Makers};
 use synod_dht::OverlayKind;
 use synod_machine::Time;
-use synod_scenario::config::{PlanDraft, Retarget};
+use synod_scenario::config::Retarget;
+use synod_scenario::keys::PEOPLE;
 use synod_scenario::overlay::compare::SPAN;
-use synod_scenario::payer::PEOPLE;
+use synod_scenario::plan::PlanDraft;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan};
 use synod_sim::model::{Churn, Distribution, Span};
 

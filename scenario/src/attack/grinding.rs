@@ -31,7 +31,7 @@ use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::selfish::MAIN_BLOCKS;
 use super::tally::Tally;
-use crate::payer::signer;
+use crate::keys::signer;
 use crate::run::direct_replica::chain;
 use crate::stats::Counts;
 

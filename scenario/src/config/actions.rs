@@ -18,6 +18,7 @@
 
 mod convert;
 mod draw;
+mod forgery;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -25,8 +26,8 @@ use synod_machine::PeerId;
 use synod_peer::Behaviour;
 use synod_sim::model::{Rate, Span};
 
+pub use self::forgery::Forgery;
 use super::{PeerSelection, ScenarioError, Switch};
-use crate::forge::Forgery;
 
 /// A fault or another change at a set time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -10,8 +10,7 @@ use synod_consensus::engine;
 use synod_machine::PeerId;
 
 use super::{EngineConfig, PeerSelection, SCHEDULED, ScenarioError};
-use crate::plan::twins::TWINS;
-use crate::plan::validator_nodes::ValidatorNodes;
+use crate::terms::{TWINS, ValidatorNodes};
 
 /// Validators that are Byzantine during the whole run. After a `switch`, they are so if they are
 /// validators and the engine has their behaviour.

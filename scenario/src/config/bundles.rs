@@ -12,7 +12,7 @@ const UNUSED_SHARE_MAX: f64 = 0.05;
 
 impl Scenario {
     /// The chain for a seed, with this many UTXOs in a wallet and transactions in a bundle.
-    pub(super) fn draw_chain(
+    pub(crate) fn draw_chain(
         &self,
         seed: u64,
         coins: u32,
@@ -34,7 +34,7 @@ impl Scenario {
     }
 
     /// What each transaction stands for, if the load has bundles or a size.
-    pub(super) fn bundling(&self, bundle: u32) -> Option<Bundling> {
+    pub(crate) fn bundling(&self, bundle: u32) -> Option<Bundling> {
         self.weighed_load().map(|load| Bundling::new(bundle, load.transaction_bytes))
     }
 
@@ -70,7 +70,7 @@ impl Scenario {
     }
 
     /// Says so if the bundles are too large to fill a block.
-    pub(super) fn bundle_warning(&self, chain: &Chain) -> Option<String> {
+    pub(crate) fn bundle_warning(&self, chain: &Chain) -> Option<String> {
         let load = self.weighed_load()?;
         let Room { transactions, field } = Room::of_block(chain, self.transaction_len(load));
         let bundle = chain.bundling().size();

@@ -10,7 +10,7 @@ use synod_machine::Time;
 use synod_sim::model::Distribution;
 
 use super::{ChainConfig, Scenario};
-use crate::payer::PEOPLE;
+use crate::keys::PEOPLE;
 use crate::{Load, ScenarioError};
 
 /// The UTXOs of each wallet under a load.
@@ -36,7 +36,7 @@ impl Scenario {
 
     /// The number of UTXOs of each wallet for a load whose pace is known. Refuses a load that needs
     /// more than the default can rise to, because the run would measure that shortage.
-    pub(super) fn coins_for(&self, load: &Load) -> Result<u32, ScenarioError> {
+    pub(crate) fn coins_for(&self, load: &Load) -> Result<u32, ScenarioError> {
         let Supply { coins, least } = self.supply_for(load);
         if f64::from(coins) >= least {
             return Ok(coins);

@@ -9,7 +9,7 @@ use synod_machine::PeerId;
 
 use super::chain::NANOS_PER_MILLI;
 use super::{ChainConfig, EngineConfig, OtherEngine, Retarget, STAKES, ScenarioError};
-use crate::payer::{balances, signer};
+use crate::keys::{balances, signer};
 
 /// What a genesis has beside the scenario: its name and time, and the keys of wallets and nodes.
 #[derive(Clone, Debug)]

@@ -192,7 +192,7 @@ impl GossipConfig {
 
     /// The protocol's parameters. Each node's own number and random generator are set when the node
     /// is created.
-    pub(super) fn params(&self, seed: u64) -> Result<Gossip, ScenarioError> {
+    pub(crate) fn params(&self, seed: u64) -> Result<Gossip, ScenarioError> {
         let rng = Rng::new(seed, 0, "gossip");
         Ok(match self {
             Self::Chord {} => Gossip::Broadcast(broadcast::Params::new(Dht::Chord, rng)),

@@ -7,6 +7,8 @@ mod tests;
 
 use std::io;
 
+pub use bundle::Bundle;
+pub use pace::RateChange;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_ledger::{INPUTS_MAX, OUTPUTS_MAX, TX_BYTES_MAX};
@@ -14,11 +16,8 @@ use synod_machine::Time;
 use synod_sim::model::Span;
 
 use super::{ScenarioError, StopConfig, check_period};
-use crate::plan::arrival_schedule::Pace;
-use crate::{Clients, Load, padding};
-
-pub use bundle::Bundle;
-pub use pace::RateChange;
+use crate::terms::{Arrivals, Pace};
+use crate::{ClosedLoop, Load, padding};
 
 /// Signed transactions, submitted to random nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -99,17 +98,6 @@ pub struct ClientsConfig {
     pub retry: Span,
 }
 
-/// The distribution of times between transactions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum Arrivals {
-    /// Constant times.
-    Constant,
-    /// Exponentially distributed times: a Poisson process, as of many independent users.
-    #[default]
-    Poisson,
-}
-
 impl Default for LoadConfig {
     /// The defaults of a file. A valid load also needs `rate`, `times` or `clients`.
     fn default() -> Self {
@@ -146,7 +134,7 @@ impl LoadConfig {
     }
 
     /// Adds what may depend on a file: the pace, its mean rate, and the size of a bundle.
-    pub(super) fn complete(
+    pub(crate) fn complete(
         &self,
         load: &mut Load,
         read: &dyn Fn(&str) -> io::Result<String>,
@@ -285,7 +273,7 @@ impl LoadConfig {
 }
 
 impl ClientsConfig {
-    fn clients(&self) -> Result<Clients, ScenarioError> {
+    fn clients(&self) -> Result<ClosedLoop, ScenarioError> {
         if !(1..=CLIENTS_MAX).contains(&self.count) {
             return Err(ScenarioError::field(
                 "count",
@@ -294,7 +282,7 @@ impl ClientsConfig {
             ));
         }
         check_period("retry", self.retry)?;
-        Ok(Clients {
+        Ok(ClosedLoop {
             count: self.count,
             think: self.think.duration(),
             retry: self.retry.duration(),

@@ -1,17 +1,18 @@
 //! The overlays of a scenario, and the searches in them.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::{OutOfRange, Spread, Wiring};
 use synod_dht::search::{ITEMS_MAX, Item, index};
-use synod_machine::{Bytes, PeerId, Rng, Time};
+use synod_machine::{Bytes, PeerId};
 use synod_sim::model::Span;
 
 use super::{PeerSelection, ScenarioError, StopConfig};
-use crate::overlay::{OverlayPlan, SearchPlan, node_of};
+use crate::keys::node_of;
 
 /// The overlays that every node runs beside its chain. The defaults are those of real nodes. The
 /// parameters of overlays that do not run are ignored.
@@ -140,6 +141,14 @@ pub enum SearchTarget {
     Keys,
 }
 
+/// The checked overlays of a scenario, for one seed.
+pub(crate) struct DrawnOverlays {
+    pub(crate) modes: Vec<OverlayKind>,
+    pub(crate) wiring: Wiring,
+    pub(crate) servers: Vec<PeerId>,
+    pub(crate) doubling: Duration,
+}
+
 /// Thousands in each second of an hour.
 pub(crate) const SEARCHES_MAX: u32 = 10_000_000;
 /// A hundred at each of the maximum number of nodes.
@@ -160,7 +169,7 @@ impl Default for OverlaysConfig {
 impl OverlaysConfig {
     /// The parameters of a wiring, without its overlays and servers.
     pub fn with_params_of(wiring: &Wiring) -> Self {
-        let span = |time: std::time::Duration| Span::from_nanos(time.as_nanos() as u64);
+        let span = |time: Duration| Span::from_nanos(time.as_nanos() as u64);
         Self {
             kinds: Vec::new(),
             round: span(wiring.round),
@@ -197,13 +206,13 @@ impl OverlaysConfig {
         }
     }
 
-    /// The plan, without searches. `needed` is the DHT that gossip needs, if any.
-    pub(super) fn plan(
+    /// Checks the section and draws its servers. `needed` is the DHT that gossip needs, if any.
+    pub(super) fn draw(
         &self,
         needed: Option<OverlayKind>,
         peers: u32,
         seed: u64,
-    ) -> Result<OverlayPlan, ScenarioError> {
+    ) -> Result<DrawnOverlays, ScenarioError> {
         let modes = self.modes(needed)?;
         let servers = self.servers.draw(peers, seed, "servers")?;
         let mut wiring = Wiring::default();
@@ -214,14 +223,7 @@ impl OverlaysConfig {
             index.extend(servers.iter().map(|peer| node_of(seed, *peer)));
         }
         let wiring = self.apply_to(wiring, servers.len())?;
-        Ok(OverlayPlan {
-            modes,
-            strategy: wiring.strategy(),
-            wiring,
-            servers,
-            doubling: self.doubling.duration(),
-            searches: None,
-        })
+        Ok(DrawnOverlays { modes, wiring, servers, doubling: self.doubling.duration() })
     }
 
     /// Gives these parameters to the overlays of `wiring`, and checks those that they read.
@@ -387,23 +389,6 @@ impl SearchesConfig {
             return wrong("copies", &expected, copies.to_string());
         }
         Ok(())
-    }
-
-    /// Distributes the items. The section must have passed its check.
-    pub(super) fn plan(&self, peers: u32, stop: &StopConfig, seed: u64) -> SearchPlan {
-        let from = self.from.nanos();
-        let until = self.until.map_or(from + (stop.time.nanos() - from) / 10 * 9, Span::nanos);
-        let catalogue = (self.target == SearchTarget::Items).then(|| {
-            let mut rng = Rng::new(seed, 0, "content");
-            crate::overlay::Catalogue::draw(self, peers, &mut rng)
-        });
-        SearchPlan {
-            count: self.count,
-            from: Time(from),
-            until: Time(until),
-            shared: Time(self.shared.nanos()),
-            catalogue,
-        }
     }
 }
 

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
-use crate::plan::by_role::{self, FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER};
+use crate::terms::roles::{FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER, is_role};
 
 /// A selection of nodes: `"all"`; a list of node numbers and ranges, as in `[3, "10-19"]`; or a
 /// random selection, as in `{ share = 0.3 }` or `{ count = 5 }`.
@@ -170,7 +170,7 @@ impl PeerSelection {
         ranges.iter().find(|range| range.is_role())
     }
 
-    /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).
+    /// Like [`Self::draw`]. Roles become the ids that [stand for them](crate::terms::roles).
     pub(super) fn draw_with_roles(
         &self,
         peers: u32,
@@ -242,7 +242,7 @@ impl PeerRange {
 
     fn is_role(self) -> bool {
         let is_small = self.last.checked_sub(self.first).is_some_and(|rest| rest < FOLLOWERS_MAX);
-        is_small && [self.first, self.last].into_iter().all(|end| by_role::is_role(PeerId(end)))
+        is_small && [self.first, self.last].into_iter().all(|end| is_role(PeerId(end)))
     }
 }
 

@@ -67,7 +67,7 @@ impl Scenario {
     }
 
     /// Adds the places to the topology and the links of a run.
-    pub(super) fn place_peers(
+    pub(crate) fn place_peers(
         &self,
         seed: u64,
         mut graph: Graph,

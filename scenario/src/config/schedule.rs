@@ -17,7 +17,7 @@ use synod_sim::model::Span;
 
 pub use self::lies::Mutation;
 use super::{Scenario, ScenarioError};
-use crate::plan::twins::{self, TWINS};
+use crate::terms::{TWINS, twins_in};
 
 /// A move of an attacker, which lasts some rounds. A round begins when the first validator enters
 /// it. Ordering protocols number their rounds themselves. With other engines, each new block, view
@@ -245,7 +245,7 @@ impl Scenario {
         if self.stall_max.is_some() && !(self.chain.enabled && chain.has_finality()) {
             return Err(ScenarioError::field("stall-max", "a chain with final blocks", "none"));
         }
-        let count = self.peers + twins::twins_in(adversaries).count() as u32;
+        let count = self.peers + twins_in(adversaries).count() as u32;
         let is_byzantine = |peer| peer >= self.peers || adversaries.contains_key(&PeerId(peer));
         for (index, step) in self.schedule.iter().enumerate() {
             let within = |error: ScenarioError| error.within(&format!("schedule[{index}]"));

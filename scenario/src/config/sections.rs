@@ -116,7 +116,7 @@ impl Default for LimitsConfig {
 }
 
 impl LimitsConfig {
-    pub(super) fn limits(&self) -> Result<Limits, ScenarioError> {
+    pub(crate) fn limits(&self) -> Result<Limits, ScenarioError> {
         for (field, got) in
             [("bodies", self.bodies), ("orphans", self.orphans), ("payments", self.payments)]
         {

@@ -101,7 +101,7 @@ impl Scenario {
     }
 
     /// Converts an error of the links. Locations that the scenario lacks come from its stakes.
-    pub(super) fn links_error(&self, error: ModelError) -> ScenarioError {
+    pub(crate) fn links_error(&self, error: ModelError) -> ScenarioError {
         match error {
             ModelError::Value { field, expected, got }
                 if field == "locations" && self.links.locations.is_empty() =>

@@ -10,7 +10,7 @@ use synod_ledger::{
 use synod_machine::{PeerId, Time};
 
 use super::Forgery;
-use crate::payer::signer;
+use crate::keys::signer;
 
 /// The number of blocks of a flood.
 const BLOCKS: u64 = 20;

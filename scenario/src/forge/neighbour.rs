@@ -6,8 +6,8 @@ use synod_consensus::{ChainTip, Message, Replica};
 use synod_ledger::{BlockId, BlockNode, Header, Height, Seal, SharedHeader, U256};
 use synod_machine::{Bytes, PeerId};
 
-use crate::payer::signer;
-use crate::plan::validator_nodes::ValidatorNodes;
+use crate::keys::signer;
+use crate::terms::ValidatorNodes;
 
 /// A harmless message that a validator other than `sender` has signed: its checkpoint of the era's
 /// first block. `None` if the chain has no validators.

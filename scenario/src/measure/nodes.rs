@@ -7,8 +7,8 @@ use synod_machine::{MessageCount, PeerId};
 
 use super::{RunLog, ratio};
 use crate::ScenarioPlan;
+use crate::keys::signer;
 use crate::metrics::Figure;
-use crate::payer::signer;
 
 /// The counters of a node. `None` stands for what its backend has not counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -21,9 +21,9 @@ pub(super) type Wide = ruint::Uint<512, 8>;
 /// The fields of a header on which later headers depend. Lists of summaries begin with the newest
 /// block.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct HeaderSummary {
+pub(super) struct HeaderSummary {
     id: BlockId,
-    pub(crate) time: Time,
+    pub(super) time: Time,
     /// The target in compact form; the genesis has none.
     target: Option<u32>,
     /// The difficulty; the genesis has none.
@@ -32,7 +32,7 @@ pub(crate) struct HeaderSummary {
 
 impl HeaderSummary {
     /// The summary of a header.
-    pub(crate) fn of(header: &Header) -> Self {
+    pub(super) fn of(header: &Header) -> Self {
         let difficulty =
             if let Seal::Stake { difficulty, .. } = header.seal { Some(difficulty) } else { None };
         Self {
@@ -245,7 +245,7 @@ pub(super) fn work(target: u32) -> Wide {
 
 /// The median of the times of the last blocks. For an even number of blocks, it is the later of the
 /// two middle times.
-pub(crate) fn median(chain: &[HeaderSummary]) -> Time {
+fn median(chain: &[HeaderSummary]) -> Time {
     let mut times: Vec<Time> = chain.iter().take(MEDIAN_OF).map(|summary| summary.time).collect();
     times.sort();
     times[times.len() / 2]

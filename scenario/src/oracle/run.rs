@@ -43,7 +43,7 @@ use super::eras::is_past_lost;
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork, is_idle, never_rests};
 use crate::config::Action;
-use crate::payer::signer;
+use crate::keys::signer;
 use crate::run::chain_experiment::FullPeers;
 use crate::run::outcome::peer_at_common_tip;
 use crate::{Broken, ScenarioPlan, Trial, advance};

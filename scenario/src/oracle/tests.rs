@@ -4,8 +4,9 @@ use synod_machine::{PeerId, Time};
 use synod_peer::Peer;
 
 use super::*;
-use crate::forge::{FORGERIES, Forgery, forge};
-use crate::payer::{PEOPLE, key};
+use crate::config::Forgery;
+use crate::forge::{FORGERIES, forge};
+use crate::keys::{PEOPLE, key};
 use crate::testing::plan;
 
 fn healthy_world() -> (World<Trial>, Oracles) {

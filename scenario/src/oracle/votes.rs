@@ -128,7 +128,7 @@ mod tests {
     use synod_machine::{Bytes, PeerId, Time};
 
     use super::*;
-    use crate::payer::signer;
+    use crate::keys::signer;
 
     const CHAIN: ChainId = ChainId(Bytes([3; 8]));
 

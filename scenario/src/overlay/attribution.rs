@@ -1,12 +1,11 @@
 //! Counts the messages of simulated searches for each overlay, by their [`Role`].
 
-use synod_dht::Id;
-use synod_dht::OverlayKind;
 use synod_dht::content_routing::Message;
 use synod_dht::content_routing::attribution::{Role, explores};
+use synod_dht::{Id, OverlayKind};
 use synod_machine::{MessageCount, PeerId, Wire};
 
-use super::OverlayPlan;
+use crate::plan::OverlayPlan;
 
 /// What a peer sends requests for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,26 +5,24 @@
 //! [`Target`] grinds such ids, for real and simulated nodes. [`CensorshipConfig`] makes and runs
 //! the scenario of one attack.
 
-mod grinding;
 mod results;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use synod_dht::Id;
-use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Dht, search_key};
 pub use synod_dht::kademlia::Defences;
 use synod_dht::search::Question;
+use synod_dht::{Id, OverlayKind};
 use synod_machine::PeerId;
 
-pub use self::grinding::{Ground, Target};
 pub use self::results::CensorshipResults;
+use super::SearchResults;
 use super::compare::{self, PEERS_MIN};
-use super::plan::identity;
-use super::{OverlayPlan, SearchResults, node_of};
-use crate::Scenario;
-use crate::config::{ScenarioError, SybilsConfig};
+use crate::config::SybilsConfig;
+use crate::keys::{identity, node_of};
+use crate::plan::OverlayPlan;
+use crate::{Scenario, ScenarioError};
 
 /// One simulated attack. The Sybils join before the item is published.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -125,77 +123,5 @@ impl CensorshipConfig {
         let world = compare::prepare(plan, is_stopped);
         let comparison = world.and_then(|mut world| compare::finish(&mut world, is_stopped));
         Ok(comparison.map(|comparison| comparison.searches))
-    }
-}
-
-/// The attack in a run.
-#[derive(Clone, Debug)]
-pub(crate) struct Censorship {
-    /// The numbers of the Sybils.
-    pub(super) sybils: Range<u32>,
-    /// The rank of the item.
-    pub(super) item: usize,
-}
-
-/// The identities that the attacker of a run has ground.
-#[derive(Debug, Default)]
-pub(super) struct Sybils {
-    /// The id of each Sybil, with the nonce of its identity.
-    pub(super) ground: BTreeMap<PeerId, Ground<u64>>,
-}
-
-/// The attacker gives up on an id after this many times the tries that one usually takes. That
-/// happens for about one key in as many, which has an honest node very close to it.
-const EFFORT_MAX: u64 = 100_000;
-
-impl OverlayPlan {
-    /// The nodes that sabotage searches from their start.
-    pub fn sybils(&self) -> impl Iterator<Item = PeerId> + use<> {
-        self.censorship().map_or(0..0, |censorship| censorship.sybils.clone()).map(PeerId)
-    }
-
-    /// The ids that Sybils need among honest nodes with these. `None` without a censorship, and
-    /// without a DHT, where no id is better than another.
-    pub fn sybil_target(&self, honest: &[Id]) -> Option<Target> {
-        let tables: Vec<Dht> = self.modes.iter().filter_map(|mode| mode.table()).collect();
-        let key = self.censored_key().filter(|_| !tables.is_empty())?;
-        Some(Target::new(key, &tables, honest.iter().copied()))
-    }
-
-    pub(super) fn censorship(&self) -> Option<&Censorship> {
-        self.catalogue()?.censorship.as_ref()
-    }
-
-    /// The key that searches for the censored item read.
-    fn censored_key(&self) -> Option<Id> {
-        let item = &self.catalogue()?.content.things[self.censorship()?.item];
-        Some(search_key(&Question::Name(item.name.clone())))
-    }
-}
-
-impl Sybils {
-    /// Grinds the ids of a plan's Sybils.
-    pub(super) fn grind(plan: &OverlayPlan, seed: u64) -> Self {
-        let honest = plan.censorship().map_or(0, |censorship| censorship.sybils.start);
-        let ids = Vec::from_iter((0..honest).map(|it| node_of(seed, PeerId(it)).id));
-        let Some(target) = plan.sybil_target(&ids) else { return Self::default() };
-        let grind = |peer| {
-            let make = |nonce| (nonce, identity(seed, peer, nonce).id());
-            (peer, target.grind(EFFORT_MAX * u64::from(honest), make))
-        };
-        // All nodes know the servers of an index by their ids.
-        let is_server = |peer: &PeerId| plan.wiring.index.is_some() && plan.servers.contains(peer);
-        Self {
-            ground: plan
-                .sybils()
-                .filter(|peer| !is_server(peer))
-                .map(grind)
-                .collect::<BTreeMap<_, _>>(),
-        }
-    }
-
-    /// The nonce of a node's identity.
-    pub(super) fn nonce(&self, peer: PeerId) -> u64 {
-        self.ground.get(&peer).map_or(0, |ground| ground.value)
     }
 }

@@ -10,10 +10,11 @@ use synod_peer::Peer;
 use synod_sim::NetOf;
 
 use super::attribution::{Attribution, Purpose};
-use super::censorship::Sybils;
-use super::plan::peer_of;
-use super::{OverlayPlan, Ring, SearchLog, node_of};
+use super::{Ring, SearchLog};
 use crate::Trial;
+use crate::keys::{node_of, peer_of};
+use crate::plan::OverlayPlan;
+use crate::plan::overlays::Sybils;
 
 /// The number of random peers that one meets at its start, besides its neighbours. A real node
 /// finds them by libp2p's Kademlia.

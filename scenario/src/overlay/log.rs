@@ -3,17 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_dht::Id;
-use synod_dht::OverlayKind;
 use synod_dht::content_routing::search_key;
 use synod_dht::overlay::Cost;
 use synod_dht::search::{Item, Name, Question};
+use synod_dht::{Id, OverlayKind};
 use synod_machine::{PeerId, Rng, Time};
 
-use super::OverlayPlan;
 use super::compare::Latency;
-use super::content::draw_peer;
 use crate::ScenarioPlan;
+use crate::plan::OverlayPlan;
+use crate::plan::overlays::content::draw_peer;
 
 /// The searches of a run so far, by their numbers.
 #[derive(Debug)]

@@ -11,8 +11,9 @@ use super::censorship::CensorshipResults;
 use super::compare::Latency;
 use super::host::online_count;
 use super::theory::{SearchTheory, superpeers_needed};
-use super::{OverlayHost, OverlayPlan, Search, SearchLog, routing};
+use super::{OverlayHost, Search, SearchLog, routing};
 use crate::Trial;
+use crate::plan::OverlayPlan;
 
 /// What the searches in one overlay found and cost. Each figure means the same for all overlays.
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -11,7 +11,8 @@ use synod_dht::content_routing::Wiring;
 use synod_dht::overlay::ENTRIES_MAX;
 use synod_dht::search::flood::Strategy;
 
-use super::{OverlayPlan, Search};
+use super::Search;
+use crate::plan::OverlayPlan;
 
 /// The figures of [`SearchResults`](super::SearchResults), as formulas have them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]

@@ -49,7 +49,7 @@ mod tests {
     use synod_machine::Rng;
 
     use super::*;
-    use crate::overlay::node_of;
+    use crate::keys::node_of;
 
     #[test]
     fn the_responsible_node_is_the_nearest_online_one_by_the_table_s_distance() {

@@ -3,15 +3,12 @@
 //! With bundles of `k` transactions, every `k`-th arrival is a transaction. The gaps of a Poisson
 //! process then have a gamma distribution, so a bundled load is no burstier than the single one.
 
-mod counts;
-
-use std::sync::Arc;
 use std::time::Duration;
 
 use synod_machine::{Rng, Time};
 
 use crate::ScenarioPlan;
-use crate::config::Arrivals;
+use crate::terms::{Arrivals, Pace, exponential, uniform, wait};
 
 /// The schedule of an open loop. It goes on beyond [`Load::until`](crate::Load::until).
 #[derive(Clone, Debug)]
@@ -24,17 +21,6 @@ pub struct ArrivalSchedule {
     bundle: u32,
     /// The number of listed times that have been used.
     used: usize,
-}
-
-/// When the transactions of an open loop arrive. The lists can be too long to copy into slices.
-#[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Pace {
-    /// At rates that each hold from their time on. The times ascend.
-    Changing(Arc<Vec<(Time, f64)>>),
-    /// At these times after the load's start, in nanoseconds and in ascending order.
-    Listed(Arc<Vec<u64>>),
-    /// At the load's rate.
-    Steady,
 }
 
 impl ArrivalSchedule {
@@ -101,14 +87,6 @@ fn when_expected(rates: &[(Time, f64)], mut start: Time, mut expected: f64) -> O
     (rate > 0.0).then(|| start + wait(expected, rate))
 }
 
-/// The time in which `expected` transactions are expected at a rate.
-pub(crate) fn wait(expected: f64, rate: f64) -> Duration {
-    Duration::from_secs_f64((expected / rate).min(WAIT_SECS_MAX))
-}
-
-/// The longest time between two transactions. It is 200 years, which no run lasts.
-const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
-
 /// Draws the sum of `shape` exponential variables of mean 1, in constant time (Marsaglia and Tsang
 /// 2000, "A simple method for generating gamma variables").
 fn gamma(shape: u32, rng: &mut Rng) -> f64 {
@@ -130,20 +108,10 @@ fn gamma(shape: u32, rng: &mut Rng) -> f64 {
     }
 }
 
-/// Draws an exponential variable of mean 1.
-pub(crate) fn exponential(rng: &mut Rng) -> f64 {
-    -libm::log(uniform(rng))
-}
-
 /// Draws a standard normal variable (Box and Muller 1958).
 fn normal(rng: &mut Rng) -> f64 {
     let radius = (2.0 * exponential(rng)).sqrt();
     radius * libm::cos(std::f64::consts::TAU * uniform(rng))
-}
-
-/// Draws a number above 0 and at most 1.
-fn uniform(rng: &mut Rng) -> f64 {
-    ((rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64
 }
 
 #[cfg(test)]

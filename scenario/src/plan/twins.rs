@@ -13,9 +13,8 @@ use synod_sim::model::{Graph, ModelError};
 
 use crate::ScenarioPlan;
 use crate::config::{Move, MoveKind};
+use crate::terms::{TWINS, twins_in};
 
-/// The name of the behaviour.
-pub(crate) const TWINS: &str = "twins";
 /// For how many rounds a partition may last. A lock is broken within a few, and checkpoints take
 /// dozens to become final.
 const ROUNDS: [u64; 8] = [1, 1, 2, 3, 5, 8, 24, 48];
@@ -52,12 +51,6 @@ pub(crate) fn include_copies(
     let copies = pairs.filter(|(original, _)| peers.contains(original)).map(|(_, copy)| copy);
     let copies: Vec<PeerId> = copies.collect();
     peers.extend(copies);
-}
-
-pub(crate) fn twins_in(
-    adversaries: &BTreeMap<PeerId, Behaviour>,
-) -> impl Iterator<Item = PeerId> + '_ {
-    adversaries.iter().filter(|(_, it)| **it == Behaviour::Other(TWINS)).map(|(peer, _)| *peer)
 }
 
 /// The twins of a run.

@@ -16,7 +16,7 @@ use synod_ledger::{
 };
 use synod_machine::{Effect, Host, Input, PeerId, Protocol, Time};
 
-use crate::payer::{balances, unspendable_reward_address};
+use crate::keys::{balances, unspendable_reward_address};
 use crate::run::mining_process::Race;
 
 /// Bitcoin's block time.

@@ -18,7 +18,7 @@ pub use self::eras::ObservedEra;
 pub(crate) use self::finality::{FORK, Finality};
 use crate::ScenarioPlan;
 use crate::forge::CheapBranch;
-use crate::payer::signer;
+use crate::keys::signer;
 
 /// A block and its spread through the network.
 #[derive(Clone, Debug)]

@@ -9,8 +9,8 @@ use synod_machine::{MessageCount, PeerId};
 use synod_peer::Record;
 use synod_sim::{RunStatus, World};
 
+use crate::keys::signer;
 use crate::measure::{RunLog, Throughput, log_so_far, sent_by_kind};
-use crate::payer::signer;
 use crate::run::chain_experiment::FullPeers;
 use crate::{Found, REACHES, Trial};
 

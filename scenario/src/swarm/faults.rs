@@ -5,8 +5,8 @@ use synod_peer::Behaviour;
 use synod_sim::model::Span;
 
 use super::pow::{Sampler, churn};
-use crate::config::{Action, ChurnConfig, Direction, PeerSelection, Scenario, Tail};
-use crate::forge::{FORGERIES, Forgery};
+use crate::config::{Action, ChurnConfig, Direction, Forgery, PeerSelection, Scenario, Tail};
+use crate::forge::FORGERIES;
 
 /// The parameters for generating faults.
 pub(super) struct FaultConfig {

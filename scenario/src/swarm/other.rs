@@ -15,10 +15,9 @@ use super::pow::Sampler;
 use super::{pbft, pos};
 use crate::ScenarioError;
 use crate::config::{
-    Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, STAKES, Scenario,
+    Action, AdversaryConfig, EngineConfig, Forgery, OtherEngine, PeerSelection, STAKES, Scenario,
     StopConfig, ValidatorBehaviour,
 };
-use crate::forge::Forgery;
 
 /// Generates the scenario of a seed.
 pub(super) fn draw(

@@ -13,10 +13,9 @@ use super::fixed::Fixed;
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load};
 use crate::ScenarioError;
 use crate::config::{
-    Action, AdversaryConfig, ChainConfig, Check, DiskConfig, EngineConfig, LimitsConfig,
+    Action, AdversaryConfig, ChainConfig, Check, DiskConfig, EngineConfig, Forgery, LimitsConfig,
     PeerSelection, Retarget, Scenario, StopConfig, ValidatorBehaviour,
 };
-use crate::forge::Forgery;
 use crate::oracle::faulty_max;
 
 /// Generates the scenario of a seed.

@@ -15,10 +15,9 @@ use super::faults::{
 };
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load, peers, topology, upload};
 use crate::config::{
-    Action, ChainConfig, Check, Coins, DiskConfig, EngineConfig, FloodConfig, GossipConfig,
-    Lottery, PeerSelection, Scenario, StopConfig,
+    Action, ChainConfig, Check, Coins, DiskConfig, EngineConfig, FloodConfig, Forgery,
+    GossipConfig, Lottery, PeerSelection, Scenario, StopConfig,
 };
-use crate::forge::Forgery;
 
 /// Generates the scenario of a seed.
 pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Scenario {

@@ -11,11 +11,10 @@ use synod_sim::model::{Distribution, Links, Rate, Span, Topology, Transport};
 
 use super::faults::{FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults};
 use crate::config::{
-    Action, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig, FloodConfig,
+    Action, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig, FloodConfig, Forgery,
     GossipConfig, Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode,
     PeerSelection, Phase, Power, Retarget, RumourConfig, Scenario, StopConfig,
 };
-use crate::forge::Forgery;
 
 /// Random choices of one seed.
 pub(super) struct Sampler(Rng);

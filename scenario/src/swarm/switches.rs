@@ -16,8 +16,9 @@ use super::Swarm;
 use super::fixed::Fixed;
 use super::pow::Sampler;
 use super::validators::peers_of;
-use crate::config::{Action, Coins, PaymentRoute, PeerSelection, STAKES, Scenario, Switch, Tail};
-use crate::forge::Forgery;
+use crate::config::{
+    Action, Coins, Forgery, PaymentRoute, PeerSelection, STAKES, Scenario, Switch, Tail,
+};
 
 /// One in this many scenarios has switches, unless their number is given.
 const ONE_IN: u64 = 5;

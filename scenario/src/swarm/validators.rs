@@ -16,7 +16,7 @@ use crate::config::{
     ValidatorBehaviour,
 };
 use crate::oracle::stretch_min;
-use crate::plan::twins::TWINS;
+use crate::terms::TWINS;
 
 /// The number of validators of a seed, if it is one of the few with many.
 pub(super) fn large_committee(seed: u64) -> Option<u32> {

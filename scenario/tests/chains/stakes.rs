@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use statrs::distribution::{ChiSquared, ContinuousCDF};
 use synod_ledger::{BlockTree, Header, PublicKey, Seal};
 use synod_machine::PeerId;
-use synod_scenario::payer::signer;
+use synod_scenario::keys::signer;
 use synod_scenario::{Ended, Scenario, Watch};
 
 /// The number of blocks before a reward can be spent. 100 is the default and Bitcoin's value. A

@@ -6,7 +6,7 @@ use synod_consensus::{Command as ReplicaCommand, SafetyViolation};
 use synod_ledger::{Amount, Certificate, Height, PaymentBuilder, Seal, Tx};
 use synod_machine::{PeerId, Time};
 use synod_peer::{Command, Peer};
-use synod_scenario::{Scenario, Trial, payer};
+use synod_scenario::{Scenario, Trial, keys};
 use synod_sim::World;
 
 fn world(text: &str) -> World<Trial> {
@@ -37,7 +37,7 @@ fn run(world: &mut World<Trial>, until_seconds: u64) {
 /// A transaction that spends the genesis's coin with this index.
 fn payment(world: &World<Trial>, coin_index: usize) -> Tx {
     let chain = world.experiment().chain();
-    let owner = payer::key(0);
+    let owner = keys::key(0);
     let (name, spent) = chain.state().coins_of(&owner.address())[coin_index];
     let builder = PaymentBuilder::new(chain.rules().chain).spend(name, spent, &owner);
     builder

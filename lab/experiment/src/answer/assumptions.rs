@@ -6,9 +6,10 @@ use serde_json::Value;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::{BlockRoute, Faults, Makers};
 use synod_scenario::config::{
-    Arrivals, Bundle, Certificates, GossipConfig, LoadConfig, PeerSelection, Relay, SignatureScheme,
+    Bundle, Certificates, GossipConfig, LoadConfig, PeerSelection, Relay, SignatureScheme,
 };
 use synod_scenario::metrics::{ChainMetric, SearchMetric};
+use synod_scenario::terms::Arrivals;
 use synod_scenario::{Scenario, padding};
 use synod_sim::model::{Distribution, Processor, Rate, Span, Topology, Transport};
 use synod_text::{capitalised, number, percent};

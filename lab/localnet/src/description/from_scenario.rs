@@ -6,7 +6,7 @@ use synod_ledger::EngineFields;
 use synod_machine::PeerId;
 use synod_node::config::{Defence, SABOTEUR};
 use synod_scenario::config::{OverlaysConfig, Retarget};
-use synod_scenario::payer::PEOPLE;
+use synod_scenario::keys::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::description::chain::ChainDescription;

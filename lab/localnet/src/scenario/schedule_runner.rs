@@ -8,7 +8,7 @@ use synod_load::scenario::{Clock, Sightings, lock};
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::{Action, PeerSelection, Switch};
-use synod_scenario::payer::signer;
+use synod_scenario::keys::signer;
 use synod_scenario::real::{Roles, Standing};
 
 use crate::control::change;

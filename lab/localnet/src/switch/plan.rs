@@ -10,9 +10,9 @@ use synod_consensus::eras::Terminal;
 use synod_ledger::{Address, Amount, BlockId, EngineFields, Genesis, Height};
 use synod_machine::Time;
 use synod_node::config::Config;
+use synod_scenario::ScenarioError;
 use synod_scenario::config::{
-    ChainConfig, Coins, Founders, Retarget, ScenarioError, Switch, SwitchContext,
-    validator_limit_warning,
+    ChainConfig, Coins, Founders, Retarget, Switch, SwitchContext, validator_limit_warning,
 };
 use synod_sim::model::Span;
 
@@ -22,11 +22,9 @@ use crate::description::{
     ChainDescription, Description, MINER_PREFIX, NodeId, STAKES, scenario_lottery,
 };
 use crate::error::{LocalnetError, SwitchError};
-use crate::folder::actual_settings;
 use crate::folder::clock::now_unix_ms;
 use crate::folder::create::{check_route, founder};
-use crate::folder::manifest;
-use crate::folder::{self, configs};
+use crate::folder::{self, actual_settings, configs, manifest};
 use crate::network::Network;
 use crate::process::machines::check_engine_travels;
 use crate::query::machines;

@@ -9,7 +9,7 @@ use synod_dht::OverlayKind;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_machine::text;
 use synod_resources::memory::{MemoryBound, MemoryNeed};
-use synod_scenario::config::PlanDraft;
+use synod_scenario::plan::PlanDraft;
 use synod_scenario::swarm::Swarm;
 use synod_scenario::{Scenario, ScenarioError, ScenarioPlan, bundled, input};
 use synod_sim::model::Span;

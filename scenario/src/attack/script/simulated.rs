@@ -16,9 +16,9 @@ use super::{
     Payments, Play, Power, Request, Rewards, Spend, Stake, Standing, Step, Target, Timeout, Votes,
 };
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
-use crate::payer::signer;
-use crate::plan::twins::TWINS;
+use crate::keys::signer;
 use crate::run::chain_experiment::FullPeers;
+use crate::terms::TWINS;
 use crate::{Found, Scenario, ScenarioError, ScenarioPlan, Trial, advance};
 
 /// The [`finality_wait_min`](super::Params::finality_wait_min) of simulated networks, whose time is

@@ -10,7 +10,7 @@ use synod_sim::model::{ModelError, Span};
 use synod_tables::{Choices, arrivals};
 
 use super::{Arrivals, Bundle, LoadConfig, RATE_MAX};
-use crate::plan::arrival_schedule::Pace;
+use crate::terms::Pace;
 use crate::{Load, ScenarioError};
 
 /// A change of the rate of an open loop.

@@ -8,8 +8,8 @@ use synod_sim::World;
 
 use crate::Trial;
 use crate::config::Action;
+use crate::keys::signer;
 use crate::oracle::tip_of;
-use crate::payer::signer;
 use crate::run::chain_experiment::FullPeers;
 
 /// The time from which all nodes can take part again after their clocks were corrected.

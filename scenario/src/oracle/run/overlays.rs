@@ -4,12 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use synod_dht::OverlayKind;
 use synod_dht::content_routing::Dht;
 use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_dht::search::flood::Strategy;
 use synod_dht::search::{HITS_MAX, Question};
-use synod_dht::{Id, Node, plugin};
+use synod_dht::{Id, Node, OverlayKind, plugin};
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::{NetOf, World};
 
@@ -17,7 +16,8 @@ use super::OracleRun;
 use super::network::clocks_agree_at;
 use crate::Trial;
 use crate::oracle::{CheckResult, Verdict};
-use crate::overlay::{OverlayHost, OverlayPlan, Search, routing};
+use crate::overlay::{OverlayHost, Search, routing};
+use crate::plan::OverlayPlan;
 
 /// Overlays must recover within this many rounds, and added ones within this time.
 const RECOVERY_ROUNDS: u32 = 150;

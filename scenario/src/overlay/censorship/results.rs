@@ -1,13 +1,13 @@
 //! What the ids of a run's Sybils have cost, and what the honest nodes have noticed.
 
 use serde::Serialize;
-use synod_dht::OverlayKind;
-use synod_dht::{Id, Kademlia};
+use synod_dht::{Id, Kademlia, OverlayKind};
 use synod_machine::PeerId;
 use synod_sim::NetOf;
 
 use crate::Trial;
-use crate::overlay::{OverlayHost, OverlayPlan, Search, routing};
+use crate::overlay::{OverlayHost, Search, routing};
+use crate::plan::OverlayPlan;
 
 /// The figures of a censorship in one overlay. Those of alarms are 0 without Kademlia's detection.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]

@@ -83,14 +83,14 @@ mod tests {
     use synod_machine::Time;
 
     use super::*;
-    use crate::config::Arrivals;
     use crate::measure::{MeasureParams, Measured, measure};
+    use crate::terms::Arrivals;
     use crate::testing::{action, plan};
-    use crate::{Clients, Load, ScenarioPlan, Watch};
+    use crate::{ClosedLoop, Load, ScenarioPlan, Watch};
 
     fn closed_loop(seed: u64, count: u32, think: Duration) -> ScenarioPlan {
         let mut plan = plan(seed, 8, u64::MAX);
-        let clients = Clients { count, think, retry: Duration::from_secs(1) };
+        let clients = ClosedLoop { count, think, retry: Duration::from_secs(1) };
         plan.load =
             Load { rate: 0.0, clients: Some(clients), arrivals: Arrivals::Constant, ..plan.load };
         plan.confirmations = 2;

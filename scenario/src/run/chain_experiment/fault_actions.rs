@@ -13,12 +13,11 @@ use synod_sim::model::{Rate, Span};
 use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
-use crate::config::{Action, PeerSelection};
+use crate::config::{Action, Forgery, PeerSelection};
 use crate::forge::{
-    CheapBranch, Forgery, Order, STRANGER, flood, forge, repeated_greeting, spend_rewards,
-    spend_twice,
+    CheapBranch, Order, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
 };
-use crate::payer::signer;
+use crate::keys::signer;
 use crate::plan::by_role::{Roles, Standing};
 use crate::run::chain_experiment::FullPeers;
 

@@ -11,7 +11,7 @@ use synod_peer::{ChainNodeParams, Gossip, GossipParams, Params, Parts};
 use synod_sim::NetOf;
 
 use super::Trial;
-use crate::payer::signer;
+use crate::keys::signer;
 
 impl Trial {
     pub(super) fn parts(&self, net: &NetOf<Self>, peer: PeerId) -> Parts {

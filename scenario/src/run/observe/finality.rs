@@ -10,7 +10,7 @@ use super::Found;
 use crate::ScenarioPlan;
 use crate::history::{Decision, Fork};
 use crate::oracle::partitions::has_outlasted_partition;
-use crate::plan::validator_nodes::ValidatorNodes;
+use crate::terms::ValidatorNodes;
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";

@@ -9,9 +9,10 @@ use synod_consensus::Chain;
 use synod_ledger::{SecretKey, Tx};
 use synod_machine::{Rng, Time};
 use synod_node::api::client::Client;
-use synod_scenario::payer::{CONFLICT_DELAY, PEOPLE, Payer, PaymentOrder, SUBMISSION_DRAWS};
+use synod_scenario::keys::PEOPLE;
+use synod_scenario::payer::{CONFLICT_DELAY, Payer, PaymentOrder, SUBMISSION_DRAWS};
 use synod_scenario::real::START_SPREAD;
-use synod_scenario::{ArrivalSchedule, Clients, Load, ScenarioPlan};
+use synod_scenario::{ArrivalSchedule, ClosedLoop, Load, ScenarioPlan};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
@@ -96,7 +97,7 @@ impl Users {
     }
 
     /// Runs a closed-loop client, which waits for each commit before its next transaction.
-    async fn pay_in_turn(self: Arc<Self>, clients: Clients, mut due_at: Time) {
+    async fn pay_in_turn(self: Arc<Self>, clients: ClosedLoop, mut due_at: Time) {
         while due_at <= self.load.until {
             self.clock.sleep_until(due_at).await;
             let retry_at = due_at + clients.retry;

@@ -4,7 +4,7 @@
 use synod_dht::search::Item;
 use synod_machine::{Bytes, PeerId, Rng};
 
-use super::censorship::Censorship;
+use super::sybils::Censorship;
 use crate::config::SearchesConfig;
 
 /// Zipf's law: rank r is drawn with a probability proportional to r^-exponent.
@@ -99,7 +99,7 @@ pub(crate) struct Catalogue {
     /// By rank: the peers that have the item.
     pub(crate) holders: Vec<Vec<PeerId>>,
     popularity: Zipf,
-    pub(super) censorship: Option<Censorship>,
+    pub(crate) censorship: Option<Censorship>,
 }
 
 /// The maximum number of random peers that are tried in order to find a fitting one.
@@ -128,7 +128,7 @@ impl Catalogue {
         Self { content, holders, popularity, censorship }
     }
 
-    pub(super) fn has(&self, peer: PeerId, item: &Item) -> bool {
+    pub(crate) fn has(&self, peer: PeerId, item: &Item) -> bool {
         self.content.items_of(peer.0).any(|own| own == item)
     }
 
@@ -147,7 +147,7 @@ impl Catalogue {
 }
 
 /// Draws a peer that fits, unless very few do.
-pub(super) fn draw_peer(
+pub(crate) fn draw_peer(
     rng: &mut Rng,
     peers: u32,
     fits: impl Fn(PeerId) -> bool,

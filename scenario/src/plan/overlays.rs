@@ -1,14 +1,22 @@
 //! What the overlays of a run are, and how each peer is set up for them.
 
+pub(crate) mod content;
+mod grinding;
+mod sybils;
+
 use std::time::Duration;
 
-use synod_dht::OverlayKind;
 use synod_dht::content_routing::{Member, Setup, Wiring};
 use synod_dht::search::flood::Strategy;
-use synod_dht::{Contact, Identity, Node};
-use synod_machine::{Bytes, PeerId, Rng, Time};
+use synod_dht::{Contact, Node, OverlayKind};
+use synod_machine::{PeerId, Rng, Time};
+use synod_sim::model::Span;
 
-use super::Catalogue;
+use self::content::Catalogue;
+pub use self::grinding::{Ground, Target};
+pub(crate) use self::sybils::Sybils;
+use crate::config::{DrawnOverlays, SearchTarget, SearchesConfig, StopConfig};
+use crate::keys::identity;
 
 /// The overlays and searches of a run.
 #[derive(Clone, Debug)]
@@ -36,6 +44,11 @@ pub(crate) struct SearchPlan {
 }
 
 impl OverlayPlan {
+    pub(super) fn new(drawn: DrawnOverlays, searches: Option<SearchPlan>) -> Self {
+        let DrawnOverlays { modes, wiring, servers, doubling } = drawn;
+        Self { modes, strategy: wiring.strategy(), wiring, servers, doubling, searches }
+    }
+
     /// The overlays that each peer runs.
     pub fn modes(&self) -> &[OverlayKind] {
         &self.modes
@@ -56,7 +69,7 @@ impl OverlayPlan {
     }
 
     /// The setup of a peer. `start` differs between its starts, and `nonce` is its identity's.
-    pub(super) fn setup(
+    pub(crate) fn setup(
         &self,
         seed: u64,
         (own, nonce): (Node, u64),
@@ -75,40 +88,19 @@ impl OverlayPlan {
 
 impl SearchPlan {
     /// The time of the search with this number.
-    pub(super) fn time_of(&self, number: u32) -> Time {
+    pub(crate) fn time_of(&self, number: u32) -> Time {
         let span = u128::from(self.until.0 - self.from.0);
         Time(self.from.0 + (span * u128::from(number) / u128::from(self.count.max(1))) as u64)
     }
 
     /// When a peer first shares its items.
-    pub(super) fn sharing_time(&self, peer: PeerId, peers: usize) -> Time {
+    pub(crate) fn sharing_time(&self, peer: PeerId, peers: usize) -> Time {
         let share = 2.0 / 3.0 * f64::from(peer.0) / peers as f64;
         match self.shared {
             Time::ZERO => Time::ZERO,
             shared => shared + self.from.since(shared).mul_f64(share),
         }
     }
-}
-
-/// The node of an honest peer. Its id is the hash of its identity, as on real nodes.
-pub(crate) fn node_of(seed: u64, peer: PeerId) -> Node {
-    Node { id: identity(seed, peer, 0).id(), peer }
-}
-
-/// The peer that a provider record names.
-pub(super) fn peer_of(contact: &Contact) -> PeerId {
-    let number = contact.identity.0.0.first_chunk().expect("an identity has 32 bytes");
-    PeerId(u32::from_le_bytes(*number))
-}
-
-/// It begins with the peer's number, which stands for its addresses. Only Sybils have a `nonce`
-/// other than 0.
-pub(super) fn identity(seed: u64, peer: PeerId, nonce: u64) -> Identity {
-    let mut bytes = [0; 32];
-    bytes[..4].copy_from_slice(&peer.0.to_le_bytes());
-    bytes[4..12].copy_from_slice(&seed.to_le_bytes());
-    bytes[12..20].copy_from_slice(&nonce.to_le_bytes());
-    Identity(Bytes(bytes))
 }
 
 /// A peer's capacity in kilobytes per second, from a modem to a campus network. The shares are
@@ -119,5 +111,24 @@ fn capacity(seed: u64, peer: PeerId) -> u32 {
         8..25 => 16,
         25..70 => 128,
         _ => 1_250,
+    }
+}
+
+impl SearchesConfig {
+    /// Distributes the items. The section must have passed its check.
+    pub(crate) fn plan(&self, peers: u32, stop: &StopConfig, seed: u64) -> SearchPlan {
+        let from = self.from.nanos();
+        let until = self.until.map_or(from + (stop.time.nanos() - from) / 10 * 9, Span::nanos);
+        let catalogue = (self.target == SearchTarget::Items).then(|| {
+            let mut rng = Rng::new(seed, 0, "content");
+            Catalogue::draw(self, peers, &mut rng)
+        });
+        SearchPlan {
+            count: self.count,
+            from: Time(from),
+            until: Time(until),
+            shared: Time(self.shared.nanos()),
+            catalogue,
+        }
     }
 }
