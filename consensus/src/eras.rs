@@ -9,7 +9,7 @@
 //! | summarise the stores, and choose the terminal block | `consensus/src/eras` |
 //! | make the next era from a request | `scenario/src/config/switch.rs` |
 //! | check the era, and derive its id and its first block | `ledger/src/genesis/era.rs` |
-//! | stop and restart simulated nodes | `scenario/src/run/chain_experiment/switch.rs` |
+//! | stop and restart simulated nodes | `scenario/src/trial/switch.rs` |
 //! | stop and restart real nodes | `lab/localnet/src/switch.rs` |
 //! | delete the old engine's records | `consensus/src/record/era.rs` |
 //! | reorganise to the era's first block | `consensus/src/store/eras.rs` |

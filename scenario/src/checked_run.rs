@@ -12,9 +12,9 @@ use synod_machine::Time;
 use synod_sim::{RunStatus, TraceEvent, TraceEventKind, TraceFilter, World};
 
 use crate::config::Check;
+use crate::drive::{EVENTS_PER_REPORT, progress, wait_if_idle};
+use crate::history::FORK;
 use crate::oracle::{self, Verdict, VerdictKind};
-use crate::run::observe::FORK;
-use crate::run::{EVENTS_PER_REPORT, progress, wait_if_idle};
 use crate::{Broken, Observed, Outcome, Progress, REACHES, ScenarioPlan, Trial, Watch, advance};
 
 /// Options of a run.

@@ -1,9 +1,10 @@
-//! Errors in scenarios.
+//! Errors in scenarios, and in their runs.
 
 use std::fmt;
 use std::ops::Range;
 
 use synod_ledger::GenesisError;
+use synod_machine::Time;
 use synod_machine::text::TextError;
 use synod_sim::model::ModelError;
 use toml::de::{DeTable, DeValue};
@@ -42,6 +43,18 @@ pub enum ScenarioError {
         /// The position.
         place: Option<TextPosition>,
     },
+}
+
+/// A violated invariant or a failed check.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("step={step} time={at}: {reason}")]
+pub struct Broken {
+    /// The number of steps of all nodes until the violation.
+    pub step: u64,
+    /// The virtual time of the violation.
+    pub at: Time,
+    /// The message of the failed assertion.
+    pub reason: String,
 }
 
 impl TextPosition {

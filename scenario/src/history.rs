@@ -7,8 +7,6 @@ use std::time::Duration;
 use synod_ledger::{BlockId, Height};
 use synod_machine::Time;
 
-use crate::run::observe::FORK;
-
 /// The history of a run. Rounds are followed only if the run has a schedule or
 /// [keeps arrivals](crate::Trial::keep_arrivals).
 #[derive(Clone, Copy, Debug)]
@@ -113,3 +111,6 @@ impl fmt::Display for Fork {
         )
     }
 }
+
+/// How the reason of a violation begins if two conflicting blocks are final.
+pub(crate) const FORK: &str = "two blocks are final";

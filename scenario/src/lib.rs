@@ -10,12 +10,15 @@ pub mod bundled;
 pub mod check;
 pub mod checked_run;
 pub mod config;
+mod direct_replica;
+mod drive;
 pub mod energy;
 mod error;
 pub mod forge;
 pub mod history;
 pub mod input;
 pub mod keys;
+pub mod log;
 pub mod measure;
 pub mod metrics;
 pub mod oracle;
@@ -32,19 +35,19 @@ pub mod stats;
 pub mod swarm;
 pub mod terms;
 pub mod theory;
+pub mod trial;
 
 pub use config::Scenario;
-pub use error::ScenarioError;
+pub use drive::{Progress, Watch, advance, drive};
+pub use error::{Broken, ScenarioError, TextPosition};
+pub use measure::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
 pub use plan::arrival_schedule::ArrivalSchedule;
 pub use plan::{ScenarioPlan, Stop};
-pub use run::chain_experiment::{Acknowledged, Alarm, Trial};
-pub use run::observe::{Found, Observed, ObservedEra, REACHES};
-pub use run::outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
-pub use run::{Broken, Ended, Progress, Watch, advance, drive, run};
+pub use run::{Ended, run};
 pub use terms::{ChurnSchedule, ClosedLoop, Load};
+pub use trial::{Acknowledged, Alarm, Found, Observed, ObservedEra, REACHES, Trial};
 
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
-pub use error::TextPosition;

@@ -8,52 +8,32 @@
 //! Tene, "How not to measure latency"). In a closed loop, a slow network does reduce its load.
 
 mod client;
-mod eras;
+mod commit_rule;
 mod formulas;
-mod latency;
-mod log;
-mod nodes;
+mod memory_peak;
+mod outcome;
 mod saturation;
 mod search;
+mod search_meter;
 mod simulated;
-mod stall;
-mod switches;
 mod theory;
-mod throughput;
-mod totals;
-pub(crate) mod traffic;
-mod under_load;
 pub mod waits;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
-pub use self::client::ClientTimes;
-pub use self::client::LatencyPhases;
-pub use self::eras::{EraSpan, LoggedEra};
 use self::formulas::Run;
-pub use self::latency::LatencyHistogram;
-pub use self::log::{LoggedBlock, LoggedTx, ProcessUsage, RunLog};
-pub use self::nodes::{NodeCosts, NodeUsage};
-pub(crate) use self::saturation::LoadSamples;
-use self::saturation::Sample;
-pub use self::saturation::{Bottleneck, Bound, Busiest, CoreUse, Saturation};
+pub(crate) use self::outcome::peer_at_common_tip;
+pub use self::outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
+pub(crate) use self::search_meter::SearchMeter;
 use self::simulated::SimulatedRun;
-pub use self::stall::Stall;
-pub(crate) use self::switches::SwitchLog;
-pub use self::switches::{EraMeter, MeteredEra};
-pub use self::throughput::{Throughput, carried_per_second};
-use self::totals::Totals;
-pub(crate) use self::totals::sent_by_kind;
-pub(crate) use self::traffic::is_sent_per_transaction;
+use crate::drive::{EVENTS_PER_REPORT, wait_if_idle};
 use crate::energy::EnergyModel;
+use crate::log::{MeasuredPayment, MeteredEra, RunLog, Saturation, Stall, Throughput};
 use crate::metrics::{ChainMetric, EraFigures, Figures};
-use crate::overlay::compare::SearchMeter;
-use crate::run::reach::Reach;
-use crate::run::{EVENTS_PER_REPORT, wait_if_idle};
+use crate::trial::{Reach, Sample, SentByKind, Totals};
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
@@ -69,19 +49,6 @@ pub struct MeasureParams {
     pub risk: f64,
     /// The assumed energy of a hash, in joules.
     pub joules_per_hash: f64,
-}
-
-/// A transaction made within the window.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct MeasuredPayment {
-    /// The time at which a peer acknowledged the transaction, in seconds since the start of the
-    /// run.
-    pub at: f64,
-    /// The time from the acknowledgement until the transaction was committed, in seconds; `None` if
-    /// it was not committed by the end of the run. A transaction is committed when it is final at
-    /// half of the peers. If the engine makes no block final, they need the block that gives it the
-    /// plan's number of confirmations.
-    pub took: Option<f64>,
 }
 
 /// The log of a simulated run, and its figures. Runs with the same plan and [`MeasureParams`] have
@@ -291,9 +258,6 @@ fn run_until(
 /// The message kinds of PBFT's three phases.
 pub const VOTES: [&str; 3] = ["commit", "pre_prepare", "prepare"];
 
-/// The messages and bytes sent, by kind of message.
-type SentByKind = BTreeMap<&'static str, MessageCount>;
-
 impl MeasureParams {
     /// A window over a run until now, and the attacker that experiments assume by default.
     fn so_far(world: &World<Trial>) -> Self {
@@ -309,14 +273,6 @@ impl MeasureParams {
     fn contains(&self, at: Time) -> bool {
         self.from <= at && at < self.until
     }
-}
-
-fn secs(span: Duration) -> f64 {
-    span.as_secs_f64()
-}
-
-fn ratio(part: f64, whole: f64) -> Option<f64> {
-    (whole > 0.0).then(|| part / whole)
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 pub use self::attack::AttackMetric;
 pub use self::chain::ChainMetric;
-pub use self::eras::EraFigures;
+pub use self::eras::{EraFigures, EraSpan};
 pub use self::search::SearchMetric;
 
 /// An entry of the table.

@@ -11,7 +11,6 @@ mod coins;
 mod eras;
 mod headers;
 mod model;
-pub(crate) mod partitions;
 mod pause;
 mod payments;
 mod run;
@@ -32,7 +31,6 @@ use synod_machine::{PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
 
-pub(crate) use self::eras::{check_disk_loss, check_mining_tip};
 use self::headers::Wide;
 use self::model::Model;
 pub use self::pause::{notable_pause, pause_max};
@@ -40,11 +38,10 @@ pub(crate) use self::run::{CUT_SHORT, run_to_fork, run_with_budget, stretch_min}
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
 use self::scope::Scope;
 use self::validators::check_identities;
-pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
 use crate::config::Action;
 use crate::keys::signer;
-use crate::run::chain_experiment::FullPeers;
+use crate::trial::FullPeers;
 use crate::{ScenarioPlan, Trial};
 
 /// The oracles, by the property that each of them checks.

@@ -5,7 +5,7 @@ pub(crate) mod arrival_schedule;
 pub(crate) mod by_role;
 mod draft;
 mod eras;
-pub(crate) mod overlays;
+pub mod overlays;
 pub(crate) mod twins;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,9 +19,9 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 
 pub use self::draft::PlanDraft;
-pub use self::overlays::{Ground, OverlayPlan, Target};
+pub use self::overlays::OverlayPlan;
 use crate::config::{Action, EraPlan, Impact, Move};
-use crate::terms::{Arrivals, Pace, ValidatorNodes, exponential, wait};
+use crate::terms::ValidatorNodes;
 use crate::{ChurnSchedule, Load};
 
 /// The plan of one run.

@@ -17,12 +17,12 @@ use synod_consensus::Chain;
 use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
 
-use crate::keys::key;
-use crate::run::direct_replica::{
+use crate::direct_replica::{
     BLOCK_TIME, BLOCKS_MAX, DirectReplica, LEDGER, chain, exchange_chains, race,
 };
-use crate::run::mining_process::Race;
+use crate::keys::key;
 use crate::theory::{DuelParams, Wait};
+use crate::trial::Race;
 
 /// The result of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use crate::config::{
     Tail, ValidatorBehaviour,
 };
 pub use crate::plan::by_role::{Roles, Standing};
-pub use crate::run::chain_experiment::START_SPREAD;
 use crate::terms::TWINS;
+pub use crate::trial::START_SPREAD;
 use crate::{Scenario, ScenarioPlan, padding};
 
 /// The maximum number of nodes on one machine. Each needs about 40 MB of memory.

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_machine::Time;
 use synod_scenario::history::{Fork, MoveChange, RoundStart, Stall};
-use synod_scenario::measure::{LoggedTx, Measurement, Throughput};
+use synod_scenario::log::{LoggedTx, Throughput};
+use synod_scenario::measure::Measurement;
 use synod_scenario::{ScenarioPlan, Trial, advance};
 use synod_sim::{RunStatus, World};
 

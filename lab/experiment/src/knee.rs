@@ -9,7 +9,7 @@
 //! precision. The verdict on a rate depends only on that rate and the seed, so the first rate
 //! changes only the effort. If blocks are found at random, the knee varies between seeds.
 //!
-//! [carried]: synod_scenario::measure::carried_per_second
+//! [carried]: synod_scenario::log::carried_per_second
 
 mod wait;
 
@@ -18,7 +18,7 @@ use std::ops::Range;
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Bundle;
-use synod_scenario::measure::{RunLog, Saturation, Throughput};
+use synod_scenario::log::{RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{ChainMetric, Figures};
 
 use self::wait::Waits;
@@ -264,7 +264,7 @@ const STEPS_MAX: u32 = 10;
 
 #[cfg(test)]
 mod tests {
-    use synod_scenario::measure::carried_per_second;
+    use synod_scenario::log::carried_per_second;
 
     use super::*;
 

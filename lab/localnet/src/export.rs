@@ -14,7 +14,8 @@ use synod_ledger::{Address, Amount, ChainId};
 use synod_node::config::load_genesis;
 use synod_scenario::Scenario;
 use synod_scenario::config::{Action, Switch};
-use synod_scenario::real::{PEERS_MAX, START_SPREAD};
+use synod_scenario::real::PEERS_MAX;
+use synod_scenario::trial::START_SPREAD;
 use synod_sim::model::Span;
 use synod_text::escape;
 

@@ -1,8 +1,7 @@
 //! The tables with a row for each era of a load or a scenario.
 
 use synod_localnet::load::EraLoad;
-use synod_scenario::measure::EraSpan;
-use synod_scenario::metrics::{ChainMetric, EraFigures};
+use synod_scenario::metrics::{ChainMetric, EraFigures, EraSpan};
 use synod_text::escape;
 
 use crate::shell::{Shell, format_figure, render};

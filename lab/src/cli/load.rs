@@ -18,7 +18,7 @@ use synod_localnet::load::{
 };
 use synod_localnet::network::Network;
 use synod_localnet::query::processes;
-use synod_scenario::measure::Stall;
+use synod_scenario::log::Stall;
 use synod_sim::model::ModelError;
 use synod_text::escape;
 use tokio::sync::watch;

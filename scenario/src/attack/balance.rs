@@ -5,7 +5,7 @@ use statrs::distribution::{ContinuousCDF, Normal};
 use synod_ledger::Amount;
 
 use super::{Case, Finding, Findings, Model, SIGNIFICANCE};
-use crate::run::direct_replica::LEDGER;
+use crate::direct_replica::LEDGER;
 use crate::stats::Interval;
 use crate::theory;
 

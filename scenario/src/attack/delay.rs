@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use synod_machine::{PeerId, Rng, Time};
 
+use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::private_mining::{DuelOutcome, DuelSetup};
-use crate::run::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
-use crate::run::mining_process::Race;
 use crate::theory::DuelParams;
+use crate::trial::Race;
 
 /// The number of replicas that represent the honest miners. At the longest permitted delay, one
 /// block time, the probability of nine or more blocks in transit is about one in a million.

@@ -25,7 +25,7 @@ use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::tally::{SUCCESSES_MIN, Tally};
 use super::{Finding, Findings, SIGNIFICANCE};
-use crate::run::direct_replica::{BLOCK_TIME, DirectReplica, chain, exchange_chains, race};
+use crate::direct_replica::{BLOCK_TIME, DirectReplica, chain, exchange_chains, race};
 use crate::stats::{Interval, probability};
 use crate::theory;
 

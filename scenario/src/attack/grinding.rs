@@ -31,8 +31,8 @@ use super::grid::Axis;
 use super::model::{Measure, Model, Prepared, Runs};
 use super::selfish::MAIN_BLOCKS;
 use super::tally::Tally;
+use crate::direct_replica::chain;
 use crate::keys::signer;
-use crate::run::direct_replica::chain;
 use crate::stats::Counts;
 
 pub(super) static MODEL: Model = Model {

@@ -23,8 +23,8 @@ use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, Measure, Model, Prepared, Runs};
 use super::stake::{self, CONFIRMATIONS_MAX, MERCHANT, SECRET, SHARE_MIN};
 use super::tally::Tally;
+use crate::direct_replica::{DirectReplica, exchange_chains};
 use crate::keys::{key, signer};
-use crate::run::direct_replica::{DirectReplica, exchange_chains};
 use crate::theory::{self, DuelParams};
 
 pub(super) static MODEL: Model = Model {

@@ -22,7 +22,7 @@ use super::case::{Case, PARTS, Parameter, parts};
 use super::model::{Measure, Model, Prepared};
 use super::selfish::{self, POOL};
 use super::tally::Tally;
-use crate::run::direct_replica::{DirectReplica, chain, race};
+use crate::direct_replica::{DirectReplica, chain, race};
 use crate::theory;
 
 pub(super) static MODEL: Model = Model {

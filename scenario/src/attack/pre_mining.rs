@@ -13,8 +13,8 @@ use super::double_spend::{BLOCKS_MAX, seed_of};
 use super::grid::Axis;
 use super::model::{ATTACKER_BLOCKS, FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
+use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{DirectReplica, race};
 use crate::theory::{self, BEHIND_MAX};
 
 pub(super) static MODEL: Model = Model {

@@ -32,8 +32,8 @@ use super::case::{Case, PARTS, Parameter, parts};
 use super::grid::Axis;
 use super::model::{Figure, Measure, Model, Prepared, Run, Runs};
 use super::tally::Tally;
+use crate::direct_replica::{DirectReplica, chain};
 use crate::keys::unspendable_reward_address;
-use crate::run::direct_replica::{DirectReplica, chain};
 use crate::stats::Counts;
 use crate::theory::{selfish_revenue, selfish_threshold};
 

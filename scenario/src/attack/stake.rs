@@ -35,9 +35,9 @@ use super::double_spend::seed_of;
 use super::grid::Axis;
 use super::model::{FORFEITED_BLOCKS, Measure, Model, Prepared, Runs};
 use super::tally::Tally;
+use crate::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 use crate::keys::{balances, signer};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
 use crate::theory::{self, DuelParams};
 
 pub(super) static MODEL: Model = Model {

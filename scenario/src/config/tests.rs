@@ -6,9 +6,10 @@ use std::io;
 use std::time::Duration;
 
 use synod_consensus::Limits;
-use synod_machine::PeerId;
+use synod_machine::{PeerId, Rng};
 
 use super::*;
+use crate::{ScenarioPlan, Stop};
 
 const MINIMAL: &str = "\
 name = 'minimal'

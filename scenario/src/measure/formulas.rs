@@ -11,10 +11,11 @@ use synod_ledger::SignatureCount;
 use synod_machine::{MessageCount, Time};
 
 use super::simulated::SimulatedRun;
-use super::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
-use super::{LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, RunLog, ratio, secs, theory};
+use super::{RunLog, theory};
 use crate::ScenarioPlan;
 use crate::energy::{EnergyModel, Usage};
+use crate::log::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
+use crate::log::{LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, ratio, secs};
 use crate::metrics::{ChainMetric, Figure, Figures};
 
 /// How a metric is calculated, and with that, which backends have it.
@@ -386,7 +387,8 @@ mod tests {
     use synod_ledger::Height;
 
     use super::*;
-    use crate::measure::{LoggedBlock, Throughput};
+    use crate::log::LoggedBlock;
+    use crate::measure::Throughput;
     use crate::testing::plan;
 
     /// A window from 10 to 20 s.

@@ -1,7 +1,7 @@
 //! The figures of searches, on both backends.
 
+use crate::log::searches::Comparison;
 use crate::metrics::{ChainMetric, Figure, Figures, SearchMetric};
-use crate::overlay::compare::Comparison;
 
 impl Figures {
     /// The figures of a comparison of searches.

@@ -8,16 +8,14 @@ use synod_machine::{PeerId, Time};
 use synod_sim::World;
 
 use super::client::Phases;
+use super::commit_rule::CommitRule;
 use super::formulas::Run;
-use super::switches::CommitRule;
-use super::totals::Totals;
-use super::{
-    LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, MeasureParams, RunLog, Throughput, ratio, secs,
-};
+use super::outcome::{main_chain_blocks, stakes};
+use super::{MeasureParams, RunLog, Throughput};
+use crate::log::{LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, ratio, secs};
 use crate::metrics::{Figure, NEVER_SAFE};
-use crate::run::chain_experiment::FullPeers;
-use crate::run::outcome::{main_chain_blocks, stakes};
 use crate::theory::{Wait, confirmations, confirmations_against_pre_mining, share_with_forks};
+use crate::trial::{FullPeers, Totals};
 use crate::{Acknowledged, Found, REACHES, Trial};
 
 /// A simulated run, seen through a window.

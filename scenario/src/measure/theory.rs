@@ -7,8 +7,8 @@ use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::LinkEnd;
 
 use super::formulas::Run;
-use super::ratio;
 use crate::ScenarioPlan;
+use crate::log::ratio;
 use crate::metrics::Figure;
 
 /// The messages per block that [`messages_to_decide`] predicts, as a run has sent them.

@@ -14,11 +14,9 @@ use synod_sim::{RunStatus, World};
 
 use super::MeasureParams;
 use super::simulated::payment_heights;
-use crate::ScenarioPlan;
 use crate::config::Action;
-use crate::run::chain_experiment::Trial;
-use crate::run::observe::Found;
-use crate::run::{EVENTS_PER_REPORT, Watch, advance};
+use crate::drive::EVENTS_PER_REPORT;
+use crate::{Found, ScenarioPlan, Trial, Watch, advance};
 
 /// The transactions that are explained, by the share of those that were faster.
 const RANKS: [(&str, f64); 2] = [("median", 0.5), ("slow", 0.99)];

@@ -1,9 +1,8 @@
 //! The figures of each era, and which metrics a whole run has if it switches its consensus.
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::{ChainMetric, Figures, MetricId};
-use crate::measure::EraSpan;
 
 /// The figures of one era of a run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -16,6 +15,21 @@ pub struct EraFigures {
     /// Its figures.
     #[serde(flatten)]
     pub figures: Figures,
+}
+
+/// The part of an era that lies within a window, as reports have it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct EraSpan {
+    /// Its number on the chain, from 1.
+    pub era: u32,
+    /// The name of its engine.
+    pub engine: String,
+    /// Its start, in seconds of the run.
+    pub from_seconds: f64,
+    /// Its end, in seconds of the run.
+    pub until_seconds: f64,
+    /// The length of the pause that ends at its start.
+    pub pause_seconds: f64,
 }
 
 impl EraFigures {

@@ -12,7 +12,7 @@ use super::headers::Wide;
 use super::{CheckResult, Oracle, Oracles, Scope, Verdict, has_body};
 use crate::Trial;
 use crate::config::Action;
-use crate::run::chain_experiment::body;
+use crate::trial::body;
 
 impl Oracles {
     /// Checks the blocks that a node has accepted or refused since the last check.

@@ -2,15 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use synod_consensus::Record;
 use synod_consensus::engine::Makers;
 use synod_consensus::eras::{ERA_KEY, is_engine_record, stored_era};
 use synod_machine::PeerId;
-use synod_sim::{NetOf, World};
+use synod_sim::World;
 
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork};
-use crate::run::chain_experiment::{FullPeers, body};
-use crate::{ObservedEra, ScenarioPlan, Trial};
+use crate::trial::body;
+use crate::{ObservedEra, Trial};
 
 impl Oracles {
     /// Checks the switches since the last check, and gives the reference ledger their rules.
@@ -64,28 +63,6 @@ impl Oracles {
         }
         Err(Verdict::NoProgress(reason.to_owned()))
     }
-}
-
-/// Checks that a validator that was wiped in the current era still has the marker of that after
-/// its start. It has heard from nobody yet, so without the marker it could vote twice.
-pub(crate) fn check_disk_loss(
-    net: &NetOf<Trial>,
-    plan: &ScenarioPlan,
-    peer: PeerId,
-) -> Result<(), String> {
-    let (marker, _) = Record::disk_loss_marker();
-    if plan.validators().contains(peer) && net.disk(peer).get(&marker).is_none() {
-        return Err(format!("node {} has forgotten that it lost its disk", peer.0));
-    }
-    Ok(())
-}
-
-/// Checks that a node that begins to mine has left the blocks of past eras behind.
-pub(crate) fn check_mining_tip(net: &NetOf<Trial>, peer: PeerId) -> Result<(), String> {
-    if net.full_peer(peer).is_some_and(|host| !host.replica().has_reached_era()) {
-        return Err(format!("node {} mines on a block of a past era", peer.0));
-    }
-    Ok(())
 }
 
 /// Checks that no record of an earlier engine is left. That shows under proof of work, which has

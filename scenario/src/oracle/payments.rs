@@ -11,7 +11,7 @@ use synod_sim::World;
 use super::{CheckResult, Oracle, Oracles, Verdict};
 use crate::Trial;
 use crate::config::Action;
-use crate::run::chain_experiment::FullPeers;
+use crate::trial::FullPeers;
 
 /// A node forgets an accepted transaction when the block that confirms it, or conflicts with it,
 /// lies this deep below the tip.

@@ -44,8 +44,8 @@ use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, has_expected_fork, is_idle, never_rests};
 use crate::config::Action;
 use crate::keys::signer;
-use crate::run::chain_experiment::FullPeers;
-use crate::run::outcome::peer_at_common_tip;
+use crate::measure::peer_at_common_tip;
+use crate::trial::FullPeers;
 use crate::{Broken, ScenarioPlan, Trial, advance};
 
 /// The result of a run under the oracles.
@@ -693,7 +693,7 @@ impl OracleRun<'_> {
 fn catch_panic(check: impl FnOnce() -> CheckResult) -> CheckResult {
     let result = catch_unwind(AssertUnwindSafe(check));
     result.unwrap_or_else(|panic| {
-        Err(Verdict::Broken(format!("during a check: {}", crate::run::reason_of(&*panic))))
+        Err(Verdict::Broken(format!("during a check: {}", crate::drive::reason_of(&*panic))))
     })
 }
 

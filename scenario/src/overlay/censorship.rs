@@ -2,26 +2,15 @@
 //! System"): an attacker makes identities until their ids are closer to an item's key than those of
 //! all honest nodes. These Sybils then receive all records of the item, and withhold them.
 //!
-//! [`Target`] grinds such ids, for real and simulated nodes. [`CensorshipConfig`] makes and runs
-//! the scenario of one attack.
+//! [`Target`](crate::plan::overlays::Target) grinds such ids, for real and simulated nodes.
+//! [`CensorshipConfig`] makes and runs the scenario of one attack.
 
-mod results;
-
-use std::collections::BTreeMap;
-use std::ops::Range;
-
-use synod_dht::content_routing::{Dht, search_key};
+use synod_dht::OverlayKind;
 pub use synod_dht::kademlia::Defences;
-use synod_dht::search::Question;
-use synod_dht::{Id, OverlayKind};
-use synod_machine::PeerId;
 
-pub use self::results::CensorshipResults;
-use super::SearchResults;
 use super::compare::{self, PEERS_MIN};
 use crate::config::SybilsConfig;
-use crate::keys::{identity, node_of};
-use crate::plan::OverlayPlan;
+use crate::log::searches::SearchResults;
 use crate::{Scenario, ScenarioError};
 
 /// One simulated attack. The Sybils join before the item is published.

@@ -7,26 +7,24 @@
 //! the servers of an index, which send no queries in any run. Before the queries begin, peers join,
 //! superpeers are elected, and holders publish their records (`scenario.rs`).
 
-mod meter;
 mod scenario;
 mod settings;
 mod short;
 
 use std::time::Duration;
 
-use serde::Serialize;
 use synod_dht::OverlayKind;
 use synod_machine::Time;
 use synod_sim::model::{Churn, ModelError};
 use synod_sim::{RunStatus, World};
 
-pub(crate) use self::meter::SearchMeter;
 pub(crate) use self::scenario::{plan, scenario};
 pub use self::settings::ComparisonSettings;
 pub use self::short::ShortComparison;
-use super::SearchResults;
 use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
-use crate::run::EVENTS_PER_REPORT;
+use crate::drive::EVENTS_PER_REPORT;
+use crate::log::searches::{Comparison, ComparisonFigures};
+use crate::measure::SearchMeter;
 use crate::{ScenarioPlan, Trial};
 
 /// The parameters of a comparison run.
@@ -63,70 +61,6 @@ pub const SPAN: Duration = Duration::from_secs(3_600);
 pub const KADEMLIA_CYCLE_ROUNDS: u32 = 32;
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
-
-/// All results of a comparison run.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Comparison {
-    /// Those of the whole network.
-    pub figures: ComparisonFigures,
-    /// Those of the searches, with their formulas.
-    pub searches: SearchResults,
-}
-
-/// The results of a comparison run. They depend only on its parameters.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct ComparisonFigures {
-    /// The number of queries. None is sent for an item that no other online peer has.
-    pub asked: u64,
-    /// The number of queries in which another peer has said that it has the item.
-    pub found: u64,
-    /// `found` divided by `asked`, from 0 to 1.
-    pub success: f64,
-    /// See [`SearchResults::hops`].
-    pub hops: Option<f64>,
-    /// The time from a query until a holder has answered.
-    pub latency: Option<Latency>,
-    /// The number of messages per query, including responses and the questions to holders. In
-    /// Kademlia, the copies that a reader stores on the path count, too.
-    pub messages_per_question: f64,
-    /// The encoded bytes of these messages per query, without framing.
-    pub bytes_per_question: f64,
-    /// The distribution of received messages over the peers.
-    pub load: MessageLoad,
-    /// All other messages sent in [`SPAN`], per online peer and second: maintenance of tables,
-    /// catalogues and views, including repairs and republication.
-    pub upkeep_messages_per_peer_s: f64,
-    /// The encoded bytes of this maintenance traffic, per online peer and second.
-    pub upkeep_bytes_per_peer_s: f64,
-    /// The mean number of messages that it took to publish a provider record before the queries.
-    /// `None` for overlays that are no tables.
-    pub publish_messages_per_copy: Option<f64>,
-    /// A hash of all events. Two runs with equal digests had the same events.
-    pub digest: u64,
-}
-
-/// Percentiles of the time from a query to its result, in milliseconds (nearest rank).
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub struct Latency {
-    /// The median.
-    pub p50_ms: f64,
-    /// The 95th percentile.
-    pub p95_ms: f64,
-    /// The 99th percentile.
-    pub p99_ms: f64,
-}
-
-/// The distribution over all peers, including offline ones, of the messages received in [`SPAN`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub struct MessageLoad {
-    /// The mean number of messages per peer.
-    pub mean: f64,
-    /// The number of messages at the busiest peer, divided by the mean.
-    pub max_over_mean: f64,
-    /// The fraction of all messages that the busiest 1 % of the peers received (at least one peer),
-    /// from 0 to 1.
-    pub top_share: f64,
-}
 
 impl ComparisonConfig {
     /// The content of a scenario's searches: two copies per peer, one item per ten peers, two
@@ -244,33 +178,6 @@ fn run_until(world: &mut World<Trial>, until: Time, is_stopped: &dyn Fn() -> boo
         }
     }
     None
-}
-
-impl Latency {
-    /// The percentiles of `millis`, which must be in ascending order. `None` if there are no times.
-    pub fn of(millis: &[f64]) -> Option<Self> {
-        let rank = |fraction: f64| (fraction * millis.len() as f64).ceil() as usize;
-        let percentile = |fraction| millis.get(rank(fraction).saturating_sub(1)).copied();
-        Some(Self {
-            p50_ms: percentile(0.5)?,
-            p95_ms: percentile(0.95)?,
-            p99_ms: percentile(0.99)?,
-        })
-    }
-}
-
-impl MessageLoad {
-    /// The distribution of the number of received messages by peer.
-    fn of(mut received: Vec<u64>) -> Self {
-        received.sort_unstable_by(|a, b| b.cmp(a));
-        let all = received.iter().sum::<u64>() as f64;
-        if all == 0.0 {
-            return Self::default();
-        }
-        let mean = all / received.len() as f64;
-        let top: u64 = received[..received.len().div_ceil(100)].iter().sum();
-        Self { mean, max_over_mean: received[0] as f64 / mean, top_share: top as f64 / all }
-    }
 }
 
 #[cfg(test)]

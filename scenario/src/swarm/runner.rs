@@ -16,8 +16,8 @@ use super::validators::with_twins;
 use super::{Swarm, plan_of, switches, vary};
 use crate::ScenarioError;
 use crate::config::{GossipConfig, Scenario};
+use crate::drive::reason_of;
 use crate::oracle::{CUT_SHORT, RunReport, Verdict, VerdictKind, run_with_budget};
-use crate::run::reason_of;
 
 /// The swarm test of a consensus engine or of an overlay.
 #[derive(Clone, Copy, Debug)]

@@ -2,8 +2,8 @@
 
 use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
-use synod_scenario::overlay::SearchResults;
-use synod_scenario::overlay::censorship::{CensorshipConfig, CensorshipResults};
+use synod_scenario::log::searches::{CensorshipResults, SearchResults};
+use synod_scenario::overlay::censorship::CensorshipConfig;
 
 /// The sums over several attacks.
 struct Attacks(Vec<SearchResults>);

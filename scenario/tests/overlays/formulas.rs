@@ -1,7 +1,7 @@
 //! Holds the comparison of searches against the formulas of the overlays.
 
 use synod_dht::OverlayKind;
-use synod_scenario::overlay::SearchResults;
+use synod_scenario::log::searches::SearchResults;
 use synod_scenario::overlay::compare::{ComparisonConfig, ComparisonSettings, run};
 
 /// How far a figure may be from its formula.

@@ -1,6 +1,6 @@
 //! Overlays with the settings of real nodes, after partitions and under churn.
 
-use synod_scenario::overlay::SearchResults;
+use synod_scenario::log::searches::SearchResults;
 use synod_scenario::{Watch, run};
 
 use crate::plan;

@@ -5,7 +5,7 @@
 //! Twelve full nodes mine on a chain without difficulty adjustment, over links with a delay of a
 //! millisecond, so that almost no block is stale. All blocks are counted. The simulator draws the
 //! block times of all nodes from one Poisson process and assigns each block to a node
-//! (`scenario/src/run/mining_process.rs`). The test covers that process and the replicas' handling
+//! (`scenario/src/trial/mining/race.rs`). The test covers that process and the replicas' handling
 //! of mining work.
 
 use std::time::Duration;

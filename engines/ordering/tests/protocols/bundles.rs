@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use synod_consensus::engine::{self, About, Time};
-use synod_scenario::measure::{Bound, Saturation};
+use synod_scenario::log::{Bound, Saturation};
 use synod_scenario::{Scenario, Trial};
 
 use crate::{figures, plan};

@@ -1,7 +1,8 @@
 //! The costs of each node, the phases of each transaction, and signature schemes in whole runs.
 
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::{Measurement, NodeCosts};
+use synod_scenario::log::NodeCosts;
+use synod_scenario::measure::Measurement;
 use synod_scenario::metrics::ChainMetric;
 use synod_scenario::{Scenario, Watch};
 

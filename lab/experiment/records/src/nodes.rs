@@ -1,6 +1,6 @@
 //! The table of all nodes.
 
-use synod_scenario::measure::NodeCosts;
+use synod_scenario::log::NodeCosts;
 use synod_text::csv;
 
 use crate::RunRecord;

@@ -5,7 +5,7 @@ use std::iter;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_scenario::measure::LoggedTx;
+use synod_scenario::log::LoggedTx;
 use synod_text::csv;
 
 use crate::RunRecord;
@@ -90,7 +90,7 @@ fn push_times(text: &mut String, times: impl IntoIterator<Item = Option<f64>>) {
 
 #[cfg(test)]
 mod tests {
-    use synod_scenario::measure::NodeCosts;
+    use synod_scenario::log::NodeCosts;
 
     use super::*;
 

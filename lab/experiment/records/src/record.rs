@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
+use synod_scenario::log::{NodeCosts, RunLog, Saturation};
 use synod_scenario::measure::waits::Explanation;
-use synod_scenario::measure::{NodeCosts, RunLog, Saturation};
 use synod_scenario::metrics::{ChainMetric, Figures, MetricId};
 
 use crate::payments::ClientRecord;

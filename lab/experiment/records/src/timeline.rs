@@ -14,7 +14,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_machine::Time;
 use synod_scenario::config::Action;
-use synod_scenario::measure::{EraSpan, RunLog};
+use synod_scenario::log::RunLog;
+use synod_scenario::metrics::EraSpan;
 
 pub use self::plots::{columns, plots};
 
@@ -195,7 +196,7 @@ impl Step {
 
 #[cfg(test)]
 mod tests {
-    use synod_scenario::measure::{LoggedEra, LoggedTx};
+    use synod_scenario::log::{LoggedEra, LoggedTx};
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! What has limited the capacities, and which rivals it has limited alike.
 
-use synod_scenario::measure::Bottleneck;
+use synod_scenario::log::Bottleneck;
 use synod_scenario::metrics::ChainMetric;
 use synod_sim::Resource;
 use synod_text::{list, number, percent};
@@ -8,11 +8,10 @@ use synod_text::{list, number, percent};
 use super::contest::{Contest, Ranked};
 use super::lineup::{Lineup, Member};
 use super::place_of;
-use crate::Experiment;
 use crate::record::RunRecord;
 use crate::summarise::Runs;
 use crate::summary::{Axis, Estimate, Summary};
-use crate::words;
+use crate::{Experiment, words};
 
 /// The capacities of the reference setting whose causes were recorded.
 pub(super) struct Capacities<'a> {

@@ -1,6 +1,6 @@
 //! What was saturated in the cells, and whether a bound of ours was their limit.
 
-use synod_scenario::measure::Saturation;
+use synod_scenario::log::Saturation;
 
 use super::place_of;
 use crate::record::RunRecord;

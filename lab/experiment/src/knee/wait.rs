@@ -8,7 +8,7 @@
 use std::ops::Range;
 
 use synod_machine::Time;
-use synod_scenario::measure::RunLog;
+use synod_scenario::log::RunLog;
 
 use super::{Attempt, Halt, Verdict};
 
@@ -122,7 +122,7 @@ const LOW_RATE_SAMPLE_MIN: f64 = 40.0;
 #[cfg(test)]
 pub(super) mod tests {
     use synod_scenario::config::Bundle;
-    use synod_scenario::measure::LoggedTx;
+    use synod_scenario::log::LoggedTx;
 
     use super::*;
 

@@ -7,7 +7,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_ledger::TxId;
 use synod_records::timeline::Timeline;
-use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
+use synod_scenario::log::{LatencyHistogram, Stall};
+use synod_scenario::metrics::EraSpan;
 
 use crate::{LoadPlan, OwnCoin};
 

@@ -15,7 +15,7 @@ use synod_ledger::ChainId;
 use synod_machine::Time;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::Status;
-use synod_scenario::measure::{LoggedEra, Stall};
+use synod_scenario::log::{LoggedEra, Stall};
 use tokio::time::{sleep, timeout};
 
 use crate::context::LoadContext;

@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use synod_ledger::{IdMap, IdSet, TxId};
 use synod_machine::Time;
 use synod_records::timeline::Timeline;
-use synod_scenario::measure::{LoggedEra, LoggedTx, RunLog, Throughput};
+use synod_scenario::log::{LoggedEra, LoggedTx, RunLog, Throughput};
 use tokio::time::Instant;
 
 use crate::client::{PaymentOutcome, SubmissionResult};

@@ -21,7 +21,7 @@ use synod_node::api::types::{FindAnswer, FindQuestion, FindRequest, ItemInfo, Ne
 use synod_node::config::OverlaysConfig;
 use synod_node::net::public_key_of;
 use synod_scenario::attack::script::TimelineEntry;
-use synod_scenario::plan::Target;
+use synod_scenario::plan::overlays::Target;
 use synod_text::duration::format_duration;
 
 use self::external_nodes::{ExternalNodes, NodeKey, attacked_overlays};

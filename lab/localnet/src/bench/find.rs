@@ -6,7 +6,7 @@ use std::time::Duration;
 use synod_dht::OverlayKind;
 use synod_load::scenario::Clock;
 use synod_machine::Time;
-use synod_scenario::overlay::OverlayCounts;
+use synod_scenario::log::searches::OverlayCounts;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::bench::{BenchReport, Figure, with_network};

@@ -6,7 +6,8 @@ use serde::Serialize;
 use synod_ledger::Amount;
 use synod_load::{Counts, EraCounts, LoadLimit, LoadPlan};
 use synod_records::timeline::Timeline;
-use synod_scenario::measure::{EraSpan, LatencyHistogram, Stall};
+use synod_scenario::log::{LatencyHistogram, Stall};
+use synod_scenario::metrics::EraSpan;
 
 use crate::process::machines::ClockOffset;
 

@@ -4,7 +4,7 @@
 use serde::Serialize;
 use synod_machine::MessageCount;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::measure::{NodeCosts, Stall};
+use synod_scenario::log::{NodeCosts, Stall};
 use synod_scenario::metrics::Figures;
 
 use crate::scenario::metrics_page::{GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};

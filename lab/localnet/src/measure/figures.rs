@@ -8,7 +8,7 @@ use synod_load::scenario::Sightings;
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::{LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
+use synod_scenario::log::{LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{EraFigures, Figures};
 
 use crate::scenario::RunningScenario;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_scenario::config::Check;
 use synod_scenario::energy::EnergyModel;
-use synod_scenario::measure::Stall;
+use synod_scenario::log::Stall;
 
 use crate::control::up::StartProgress;
 use crate::description::NodeId;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::future::join_all;
 use synod_consensus::Chain;
 use synod_machine::Time;
-use synod_scenario::measure::{EraMeter, NodeUsage};
+use synod_scenario::log::{EraMeter, NodeUsage};
 
 use crate::description::NodeId;
 use crate::network::Network;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
-use synod_scenario::measure::{NodeUsage, ProcessUsage, RunLog};
+use synod_scenario::log::{NodeUsage, ProcessUsage, RunLog};
 
 use crate::process::core_wait::CoreWait;
 

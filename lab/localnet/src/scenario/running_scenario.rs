@@ -11,7 +11,7 @@ use synod_node::config::load_genesis;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
 use synod_scenario::keys::PEOPLE;
-use synod_scenario::real::START_SPREAD;
+use synod_scenario::trial::START_SPREAD;
 use synod_sim::model::Span;
 use tokio::task::{AbortHandle, JoinSet};
 

@@ -7,9 +7,10 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_machine::{MessageCount, Time};
 use synod_node::api::types::{OverlaysInfo, TrafficInfo};
+use synod_scenario::log::searches::{
+    Comparison, Latency, OverlayCounts, SearchResults, Superpeers,
+};
 use synod_scenario::metrics::{Figures, SearchMetric};
-use synod_scenario::overlay::compare::{Comparison, Latency};
-use synod_scenario::overlay::{OverlayCounts, SearchResults, Superpeers};
 
 use crate::description::NodeId;
 use crate::scenario::metrics_page;

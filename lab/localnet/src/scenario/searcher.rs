@@ -7,9 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use synod_dht::Node;
-use synod_dht::OverlayKind;
 use synod_dht::search::{Item, Name};
+use synod_dht::{Node, OverlayKind};
 use synod_load::scenario::{Clock, lock};
 use synod_machine::{PeerId, Time};
 use synod_node::api::client::{Client, ClientError};
@@ -17,7 +16,7 @@ use synod_node::api::types::{FindQuestion, FindRequest, LookupRequest, NewItem};
 use synod_peer::Behaviour;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Action;
-use synod_scenario::overlay::{DueSearch, Ring, SearchLog};
+use synod_scenario::log::searches::{DueSearch, Ring, SearchLog};
 use tokio::task::{AbortHandle, JoinSet};
 
 use crate::description::{NodeId, peer_name};

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_machine::Reject;
+use synod_scenario::log::searches::SearchResults;
+use synod_scenario::log::{NodeCosts, Saturation, Stall};
+use synod_scenario::measure::Measurement;
 use synod_scenario::measure::waits::Explanation;
-use synod_scenario::measure::{Measurement, NodeCosts, Saturation, Stall};
 use synod_scenario::metrics::{ChainMetric, Figures};
-use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread, Trial};
 use synod_sim::World;
 use synod_subprocess::protocols;

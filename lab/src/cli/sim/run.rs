@@ -14,18 +14,18 @@ use synod_localnet::description::settings::Gossip;
 use synod_scenario::checked_run::{
     CheckedRun, RunOptions, TraceOptions, blocks_csv, examine_observed,
 };
+use synod_scenario::log::NodeCosts;
+use synod_scenario::measure::Measurement;
 use synod_scenario::measure::waits::{explain_so_far, why_unexplained};
-use synod_scenario::measure::{Measurement, NodeCosts};
 use synod_scenario::{Progress, Scenario, ScenarioPlan, Watch};
 use synod_text::csv;
 use synod_view::{LiveRun, Recorder, Source};
 
 use super::batch::batch;
 use super::file::ScenarioFile;
-use super::real;
 use super::report::{self, RunReport};
 use super::trace::{self, TraceArgs};
-use super::{Overrides, parse_seeds};
+use super::{Overrides, parse_seeds, real};
 use crate::cli::choices;
 use crate::cli::context::Context;
 use crate::cli::outputs::Outputs;

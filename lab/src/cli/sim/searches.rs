@@ -2,8 +2,7 @@
 
 use synod_dht::OverlayKind;
 use synod_localnet::scenario::search_meter::MeasuredSearches;
-use synod_scenario::overlay::SearchResults;
-use synod_scenario::overlay::censorship::CensorshipResults;
+use synod_scenario::log::searches::{CensorshipResults, SearchResults};
 
 use crate::shell::{Shell, render};
 

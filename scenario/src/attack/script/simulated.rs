@@ -17,8 +17,8 @@ use super::{
 };
 use crate::config::{Action, AdversaryConfig, PeerSelection, ValidatorBehaviour};
 use crate::keys::signer;
-use crate::run::chain_experiment::FullPeers;
 use crate::terms::TWINS;
+use crate::trial::FullPeers;
 use crate::{Found, Scenario, ScenarioError, ScenarioPlan, Trial, advance};
 
 /// The [`finality_wait_min`](super::Params::finality_wait_min) of simulated networks, whose time is

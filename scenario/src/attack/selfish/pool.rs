@@ -13,8 +13,8 @@ use synod_machine::{PeerId, Rng, Time};
 use super::{POOL, with_rewards};
 use crate::attack::case::{Case, PARTS, parts};
 use crate::attack::tally::Tally;
-use crate::run::direct_replica::{BLOCKS_MAX, DirectReplica, race};
-use crate::run::mining_process::Race;
+use crate::direct_replica::{BLOCKS_MAX, DirectReplica, race};
+use crate::trial::Race;
 
 /// Simulates until the case's blocks are found and all replicas are on one chain. Returns `None` if
 /// `is_over` was set.

@@ -15,8 +15,8 @@ use super::{AttackOutcome, AttackParams, CONFIRMATIONS, FIGURES, RUNS, SHARES, S
 use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
+use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
 use crate::theory;
 
 pub(in crate::attack) static MODEL: Model = Model {

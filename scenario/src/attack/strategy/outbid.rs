@@ -11,8 +11,8 @@ use crate::attack::double_spend::seed_of;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model, Prepared};
 use crate::attack::tally::Tally;
+use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{DirectReplica, race};
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "outbid",

@@ -23,9 +23,9 @@ use super::{
 use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
+use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
-use crate::run::mining_process::Race;
+use crate::trial::Race;
 
 pub(in crate::attack) static MODEL: Model = Model {
     name: "race",

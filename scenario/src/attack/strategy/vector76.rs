@@ -21,8 +21,8 @@ use super::{
 use crate::attack::case::Parameter;
 use crate::attack::grid::Axis;
 use crate::attack::model::{Measure, Model};
+use crate::direct_replica::{DirectReplica, race};
 use crate::private_mining::DuelSetup;
-use crate::run::direct_replica::{DirectReplica, race};
 use crate::theory;
 
 pub(in crate::attack) static MODEL: Model = Model {

@@ -10,7 +10,7 @@ use crate::Trial;
 use crate::config::Action;
 use crate::keys::signer;
 use crate::oracle::tip_of;
-use crate::run::chain_experiment::FullPeers;
+use crate::trial::FullPeers;
 
 /// The time from which all nodes can take part again after their clocks were corrected.
 ///

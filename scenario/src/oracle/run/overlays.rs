@@ -15,9 +15,10 @@ use synod_sim::{NetOf, World};
 use super::OracleRun;
 use super::network::clocks_agree_at;
 use crate::Trial;
+use crate::log::searches::Search;
 use crate::oracle::{CheckResult, Verdict};
-use crate::overlay::{OverlayHost, Search, routing};
 use crate::plan::OverlayPlan;
+use crate::trial::overlays::{OverlayHost, routing};
 
 /// Overlays must recover within this many rounds, and added ones within this time.
 const RECOVERY_ROUNDS: u32 = 150;

@@ -13,7 +13,7 @@ use synod_sim::{RunStatus, World};
 use super::OracleRun;
 use crate::config::{Action, Impact};
 use crate::oracle::{CheckResult, Verdict, pause_max};
-use crate::run::chain_experiment::FullPeers;
+use crate::trial::FullPeers;
 use crate::{ScenarioPlan, Trial};
 
 /// How much later than the last faults an era may begin.

@@ -3,6 +3,7 @@
 use synod_sim::model::{Distribution, Span};
 
 use super::*;
+use crate::log::searches::{Latency, MessageLoad};
 
 fn figures(mode: OverlayKind, peers: u32, queries: u32) -> ComparisonFigures {
     measure(&ComparisonConfig::new(mode, peers, queries, 1))

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
-use synod_scenario::measure::{ClientTimes, LoggedTx};
+use synod_scenario::log::{ClientTimes, LoggedTx};
 
 use super::{Payment, Sightings};
 

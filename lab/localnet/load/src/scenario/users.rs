@@ -11,7 +11,7 @@ use synod_machine::{Rng, Time};
 use synod_node::api::client::Client;
 use synod_scenario::keys::PEOPLE;
 use synod_scenario::payer::{CONFLICT_DELAY, Payer, PaymentOrder, SUBMISSION_DRAWS};
-use synod_scenario::real::START_SPREAD;
+use synod_scenario::trial::START_SPREAD;
 use synod_scenario::{ArrivalSchedule, ClosedLoop, Load, ScenarioPlan};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;

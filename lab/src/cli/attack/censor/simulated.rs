@@ -5,7 +5,7 @@ use serde::Serialize;
 use synod_dht::OverlayKind;
 use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
-use synod_scenario::overlay::SearchResults;
+use synod_scenario::log::searches::SearchResults;
 use synod_scenario::overlay::censorship::CensorshipConfig;
 use synod_text::counted;
 

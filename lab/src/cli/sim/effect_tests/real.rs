@@ -10,7 +10,7 @@ use synod_localnet::folder::scenario::RealScenario;
 use synod_localnet::scenario::{emulation, first_peers};
 use synod_machine::PeerId;
 use synod_scenario::config::Founders;
-use synod_scenario::overlay::SearchLog;
+use synod_scenario::log::searches::SearchLog;
 use synod_scenario::{ArrivalSchedule, Scenario, real};
 
 use super::cases::{Cases, parse};
