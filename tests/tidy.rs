@@ -496,7 +496,7 @@ const MAY_NAME_ENGINES: &[&str] = &[
     "node/src/testing.rs",
     "peer/benches",
     "scenario/src/attack",
-    "scenario/src/trial/engine_log.rs",
+    "scenario/src/trial/recorder/engine_log.rs",
     "scenario/src/trial/mining.rs",
     "scenario/src/config",
     "scenario/src/direct_replica.rs",

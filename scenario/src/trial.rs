@@ -1,21 +1,16 @@
 //! The simulator's experiment: complete nodes, with the mining, transactions, searches, faults and
 //! churn of a plan.
 
+mod actions;
+mod assembly;
 mod clients;
-mod conflict;
-mod engine_log;
-mod fault_actions;
+mod faults;
 mod hooks;
-mod limits;
 mod liveness;
 mod mining;
 pub(crate) mod overlays;
-mod parts;
-mod payments;
 mod recorder;
 mod replica_events;
-mod schedule;
-mod starts;
 mod switch;
 mod work;
 
@@ -33,17 +28,13 @@ use synod_peer::{Behaviour, Peer, Record};
 use synod_sim::model::ChurnEvent;
 use synod_sim::{NetOf, Setup, UnsyncedWrites, World};
 
-use self::conflict::ConflictWatch;
-use self::engine_log::EngineLog;
-pub(crate) use self::limits::LimitLog;
+use self::faults::{Schedule, Starts};
 pub(crate) use self::mining::Race;
 use self::mining::mining_pace;
 use self::overlays::OverlayHost;
+use self::recorder::{ConflictWatch, EngineLog, LoadSamples, SwitchLog};
 pub use self::recorder::{Found, Observed, ObservedEra, REACHES};
-use self::recorder::{LoadSamples, SwitchLog};
-pub(crate) use self::recorder::{Reach, Sample, SentByKind, Totals, sent_by_kind};
-use self::schedule::Schedule;
-use self::starts::Starts;
+pub(crate) use self::recorder::{LimitLog, Reach, Sample, SentByKind, Totals, sent_by_kind};
 use crate::history::History;
 use crate::log::searches::SearchResults;
 use crate::log::traffic::is_sent_per_transaction;

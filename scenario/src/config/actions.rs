@@ -10,7 +10,7 @@
 //!
 //! 1. This file gets the variant, the bounds of its fields, and its `Impact`, which the oracles
 //!    read.
-//! 2. `scenario/src/trial/fault_actions.rs` executes it in the simulator.
+//! 2. `scenario/src/trial/actions.rs` executes it in the simulator.
 //! 3. `lab/localnet/src/control/faults/effects.rs` executes it on real nodes.
 //!
 //! Scenario files, shrinking, the journal and the export then know it. A subcommand of `synod

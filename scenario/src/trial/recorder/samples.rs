@@ -3,9 +3,9 @@
 use synod_machine::Time;
 use synod_sim::{BusyTimes, NetOf, World};
 
+use super::limits::LimitLog;
 use super::observe::Observed;
 use crate::trial::Trial;
-use crate::trial::limits::LimitLog;
 
 /// The totals of a run at one moment. The default is its start.
 #[derive(Default)]

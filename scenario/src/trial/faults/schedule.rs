@@ -17,10 +17,10 @@ use synod_peer::Command;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites};
 
 use self::senders::Senders;
-use super::{Alarm, FullPeers, Trial};
 use crate::ScenarioPlan;
 use crate::config::{Move, MoveKind, SCHEDULED};
 use crate::history::{MoveChange, RoundStart};
+use crate::trial::{Alarm, FullPeers, Trial};
 
 /// Moves that do not repeat end after this many of the engine's timeouts, if no validator has got
 /// to a new round or block in that time.
@@ -28,7 +28,7 @@ const TIMEOUTS_MAX: u32 = 6;
 
 /// The state of a schedule.
 #[derive(Debug)]
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     moves: Vec<Move>,
     /// By the index of the move.
     in_force: BTreeMap<usize, InForce>,
@@ -38,8 +38,8 @@ pub(super) struct Schedule {
     /// `None` unless a move follows the rounds of senders.
     senders: Option<Senders>,
     /// The last is the current one.
-    pub(super) rounds: Vec<RoundStart>,
-    pub(super) changes: Vec<MoveChange>,
+    pub(in crate::trial) rounds: Vec<RoundStart>,
+    pub(in crate::trial) changes: Vec<MoveChange>,
     patience: Duration,
     /// The number of the timer that counts. Earlier ones are ignored.
     timer: u64,
@@ -81,7 +81,7 @@ impl Position {
 }
 
 impl Schedule {
-    pub(super) fn new(plan: &ScenarioPlan) -> Self {
+    pub(in crate::trial) fn new(plan: &ScenarioPlan) -> Self {
         let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
         Self {
             moves: plan.schedule.clone(),
@@ -113,7 +113,7 @@ impl Schedule {
 
 impl Trial {
     /// Begins the moves of the first round.
-    pub(super) fn begin_schedule(&mut self, net: &mut NetOf<Self>) {
+    pub(in crate::trial) fn begin_schedule(&mut self, net: &mut NetOf<Self>) {
         if self.schedule.senders.is_some() {
             net.expect_faults();
         }
@@ -123,7 +123,7 @@ impl Trial {
     }
 
     /// Follows the rounds of a new era. Twins get further splits if it has validators.
-    pub(super) fn restart_schedule(&mut self, net: &mut NetOf<Self>) {
+    pub(in crate::trial) fn restart_schedule(&mut self, net: &mut NetOf<Self>) {
         self.end_moves(net, |_, _| true);
         let timer = self.schedule.timer + 1;
         self.schedule = Schedule { timer, ..Schedule::new(&self.plan) };
@@ -133,7 +133,7 @@ impl Trial {
     }
 
     /// Ends all moves for good.
-    pub(super) fn stop_schedule(&mut self, net: &mut NetOf<Self>) {
+    pub(in crate::trial) fn stop_schedule(&mut self, net: &mut NetOf<Self>) {
         self.twins.stop();
         self.end_moves(net, |_, _| true);
         self.schedule.moves.clear();
@@ -152,7 +152,7 @@ impl Trial {
     }
 
     /// The behaviour of a validator under the moves in force. The last of them counts.
-    pub(super) fn behaviour_of(&self, peer: PeerId) -> Behaviour {
+    pub(in crate::trial) fn behaviour_of(&self, peer: PeerId) -> Behaviour {
         let last = self.schedule.in_force_for(peer, MoveKind::Misbehave).last();
         if let Some(name) = last.and_then(|it| it.behaviour.as_ref()) {
             return self.plan.chain.adversary(name).expect("the scenario was checked");
@@ -168,7 +168,7 @@ impl Trial {
     }
 
     /// A node has a new tip, round or leader.
-    pub(super) fn on_progress(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+    pub(in crate::trial) fn on_progress(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         if !self.schedule.has_moves() && !self.observed.keeps_arrivals {
             return;
         }
@@ -207,7 +207,7 @@ impl Trial {
     }
 
     /// The timer may ring after the last move.
-    pub(super) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
+    pub(in crate::trial) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
         if number == self.schedule.timer {
             self.end_moves(net, |step, _| !step.repeats());
             self.draw_split(net);

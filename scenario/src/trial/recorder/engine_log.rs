@@ -22,7 +22,7 @@ pub(crate) struct EngineLog {
     pub(crate) decided: BTreeMap<(BlockId, PeerId), Time>,
     /// In a traced run, the step in which each node has first decided or connected a block.
     pub(crate) commit_steps: BTreeMap<(BlockId, PeerId), u64>,
-    /// The mutex is never locked. It keeps a [`Trial`](super::Trial) `Sync` although an oracle need
+    /// The mutex is never locked. It keeps a [`Trial`](crate::Trial) `Sync` although an oracle need
     /// not be.
     oracle: Option<Mutex<Box<dyn Oracle>>>,
     /// The first violation that the engine's oracle has found, or a check of a validator's start.
@@ -32,7 +32,7 @@ pub(crate) struct EngineLog {
 }
 
 impl EngineLog {
-    pub(super) fn new(chain: &Chain) -> Self {
+    pub(in crate::trial) fn new(chain: &Chain) -> Self {
         Self {
             counts: BTreeMap::new(),
             rounds: BTreeMap::new(),
@@ -47,7 +47,7 @@ impl EngineLog {
     }
 
     /// The next engine has its own rounds and lemmas.
-    pub(super) fn on_switch(&mut self, chain: &Chain) {
+    pub(in crate::trial) fn on_switch(&mut self, chain: &Chain) {
         self.oracle = Self::new(chain).oracle;
         self.rounds.clear();
         self.earlier_rounds = self.round_starts.len();
@@ -59,7 +59,7 @@ impl EngineLog {
         (!self.round_starts.is_empty()).then(|| starts.count() as u64)
     }
 
-    pub(super) fn on_event(
+    pub(in crate::trial) fn on_event(
         &mut self,
         now: Time,
         peer: PeerId,

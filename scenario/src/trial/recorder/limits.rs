@@ -9,9 +9,9 @@ use synod_ledger::Height;
 use synod_machine::{PeerId, Reject, Time};
 use synod_sim::{BusyTimes, NetOf, Resource};
 
-use super::{FullPeers, Trial};
 use crate::log::Bound;
 use crate::payer::PaymentOrder;
+use crate::trial::{FullPeers, Trial};
 
 /// Totals since the start of a run. They count simulated transactions.
 #[derive(Clone, Debug, Default)]
@@ -53,7 +53,7 @@ impl LimitLog {
     }
 
     /// `engines/ordering` counts the transactions that it holds back.
-    pub(super) fn on_engine_event(&mut self, event: &EngineEvent) {
+    pub(in crate::trial) fn on_engine_event(&mut self, event: &EngineEvent) {
         match event {
             EngineEvent::Count("held back") => {
                 *self.stopped.entry(Bound::Batches).or_default() += 1
@@ -63,7 +63,7 @@ impl LimitLog {
         }
     }
 
-    pub(super) fn on_refused(&mut self, error: &SubmitError) {
+    pub(in crate::trial) fn on_refused(&mut self, error: &SubmitError) {
         let bound = match error {
             SubmitError::TooMany { .. } => Bound::Unconfirmed,
             SubmitError::Tx(error) if error.reason() == Reject::TxPoolFull => Bound::Mempool,
@@ -102,7 +102,7 @@ impl LimitLog {
 
 impl Trial {
     /// Makes the transaction that is due, unless the users lack the UTXOs.
-    pub(super) fn next_payment(&mut self) -> Option<PaymentOrder> {
+    pub(in crate::trial) fn next_payment(&mut self) -> Option<PaymentOrder> {
         let order = self.payer.next_payment(&self.plan.chain);
         self.limits.due += 1;
         if order.is_none() {
@@ -112,7 +112,12 @@ impl Trial {
     }
 
     /// Asks the first node that reaches a height who the leader is.
-    pub(super) fn note_leader(&mut self, net: &NetOf<Self>, peer: PeerId, height: Height) {
+    pub(in crate::trial) fn note_leader(
+        &mut self,
+        net: &NetOf<Self>,
+        peer: PeerId,
+        height: Height,
+    ) {
         let limits = &mut self.limits;
         if height <= limits.height {
             return;

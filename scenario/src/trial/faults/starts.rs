@@ -9,12 +9,12 @@ use synod_ledger::ChainId;
 use synod_machine::{PeerId, Time};
 use synod_sim::{NetOf, UnsyncedWrites};
 
-use super::Trial;
 use crate::config::{Action, PeerSelection};
+use crate::trial::Trial;
 
 /// The scheduled starts, and what has happened to their nodes meanwhile.
 #[derive(Debug)]
-pub(super) struct Starts {
+pub(crate) struct Starts {
     /// The time of each node's last scheduled start.
     due: Vec<Option<Time>>,
     /// For each node, whether it starts with the run and has not done so yet.
@@ -24,13 +24,13 @@ pub(super) struct Starts {
     /// The actions that wait for a node's start. Each names only that node.
     waiting: BTreeMap<PeerId, Vec<Action>>,
     /// The nodes that are paused, and stay so through a switch.
-    pub(super) paused: BTreeSet<PeerId>,
+    pub(in crate::trial) paused: BTreeSet<PeerId>,
     /// The nodes that have not started since they were wiped, with the era of the wipe.
-    pub(super) wiped: BTreeMap<PeerId, ChainId>,
+    pub(in crate::trial) wiped: BTreeMap<PeerId, ChainId>,
 }
 
 impl Starts {
-    pub(super) fn new(peers: u32) -> Self {
+    pub(in crate::trial) fn new(peers: u32) -> Self {
         Self {
             due: vec![None; peers as usize],
             is_first_ahead: vec![false; peers as usize],
@@ -42,12 +42,17 @@ impl Starts {
     }
 
     /// Schedules the start of a node that starts with the run.
-    pub(super) fn schedule_first(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
+    pub(in crate::trial) fn schedule_first(
+        &mut self,
+        net: &mut NetOf<Trial>,
+        at: Time,
+        peer: PeerId,
+    ) {
         self.is_first_ahead[peer.0 as usize] = true;
         self.schedule(net, at, peer);
     }
 
-    pub(super) fn schedule(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
+    pub(in crate::trial) fn schedule(&mut self, net: &mut NetOf<Trial>, at: Time, peer: PeerId) {
         let due = &mut self.due[peer.0 as usize];
         *due = Some(at).max(*due);
         self.cancelled.remove(&peer);
@@ -55,13 +60,17 @@ impl Starts {
     }
 
     /// Whether a node starts with the run, and has neither done so nor been stopped.
-    pub(super) fn is_first_ahead(&self, peer: PeerId) -> bool {
+    pub(in crate::trial) fn is_first_ahead(&self, peer: PeerId) -> bool {
         self.is_first_ahead[peer.0 as usize]
     }
 
     /// Takes the nodes that are about to start out of an action that needs them up. It is executed
     /// for each of them when it starts.
-    pub(super) fn postpone(&mut self, net: &NetOf<Trial>, action: &Action) -> Vec<PeerId> {
+    pub(in crate::trial) fn postpone(
+        &mut self,
+        net: &NetOf<Trial>,
+        action: &Action,
+    ) -> Vec<PeerId> {
         let mut peers = action.peers();
         if !action.needs_running_peers() {
             return peers;
@@ -79,24 +88,24 @@ impl Starts {
     }
 
     /// Whether a node is about to start.
-    pub(super) fn is_ahead(&self, net: &NetOf<Trial>, peer: PeerId) -> bool {
+    pub(in crate::trial) fn is_ahead(&self, net: &NetOf<Trial>, peer: PeerId) -> bool {
         !net.is_up(peer) && self.is_due(net, peer) && !self.cancelled.contains(&peer)
     }
 
-    pub(super) fn pause(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+    pub(in crate::trial) fn pause(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
         net.pause(peer);
         if net.is_up(peer) {
             self.paused.insert(peer);
         }
     }
 
-    pub(super) fn resume(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+    pub(in crate::trial) fn resume(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
         net.resume(peer);
         self.paused.remove(&peer);
     }
 
     /// Resumes all nodes, and forgets the pauses that wait for a start.
-    pub(super) fn resume_all(&mut self, net: &mut NetOf<Trial>) {
+    pub(in crate::trial) fn resume_all(&mut self, net: &mut NetOf<Trial>) {
         net.peers().for_each(|peer| self.resume(net, peer));
         for actions in self.waiting.values_mut() {
             actions.retain(|action| !matches!(action, Action::Pause { .. }));
@@ -110,7 +119,12 @@ impl Starts {
 
 impl Trial {
     /// Crashes a node. A start that is scheduled already does not bring it back.
-    pub(super) fn stop_peer(&mut self, net: &mut NetOf<Self>, peer: PeerId, tail: UnsyncedWrites) {
+    pub(in crate::trial) fn stop_peer(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        tail: UnsyncedWrites,
+    ) {
         net.crash(peer, tail);
         self.observed.stopped(peer);
         self.starts.is_first_ahead[peer.0 as usize] = false;
@@ -123,7 +137,11 @@ impl Trial {
 
     /// Crashes a node that has just started, if that start was cancelled, and returns whether it
     /// was. The node has no connections yet, so no other node notices it.
-    pub(super) fn undo_cancelled_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> bool {
+    pub(in crate::trial) fn undo_cancelled_start(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+    ) -> bool {
         self.starts.is_first_ahead[peer.0 as usize] = false;
         let is_cancelled = self.starts.cancelled.contains(&peer) && self.starts.is_due(net, peer);
         if is_cancelled {
@@ -133,7 +151,7 @@ impl Trial {
     }
 
     /// Executes the actions that have waited for a node's start.
-    pub(super) fn execute_waiting(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+    pub(in crate::trial) fn execute_waiting(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         for action in self.starts.waiting.remove(&peer).unwrap_or_default() {
             self.execute(net, &action);
         }

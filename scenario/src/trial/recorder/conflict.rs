@@ -2,11 +2,11 @@
 
 use synod_sim::NetOf;
 
-use super::Trial;
 use crate::Broken;
+use crate::trial::Trial;
 
 #[derive(Default)]
-pub(super) struct ConflictWatch {
+pub(crate) struct ConflictWatch {
     found: Option<Broken>,
     /// The run stops at the conflict with this reason.
     awaited: Option<String>,
@@ -29,7 +29,7 @@ impl Trial {
     }
 
     /// A fork takes the place of a conflict that a validator has reported before.
-    pub(super) fn look_for_conflict(&mut self, net: &mut NetOf<Self>) {
+    pub(in crate::trial) fn look_for_conflict(&mut self, net: &mut NetOf<Self>) {
         let finality = &self.observed.finality;
         let has_any = finality.fork.is_some()
             || finality.violation.is_some()
