@@ -165,7 +165,7 @@ fn run_with_oracles(
     let mut end = End::World(RunStatus::Until);
     let verdict = oracle::run_world_with_oracles(&mut world, |world, until| {
         end = drive(world, until, options.steps_max, &mut pending_trace, started_at, watch)?;
-        if let Some(conflict) = world.experiment().stopping_conflict() {
+        if let Some(conflict) = world.experiment().recorder().stopping_conflict() {
             return Err(conflict.clone());
         }
         Ok(if let End::World(status) = end { Some(status) } else { None })
@@ -187,7 +187,7 @@ fn run_with_oracles(
     };
     let net = world.net();
     let broken = Broken { step: net.stats().steps, at: net.now(), reason: verdict.to_string() };
-    let violation = match (world.experiment().stopping_conflict(), verdict) {
+    let violation = match (world.experiment().recorder().stopping_conflict(), verdict) {
         (Some(conflict), _) => Some(conflict.clone().into()),
         (None, Verdict::Pass) => None,
         (None, Verdict::Broken(_)) => Some(broken.into()),

@@ -33,7 +33,7 @@ use crate::drive::{EVENTS_PER_REPORT, wait_if_idle};
 use crate::energy::EnergyModel;
 use crate::log::{MeasuredPayment, MeteredEra, RunLog, Saturation, Stall, Throughput};
 use crate::metrics::{ChainMetric, EraFigures, Figures};
-use crate::trial::{Reach, Sample, SentByKind, Totals};
+use crate::trial::{SentByKind, Totals};
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
@@ -80,7 +80,7 @@ impl Measurement {
         let has_chain = plan.has_chain();
         let mut meter = SearchMeter::of(&plan);
         let mut world = Trial::world(plan);
-        world.parts_mut().0.reach = Some(Reach::default());
+        world.parts_mut().0.recorder_mut().keep_reach();
         if has_payments {
             let (trial, net) = world.parts_mut();
             trial.keep_arrivals();
@@ -102,7 +102,7 @@ impl Measurement {
                 return Ok(None);
             }
             samples.push(Totals::so_far(&world));
-            loads.push(Sample::of(&world));
+            loads.push(world.experiment().recorder().sample(world.net()));
         }
         if let Some(reason) = world.experiment().refused_switch().map(str::to_owned) {
             return Err(Broken { step: world.net().stats().steps, at: world.net().now(), reason });
@@ -169,7 +169,7 @@ impl Measurement {
             let figures = Figures::of_simulated_run(&run, &simulated, totals.signatures);
             Some(EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures))
         };
-        figures.set_eras(trial.switch_log.meter.eras().iter().filter_map(of_era).collect());
+        figures.set_eras(trial.recorder().eras().eras().iter().filter_map(of_era).collect());
         Self { log, figures, sent: totals.sent }
     }
 }

@@ -225,7 +225,7 @@ type CheckResult = Result<(), Verdict>;
 impl Oracles {
     /// The oracles for a run that has not begun.
     pub fn of(trial: &Trial) -> Self {
-        Self::for_plan(Arc::clone(&trial.plan))
+        Self::for_plan(trial.shared_plan())
     }
 
     pub(crate) fn for_plan(plan: Arc<ScenarioPlan>) -> Self {
@@ -264,7 +264,7 @@ impl Oracles {
     fn check_within(&mut self, world: &World<Trial>, scope: Scope) -> CheckResult {
         self.scope = scope;
         // Actions that name the leader have their nodes once they were due.
-        self.plan = Arc::clone(&world.experiment().plan);
+        self.plan = world.experiment().shared_plan();
         let now = world.net().now();
         self.note_wipes(now);
         self.check_switches(world)?;
@@ -371,7 +371,7 @@ impl Oracles {
     /// honest: it may contradict votes that it forgot.
     fn check_validators(&self, world: &World<Trial>) -> CheckResult {
         let observed = world.experiment().observed();
-        let engines_own = &world.experiment().engine_log.violation;
+        let engines_own = &world.experiment().recorder().engine_log().violation;
         let finality = &observed.finality;
         let violation = finality.violation.as_ref().filter(|_| !finality.is_fork_expected);
         if let Some(reason) = violation.or(engines_own.as_ref()) {
@@ -418,7 +418,7 @@ impl Oracles {
     /// and heights that the others reach only later. The same holds if half of all disks were
     /// wiped: while so many are silent, the chain hardly grows.
     fn check_slashing(&self, world: &World<Trial>) -> CheckResult {
-        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
+        let byzantine: BTreeSet<PeerId> = world.experiment().byzantine().collect();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
         let has_long_error = self.plan.actions.iter().any(|action| {
             matches!(
@@ -432,7 +432,7 @@ impl Oracles {
         let may_forget = |peer: &PeerId| {
             (has_long_error || is_chain_slow) && self.peers[peer.0 as usize].wiped.is_some()
         };
-        let is_honest = |peer: &PeerId| !dishonest.contains(peer) && !may_forget(peer);
+        let is_honest = |peer: &PeerId| !byzantine.contains(peer) && !may_forget(peer);
         for (owner, height) in self.model.slashings() {
             let is_owner = |peer: &PeerId| self.signers[peer.0 as usize].address().0 == owner;
             if let Some(peer) = world.net().peers().filter(is_honest).find(is_owner) {
@@ -482,8 +482,9 @@ impl Oracles {
         // Each transaction that was submitted to the node has one record, also if the node crashed
         // before it answered. The limit is not exact: it counts the transactions of all nodes.
         let trial = world.experiment();
-        let payments =
-            trial.acknowledged().len() + trial.unanswered_count() + self.model.payment_count();
+        let payments = trial.acknowledged().len()
+            + trial.clients().unanswered_count()
+            + self.model.payment_count();
         let agreement_records = host.replica().agreement().map_or(0, |agreement| {
             RECORDS_PER_HEIGHT
                 * (agreement.high_watermark().0 - agreement.low_watermark().0) as usize
@@ -538,8 +539,8 @@ const SCHEDULED_MORE: usize = 256;
 fn check_rejects(world: &World<Trial>) -> CheckResult {
     let trial = world.experiment();
     let peer_count = world.net().len() as u32;
-    let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
-    let is_honest = |peer: PeerId| peer.0 < peer_count && !dishonest.contains(&peer);
+    let byzantine: BTreeSet<PeerId> = trial.byzantine().collect();
+    let is_honest = |peer: PeerId| peer.0 < peer_count && !byzantine.contains(&peer);
     let faults = trial
         .rejects()
         .iter()

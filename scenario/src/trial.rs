@@ -1,5 +1,16 @@
-//! The simulator's experiment: complete nodes, with the mining, transactions, searches, faults and
-//! churn of a plan.
+//! The world around the simulated nodes. A [`Trial`] runs a plan with four parts:
+//!
+//! | Part | Job |
+//! |---|---|
+//! | `Clients` | makes transactions, submits them, and keeps the nodes' answers |
+//! | `Mining` | lets miners find blocks, and ends the run at the planned height |
+//! | `Faults` | starts, stops and cuts off nodes, and plays the schedule of an attacker |
+//! | `Recorder` | keeps what measurements and oracles read |
+//!
+//! Their fields are private. The first three do not know each other, and report to the recorder.
+//! Only the trial calls several parts: `hooks.rs` and `replica_events.rs` route the simulator's
+//! calls, and `actions.rs` and `switch.rs` execute the plan's actions. If the nodes have overlays,
+//! `overlays.rs` hosts them.
 
 mod actions;
 mod assembly;
@@ -14,135 +25,77 @@ mod replica_events;
 mod switch;
 mod work;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use synod_consensus::{Chain, SafetyViolation, WaitingFor};
-use synod_dht::OverlayKind;
-use synod_dht::overlay::QueryId;
-use synod_dht::search::Question;
-use synod_ledger::{Block, BlockId, IdMap, Tx, TxId};
-use synod_machine::{PeerId, Reject, Rng, Time};
-use synod_peer::{Behaviour, Peer, Record};
+use synod_consensus::{Chain, Replica, SafetyViolation};
+use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_machine::{PeerId, Reject, Rng};
+use synod_peer::{Peer, Record};
 use synod_sim::model::ChurnEvent;
-use synod_sim::{NetOf, Setup, UnsyncedWrites, World};
+use synod_sim::{NetOf, Setup, World};
 
-use self::faults::{Schedule, Starts};
+pub use self::clients::Acknowledged;
+use self::clients::Clients;
+use self::faults::Faults;
+use self::mining::Mining;
 pub(crate) use self::mining::Race;
-use self::mining::mining_pace;
 use self::overlays::OverlayHost;
-use self::recorder::{ConflictWatch, EngineLog, LoadSamples, SwitchLog};
+use self::recorder::Recorder;
 pub use self::recorder::{Found, Observed, ObservedEra, REACHES};
-pub(crate) use self::recorder::{LimitLog, Reach, Sample, SentByKind, Totals, sent_by_kind};
+pub(crate) use self::recorder::{LimitLog, Sample, SentByKind, Totals, sent_by_kind};
 use crate::history::History;
-use crate::log::searches::SearchResults;
 use crate::log::traffic::is_sent_per_transaction;
-use crate::payer::Payer;
-use crate::plan::by_role::Roles;
-use crate::plan::twins::Twins;
-use crate::{ArrivalSchedule, ChurnSchedule, ScenarioPlan};
+use crate::{Broken, ScenarioPlan};
 
 /// Nodes start at random times within this span, so that their timers are not synchronised.
 pub const START_SPREAD: Duration = Duration::from_secs(1);
 
-/// A scheduled action of the trial.
+/// A timer of the trial.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Alarm {
     /// The action with this index in [`ScenarioPlan::actions`] is due.
     Action(usize),
+    /// The next transaction of the open loop is due.
+    Arrival,
     /// The node with this index in [`ScenarioPlan::churn`] goes offline or online.
     Churn(usize, ChurnEvent),
     /// The client with this number in the closed loop submits a transaction.
     Client(u32),
-    /// The next transaction of the open loop is due.
-    Pay,
+    /// The deadline for the answer to the client's transaction with this ticket has passed.
+    ClientTimeout(u64),
+    /// This transaction, the second of a double spend, is due.
+    Conflicting(Tx),
+    /// The schedule's timer with this number ticks, and ends moves that stall the validators.
+    Schedule(u64),
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
     /// that old ticks can be ignored.
     Seal(u64),
-    /// This transaction, the second of a double spend, is due.
-    Rival(Tx),
-    /// The schedule's timer with this number ticks, and ends moves that stall the validators.
-    Schedule(u64),
     /// The next search is due.
     Search,
-    /// The deadline for the answer to the client's transaction with this ticket has passed.
-    Unheard(u64),
-}
-
-/// A transaction that a node accepted.
-#[derive(Clone, Debug)]
-pub struct Acknowledged {
-    /// The transaction.
-    pub tx: Tx,
-    /// The node that acknowledged it.
-    pub by: PeerId,
-    /// The time of the acknowledgement.
-    pub at: Time,
 }
 
 /// The state of a run, apart from the simulated network itself.
 pub struct Trial {
-    pub(crate) plan: Arc<ScenarioPlan>,
+    plan: Arc<ScenarioPlan>,
     /// The plan's chain for the nodes that replace by fee, which share it.
     replacing_chain: OnceLock<Arc<Chain>>,
-    pub(crate) overlays: Option<OverlayHost>,
-    /// `None` unless the run is measured.
-    pub(crate) reach: Option<Reach>,
-    /// Whether a partition has begun since the last one was healed.
-    is_cut: bool,
-    pub(crate) observed: Observed,
-    race: Race,
-    /// The number of the current mining timer; ticks of earlier timers are ignored.
-    seal_timer: u64,
-    /// When mining and transactions ended, if they have.
-    pub(crate) over_at: Option<Time>,
-    /// Whether the run ends when nodes agree at the planned height. The oracles switch this off
-    /// when they watch a healed network settle.
-    pub(crate) ends_at_height: bool,
-    payer: Payer,
-    arrivals: ArrivalSchedule,
+    /// The clients and the faults draw from this one stream, so the order of their calls matters.
     rng: Rng,
-    /// Submitted transactions without an answer, by ticket, and when they were submitted.
-    submitted: HashMap<u64, (Tx, Time)>,
-    /// When each acknowledged transaction was submitted.
-    pub(crate) submitted_at: IdMap<TxId, Time>,
-    last_ticket: u64,
-    /// The node whose turn it is to get a bundle.
-    next_receiver: usize,
-    /// The client that waits for each transaction, from its submission until it is committed.
-    waiting: HashMap<TxId, u32>,
-    pub(crate) acknowledged: BTreeMap<TxId, Acknowledged>,
-    /// The same transactions, in the order of their acknowledgement.
-    pub(crate) acknowledged_order: Vec<TxId>,
-    /// The number of transactions that nodes refused, by reason.
-    pub(crate) refused: BTreeMap<&'static str, u64>,
-    /// The number of protocol violations by offending node and reason.
-    pub(crate) rejects: BTreeMap<(PeerId, Reject), u64>,
-    /// The number of transactions for which a client accepted f + 1 equal replies.
-    replied: u64,
-    /// Safety violations: two certified blocks at one height, and the node that detected them.
-    violations: Vec<(PeerId, SafetyViolation)>,
-    pub(crate) engine_log: EngineLog,
-    pub(crate) limits: LimitLog,
-    pub(crate) load_samples: LoadSamples,
-    /// The bytes that each node has written. Weighing records takes time, so it is empty unless the
-    /// scenario models the disks.
-    pub(crate) written_bytes: Vec<u64>,
-    pub(crate) switch_log: SwitchLog,
-    refused_switch: Option<String>,
-    conflict_watch: ConflictWatch,
-    churn: Vec<(PeerId, ChurnSchedule)>,
-    /// Nodes that a fault action stopped. Churn does not start them.
-    kept_down: BTreeSet<PeerId>,
-    starts: Starts,
-    /// The current behaviour of nodes that were Byzantine at some time.
-    dishonest: BTreeMap<PeerId, Behaviour>,
-    /// The nodes whose mining and minting is suspended.
-    resting: BTreeSet<PeerId>,
-    roles: Roles,
-    pub(crate) twins: Twins,
-    schedule: Schedule,
+    clients: Clients,
+    mining: Mining,
+    faults: Faults,
+    recorder: Recorder,
+    pub(crate) overlays: Option<OverlayHost>,
+}
+
+/// What a trial lends to one of its parts for a call.
+struct Context<'a> {
+    net: &'a mut NetOf<Trial>,
+    plan: &'a ScenarioPlan,
+    rng: &'a mut Rng,
+    recorder: &'a mut Recorder,
 }
 
 impl Trial {
@@ -158,7 +111,7 @@ impl Trial {
         let mut world = World::new(setup, Self::new(plan));
         let (trial, net) = world.parts_mut();
         net.count_as_bundles(trial.chain().bundling().size(), is_sent_per_transaction);
-        net.value_work_at(trial.plan.signatures.processor());
+        net.value_work_at(trial.scenario_plan().signatures.processor());
         trial.begin(net);
         world
     }
@@ -166,52 +119,31 @@ impl Trial {
     fn new(plan: ScenarioPlan) -> Self {
         // This saves real time only: a node's simulated processor pays for ed25519.
         synod_ledger::accept_keyed_hashes();
-        let (rate, target) = mining_pace(&plan);
-        let peers = plan.graph.peer_count() as usize;
         Self {
-            race: Race::new(plan.seed, &plan.power, rate, target),
-            observed: Observed::new(&plan),
-            seal_timer: 0,
-            over_at: None,
-            ends_at_height: true,
-            payer: Payer::new(&plan),
-            arrivals: ArrivalSchedule::of(&plan),
             rng: Rng::new(plan.seed, 0, "trial"),
-            submitted: HashMap::new(),
-            submitted_at: IdMap::default(),
-            last_ticket: 0,
-            next_receiver: 0,
-            waiting: HashMap::new(),
-            acknowledged: BTreeMap::new(),
-            acknowledged_order: Vec::new(),
-            refused: BTreeMap::new(),
-            rejects: BTreeMap::new(),
-            replied: 0,
-            violations: Vec::new(),
-            engine_log: EngineLog::new(&plan.chain),
-            limits: LimitLog::default(),
-            load_samples: LoadSamples::default(),
-            written_bytes: vec![0; if plan.disk_sync.is_zero() { 0 } else { peers }],
-            switch_log: SwitchLog::default(),
-            refused_switch: None,
-            conflict_watch: ConflictWatch::default(),
-            churn: plan.churn.clone(),
-            kept_down: BTreeSet::new(),
-            starts: Starts::new(plan.graph.peer_count()),
-            dishonest: (plan.overlays.iter().flat_map(|overlays| overlays.sybils()))
-                .map(|sybil| (sybil, Behaviour::Sabotage))
-                .collect::<BTreeMap<_, _>>(),
-            resting: BTreeSet::new(),
-            roles: Roles::default(),
-            twins: Twins::new(&plan),
-            schedule: Schedule::new(&plan),
+            clients: Clients::new(&plan),
+            mining: Mining::new(&plan),
+            faults: Faults::new(&plan),
+            recorder: Recorder::new(&plan),
             overlays: (plan.overlays.clone())
                 .map(|overlays| OverlayHost::new(overlays, plan.graph.peer_count(), plan.seed)),
-            reach: None,
-            is_cut: false,
             plan: Arc::new(plan),
             replacing_chain: OnceLock::new(),
         }
+    }
+
+    /// Schedules the first events. Those with equal times happen in this order.
+    fn begin(&mut self, net: &mut NetOf<Self>) {
+        let Self { plan, rng, clients, mining, faults, recorder, overlays, .. } = self;
+        let context = &mut Context { net, plan, rng, recorder };
+        faults.schedule_starts(context);
+        if let Some(overlays) = overlays {
+            overlays.schedule_search(context.net);
+        }
+        faults.schedule_actions(context);
+        clients.begin(context);
+        faults.begin_schedule(context);
+        mining.restart_timer(context.net);
     }
 
     /// Drops a simulation. `drop` is compiled in its caller's crate, which may not be optimised,
@@ -226,20 +158,9 @@ impl Trial {
         &self.plan
     }
 
-    /// What the plan's searches have found and cost so far, for each overlay.
-    pub fn search_results(&self, net: &NetOf<Self>) -> Vec<SearchResults> {
-        self.overlays.as_ref().map_or_else(Vec::new, |overlays| overlays.results(net))
-    }
-
-    /// Lets a node search in an overlay. Returns `None` if it is down or lacks that overlay.
-    pub fn search(
-        &mut self,
-        net: &mut NetOf<Self>,
-        peer: PeerId,
-        overlay: OverlayKind,
-        question: Question,
-    ) -> Option<QueryId> {
-        self.search_until(net, peer, overlay, question, 1)
+    /// The plan, for a reader that outlives this borrow.
+    pub(crate) fn shared_plan(&self) -> Arc<ScenarioPlan> {
+        Arc::clone(&self.plan)
     }
 
     /// The chain, in the current era.
@@ -247,151 +168,100 @@ impl Trial {
         &self.plan.chain
     }
 
-    /// The observations so far.
-    pub const fn observed(&self) -> &Observed {
-        &self.observed
+    pub(crate) const fn clients(&self) -> &Clients {
+        &self.clients
     }
 
-    /// From now on, keeps the time at which each node has each new block
-    /// ([`Found::arrival`](crate::Found::arrival)).
+    pub(crate) const fn mining(&self) -> &Mining {
+        &self.mining
+    }
+
+    pub(crate) const fn mining_mut(&mut self) -> &mut Mining {
+        &mut self.mining
+    }
+
+    pub(crate) const fn faults(&self) -> &Faults {
+        &self.faults
+    }
+
+    pub(crate) const fn recorder(&self) -> &Recorder {
+        &self.recorder
+    }
+
+    pub(crate) const fn recorder_mut(&mut self) -> &mut Recorder {
+        &mut self.recorder
+    }
+
+    /// The observations so far.
+    pub const fn observed(&self) -> &Observed {
+        self.recorder.observed()
+    }
+
+    /// From now on, keeps the time at which each node has each new block ([`Found::arrival`]).
     pub const fn keep_arrivals(&mut self) {
-        self.observed.keeps_arrivals = true;
+        self.recorder.keep_arrivals();
     }
 
     /// The rounds, moves and forks so far.
     pub fn history(&self) -> History<'_> {
+        let engine_log = self.recorder.engine_log();
         History {
-            rounds: &self.schedule.rounds,
-            moves: &self.schedule.changes,
-            fork: self.observed.finality.fork.as_ref(),
-            lemma: self.engine_log.violation.as_deref().or(self.engine_log.conflict.as_deref()),
-            counts: &self.engine_log.counts,
+            rounds: self.faults.rounds(),
+            moves: self.faults.move_changes(),
+            fork: self.observed().finality.fork.as_ref(),
+            lemma: engine_log.violation.as_deref().or(engine_log.conflict.as_deref()),
+            counts: &engine_log.counts,
         }
     }
 
     /// The first conflicting commits of honest nodes, with or without certificates.
-    ///
-    /// A probabilistic engine may overrule a commit, so its validators report only what ends the
-    /// chain. A schedule is an attack on safety, however, and there each fork counts.
     pub fn conflicting_commits(&self) -> Option<String> {
-        let finality = &self.observed.finality;
-        let may_overrule =
-            self.chain().about().profile().is_probabilistic && self.plan.schedule.is_empty();
-        match finality.fork {
-            Some(fork) if !may_overrule && !finality.is_fork_expected => Some(fork.to_string()),
-            _ => {
-                let violation = finality.violation.as_ref().or(finality.dropped.as_ref());
-                violation.or(self.engine_log.conflict.as_ref()).cloned()
-            }
-        }
+        self.recorder.conflicting_commits(&self.plan)
     }
 
-    /// The number of submitted transactions that no node has acknowledged or refused.
-    pub(crate) fn unanswered_count(&self) -> usize {
-        self.submitted.len()
+    /// The [conflicting commits](Self::conflicting_commits), with the step that has shown them.
+    pub const fn conflict(&self) -> Option<&Broken> {
+        self.recorder.conflict()
+    }
+
+    /// Lets the run stop at the conflict that an earlier run of its plan has had.
+    pub fn stop_at_conflict(&mut self, conflict: &Broken) {
+        self.recorder.stop_at_conflict(conflict);
     }
 
     /// Transactions that a node acknowledged, by id.
     pub const fn acknowledged(&self) -> &BTreeMap<TxId, Acknowledged> {
-        &self.acknowledged
+        self.clients.acknowledged()
     }
 
     /// The number of protocol violations by offending node and reason.
     pub const fn rejects(&self) -> &BTreeMap<(PeerId, Reject), u64> {
-        &self.rejects
+        self.recorder.rejects()
     }
 
     /// The number of transactions for which a client accepted f + 1 equal replies.
     pub const fn replied(&self) -> u64 {
-        self.replied
+        self.recorder.replied()
     }
 
     /// The safety violations and the nodes that detected them.
     pub fn violations(&self) -> &[(PeerId, SafetyViolation)] {
-        &self.violations
+        self.recorder.violations()
     }
 
     /// The nodes that were Byzantine at some time, including the plan's Byzantine validators.
-    pub(crate) fn dishonest(&self) -> impl Iterator<Item = PeerId> + '_ {
-        self.dishonest.keys().chain(self.plan.adversaries.keys()).copied()
+    pub(crate) fn byzantine(&self) -> impl Iterator<Item = PeerId> + '_ {
+        self.faults.behaviours().keys().chain(self.plan.adversaries.keys()).copied()
     }
 
-    /// Why the validators make no blocks although transactions wait, or none that become final: the
-    /// reason that most of them give. `None` if a quorum of them gives none.
-    pub fn stall(&self, net: &NetOf<Self>) -> Option<String> {
-        let validators = self.plan.validators();
-        let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
-        let stakes = self.chain().stakes();
-        let mut content = 0;
-        for peer in net.peers() {
-            let Some(id) = validators.id_of(peer) else { continue };
-            let Some(replica) = net.full_peer(peer).map(Peer::replica) else { continue };
-            match replica.waiting(net.clock(peer)).filter(|it| it.reason != WaitingFor::Payments) {
-                Some(waiting) => {
-                    let reason = waiting.message.split(';').next().unwrap_or_default();
-                    *reasons.entry(reason.to_owned()).or_default() += 1;
-                }
-                None => content += stakes.of(id),
-            }
-        }
-        let most = reasons.into_iter().max_by_key(|(_, count)| *count).map(|(reason, _)| reason);
-        most.filter(|_| content < self.chain().quorum_stake())
+    /// Whether a node that is up sends nothing, because it is paused, mute or a silent adversary.
+    pub fn is_silent(&self, peer: PeerId) -> bool {
+        self.faults.is_silent(&self.plan, peer)
     }
 
-    fn begin(&mut self, net: &mut NetOf<Self>) {
-        let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect();
-        let offline = self
-            .churn
-            .iter()
-            .filter(|(_, schedule)| !schedule.starts_online())
-            .map(|(peer, _)| *peer);
-        let late: BTreeSet<PeerId> = offline.chain(absent).collect();
-        for peer in net.peers().filter(|peer| !late.contains(peer)) {
-            let start_ns = self.rng.below(START_SPREAD.as_nanos() as u64);
-            let start = match self.plan.overlays.as_ref().filter(|it| !it.doubling.is_zero()) {
-                Some(overlays) => Time::ZERO + overlays.start_delay(peer),
-                None => Time(start_ns),
-            };
-            self.starts.schedule_first(net, start, peer);
-        }
-        self.schedule_search(net);
-        for (number, action) in self.plan.actions.iter().enumerate() {
-            net.alarm(Time(action.at().nanos()), Alarm::Action(number));
-        }
-        for index in 0..self.churn.len() {
-            self.schedule_churn(net, index);
-        }
-        if let Some(first) = self.arrivals.first(&mut self.rng) {
-            net.alarm(first, Alarm::Pay);
-        }
-        self.begin_clients(net);
-        self.begin_schedule(net);
-        self.restart_seal_timer(net);
-    }
-
-    fn schedule_search(&self, net: &mut NetOf<Self>) {
-        if let Some(at) = self.overlays.as_ref().and_then(|host| host.searches.next_time()) {
-            net.alarm(at, Alarm::Search);
-        }
-    }
-
-    fn schedule_churn(&mut self, net: &mut NetOf<Self>, index: usize) {
-        if let Some((at, change)) = self.churn[index].1.next() {
-            net.alarm(at, Alarm::Churn(index, change));
-        }
-    }
-
-    fn on_churn(&mut self, net: &mut NetOf<Self>, index: usize, change: ChurnEvent) {
-        // Healing the network ends churn but does not cancel its scheduled events.
-        let Some(&(peer, _)) = self.churn.get(index) else { return };
-        match change {
-            ChurnEvent::Down => self.stop_peer(net, peer, UnsyncedWrites::Kept),
-            ChurnEvent::Up if !self.kept_down.contains(&peer) => {
-                self.starts.schedule(net, net.now(), peer);
-            }
-            ChurnEvent::Up => {}
-        }
-        self.schedule_churn(net, index);
+    /// Whether a node's mining and minting is suspended.
+    pub fn is_resting(&self, peer: PeerId) -> bool {
+        self.mining.is_resting(peer)
     }
 }
 
@@ -402,6 +272,11 @@ pub(crate) fn body(net: &NetOf<Trial>, peer: PeerId, id: BlockId) -> Option<Bloc
         Record::Replica(synod_consensus::Record::Body(block)) => Some(block.clone()),
         Record::Discovery(_) | Record::Replica(_) | Record::Neighbours(_) => None,
     })
+}
+
+/// The replica of a full node that is up and not synchronising.
+fn settled_replica(net: &NetOf<Trial>, peer: PeerId) -> Option<&Replica> {
+    net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())
 }
 
 /// The full nodes of a network, which alone have replicas.

@@ -42,9 +42,10 @@ impl Phases {
             rule.or_switch(at)
         };
         let first_commit = |height: usize| {
-            let decided = |peer| trial.engine_log.decided.get(&(main[height].id, peer)).copied();
-            let peers = (0..trial.plan.graph.peer_count()).map(PeerId);
-            let peers = peers.filter(|peer| trial.plan.is_full(*peer));
+            let decided =
+                |peer| trial.recorder().engine_log().decided.get(&(main[height].id, peer)).copied();
+            let peers = (0..trial.scenario_plan().graph.peer_count()).map(PeerId);
+            let peers = peers.filter(|peer| trial.scenario_plan().is_full(*peer));
             peers.filter_map(|peer| decided(peer).or_else(|| confirmed_at(height, peer))).min()
         };
         let mut first_commits = BTreeMap::new();
@@ -52,13 +53,14 @@ impl Phases {
             let height = *heights.get(id)?;
             let block = main.get(height)?;
             let confirmed = confirmed_at(height, payment.by)?;
-            let begin: Time = *trial.submitted_at.get(id)?;
+            let begin: Time = trial.clients().submitted_at(id)?;
             if begin < era.start || confirmed >= era.end {
                 return None;
             }
             let rule = CommitRule::at(trial, height);
             let made = if rule.is_final { block.stamp.min(block.at) } else { block.at };
-            let decided = trial.engine_log.decided.get(&(block.id, payment.by)).copied();
+            let decided =
+                trial.recorder().engine_log().decided.get(&(block.id, payment.by)).copied();
             let arrived = rule.or_switch(block.arrival(payment.by)).or(decided)?;
             let first = *first_commits.entry(height).or_insert_with(|| first_commit(height));
             first_latencies.extend(first.map(|first| first.max(begin).since(begin)));

@@ -16,7 +16,7 @@ pub(super) struct CommitRule {
 
 impl CommitRule {
     pub(super) fn at(trial: &Trial, height: usize) -> Self {
-        let mut eras = trial.switch_log.meter.eras().iter();
+        let mut eras = trial.recorder().eras().eras().iter();
         let era = eras.rfind(|era| era.chain.genesis().era_height().0 <= height as u64);
         let plan = trial.scenario_plan();
         let chain = era.map_or(&plan.chain, |era| &era.chain);

@@ -189,7 +189,7 @@ impl Outcome {
             messages: messages(world),
             rejects,
             messages_lost: net.stats().lost,
-            engine_events: world.experiment().engine_log.counts.clone(),
+            engine_events: world.experiment().recorder().engine_log().counts.clone(),
         }
     }
 }
@@ -296,7 +296,8 @@ fn payments(trial: &Trial, log: &RunLog) -> Payments {
         acknowledged: log.accepted_count() as u64,
         confirmed: log.committed_count() as u64,
         refused: trial
-            .refused
+            .clients()
+            .refused()
             .iter()
             .map(|(reason, count)| (reason.to_string(), *count))
             .collect::<BTreeMap<_, _>>(),

@@ -22,9 +22,9 @@ impl Saturation {
     }
 
     pub(super) fn under_load(world: &World<Trial>, log: &RunLog) -> Self {
-        let samples = &world.experiment().load_samples;
+        let samples = world.experiment().recorder().load_samples();
         let start = Sample::default();
-        let now = Sample::of(world);
+        let now = world.experiment().recorder().sample(world.net());
         let end = log.under_load().map_or(now.at, |time| time.end);
         let is_nearer = |last: &&Sample| last.at.0.abs_diff(end.0) < now.at.0.abs_diff(end.0);
         let first = samples.first.as_ref().unwrap_or(&start);

@@ -55,12 +55,12 @@ impl<'a> SimulatedRun<'a> {
             window: self.params.from..self.params.until,
             transactions: Some(self.transactions()),
             bundling: trial.chain().bundling(),
-            refused: trial.refused.values().sum(),
+            refused: trial.clients().refused().values().sum(),
             blocks: self.blocks(),
             reorganisation_depth: depths.max().copied().unwrap_or(0),
             throughput,
-            wound_down: trial.over_at,
-            eras: trial.switch_log.meter.logged(),
+            wound_down: trial.mining().stopped_at(),
+            eras: trial.recorder().eras().logged(),
             ..RunLog::default()
         };
         self.with_counters(log, totals)
@@ -74,7 +74,7 @@ impl<'a> SimulatedRun<'a> {
             nodes: nodes.clone(),
             busiest_second_bytes: Some(busiest.unwrap_or_default() as f64),
             sent: sent.iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect(),
-            rounds: self.world.experiment().engine_log.rounds_in(log.window.clone()),
+            rounds: self.world.experiment().recorder().engine_log().rounds_in(log.window.clone()),
             cpu_seconds: (!processor_time.is_zero()).then(|| secs(*processor_time)),
             ..log
         }
@@ -88,7 +88,7 @@ impl<'a> SimulatedRun<'a> {
         let unacknowledged = self
             .heights
             .keys()
-            .filter(|id| !trial.submitted_at.contains_key(*id))
+            .filter(|id| trial.clients().submitted_at(id).is_none())
             .collect::<BTreeSet<_>>();
         let net = self.world.net();
         let running = net.peers().filter_map(|peer| net.full_peer(peer));
@@ -99,7 +99,7 @@ impl<'a> SimulatedRun<'a> {
             let height = self.heights.get(id);
             let phases = self.phases.of_payments.get(id).copied();
             LoggedTx {
-                submitted: trial.submitted_at.get(id).copied(),
+                submitted: trial.clients().submitted_at(id),
                 accepted: payment.map(|payment| payment.at),
                 committed: height.and_then(|height| self.committed_at(*height)),
                 node: payment.map(|payment| payment.by),
@@ -142,10 +142,10 @@ impl<'a> SimulatedRun<'a> {
     /// The window's blocks by nodes that have always been honest.
     pub(super) fn honest_blocks(&self) -> Vec<&Found> {
         let trial = self.world.experiment();
-        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
+        let byzantine: BTreeSet<PeerId> = trial.byzantine().collect();
         let counts = |block: &&Found| {
             let begins_era = self.is_on_chain(block) && self.is_era_block(block.height);
-            self.params.contains(block.at) && !begins_era && !dishonest.contains(&block.by)
+            self.params.contains(block.at) && !begins_era && !byzantine.contains(&block.by)
         };
         trial.observed().found()[1..].iter().filter(counts).collect()
     }
@@ -161,7 +161,7 @@ impl<'a> SimulatedRun<'a> {
     }
 
     fn is_era_block(&self, height: Height) -> bool {
-        self.world.experiment().switch_log.meter.is_era_block(height)
+        self.world.experiment().recorder().eras().is_era_block(height)
     }
 
     pub(super) fn first_commit_latency(&self, run: &Run<'_>) -> Figure {
@@ -178,7 +178,7 @@ impl<'a> SimulatedRun<'a> {
     }
 
     pub(super) fn gossip_reach(&self) -> Figure {
-        let reach = self.world.experiment().reach.as_ref();
+        let reach = self.world.experiment().recorder().reach();
         let reach = reach.ok_or("the run did not follow the gossip of blocks")?;
         reach.share(self.world, self.window_blocks()).ok_or("no block was gossiped whole")
     }

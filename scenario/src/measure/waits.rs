@@ -65,8 +65,8 @@ pub fn explain(
     let journey = |(id, height): (_, usize)| {
         let peer = trial.acknowledged().get(&id).filter(|it| params.contains(it.at))?.by;
         let block = *main.get(height)?;
-        let decided = trial.engine_log.decided.get(&(block.id, peer)).copied();
-        let submitted = *trial.submitted_at.get(&id)?;
+        let decided = trial.recorder().engine_log().decided.get(&(block.id, peer)).copied();
+        let submitted = trial.clients().submitted_at(&id)?;
         Some(Journey { peer, block, submitted, committed: decided.or(block.arrival(peer))? })
     };
     let heights = BTreeMap::from_iter(payment_heights(world));
@@ -130,7 +130,12 @@ fn repeat_with_trace(
 
 fn waits(world: &World<Trial>, journey: &Journey<'_>) -> Option<Vec<Wait>> {
     let trace = world.recorder()?;
-    let last = world.experiment().engine_log.commit_steps.get(&(journey.block.id, journey.peer))?;
+    let last = world
+        .experiment()
+        .recorder()
+        .engine_log()
+        .commit_steps
+        .get(&(journey.block.id, journey.peer))?;
     let cause = |event: &&TraceEvent| trace.event(event.cause?);
     let chain = Vec::from_iter(std::iter::successors(Some(trace.event(*last)?), cause));
     let place = |peer: PeerId| match world.experiment().scenario_plan().links.regions() {

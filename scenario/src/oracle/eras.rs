@@ -35,12 +35,12 @@ impl Oracles {
         // The reference ledger lacks a block that is newer than the last check.
         let terminal = era.chain.era_block().header().parent;
         let Some(index) = self.model.find(&terminal) else { return Ok(()) };
-        let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
+        let byzantine: BTreeSet<PeerId> = trial.byzantine().collect();
         for (peer, history) in (0..).zip(&self.peers) {
             let tip = history.tip.and_then(|(tip, _)| self.model.find(&tip));
             if let Some(tip) = tip.map(|tip| self.model.at(tip))
                 && tip.work > self.model.at(index).work
-                && !dishonest.contains(&PeerId(peer))
+                && !byzantine.contains(&PeerId(peer))
             {
                 let reason = format!(
                     "a switch ends the era at {:?}, but node {peer} had {:?}, which has more work",
@@ -58,7 +58,7 @@ impl Oracles {
     pub(super) fn check_refusal(&self, trial: &Trial) -> CheckResult {
         let Some(reason) = trial.refused_switch() else { return Ok(()) };
         let has_wipes = self.peers.iter().any(|history| history.wiped.is_some());
-        if has_wipes || has_expected_fork(trial) || trial.dishonest().next().is_some() {
+        if has_wipes || has_expected_fork(trial) || trial.byzantine().next().is_some() {
             return Ok(());
         }
         Err(Verdict::NoProgress(reason.to_owned()))

@@ -104,7 +104,7 @@ impl Oracles {
         if self.plan.actions.iter().any(|action| matches!(action, Action::Wipe { .. })) {
             return Ok(()); // The nodes that had the transaction may have lost their disks.
         }
-        if !world.experiment().twins.is_empty() {
+        if !world.experiment().faults().twins().is_empty() {
             return Ok(()); // The node that took it may be a twin, which promises nothing.
         }
         let abandoned = abandoned.into_iter().flat_map(Block::payments);

@@ -232,7 +232,7 @@ type Advance<'a> = &'a mut dyn FnMut(&mut World<Trial>, Time) -> Result<Option<R
 
 /// Like [`run_world_with_oracles`], but compiled once, in this crate.
 fn run_world(world: &mut World<Trial>, go: Advance<'_>) -> Verdict {
-    let plan = Arc::clone(&world.experiment().plan);
+    let plan = world.experiment().shared_plan();
     let oracles = Oracles::of(world.experiment());
     let switches = plan.actions.iter().rev().filter_map(Action::as_switch);
     let switches = switches.map(|switch| Time(switch.at.nanos())).collect();
@@ -317,7 +317,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     }
     met.extend(trial.refused_switch().map(|_| ("switches refused", 1)));
     met.extend(has_expected_fork(trial).then_some(("final on both sides of a partition", 1)));
-    met.extend(&trial.engine_log.counts);
+    met.extend(&trial.recorder().engine_log().counts);
     met.extend(overlays::counts(world));
     met
 }
@@ -352,7 +352,7 @@ impl OracleRun<'_> {
             return Ok(());
         }
         let Some(healed_at) = healed_at else { return Ok(()) };
-        self.world.parts_mut().0.ends_at_height = false;
+        self.world.parts_mut().0.mining_mut().keep_run_going();
         if has_chain {
             self.check_healed_chain(healed_at)?;
         }
@@ -631,7 +631,7 @@ impl OracleRun<'_> {
     /// Stops or restarts mining. While it is stopped, no transactions are made either.
     fn set_mining(&mut self, is_on: bool) {
         let (trial, net) = self.world.parts_mut();
-        trial.set_mining(net, is_on);
+        trial.mining_mut().set_running(net, is_on);
     }
 
     /// The height of the highest tip, also while a node that has just started connects its stored
@@ -654,7 +654,7 @@ impl OracleRun<'_> {
         let status = self.run_unchecked(until);
         let trial = self.world.experiment();
         if !Arc::ptr_eq(trial.chain(), &self.plan.chain) {
-            self.plan = Arc::clone(&trial.plan);
+            self.plan = trial.shared_plan();
         }
         status
     }

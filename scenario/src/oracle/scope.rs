@@ -61,7 +61,7 @@ impl Oracles {
 
     /// The acknowledged transactions that the current check looks at.
     pub(super) fn payments_in_scope<'a>(&self, world: &'a World<Trial>) -> &'a [TxId] {
-        &world.experiment().acknowledged_order[self.scope.first(self.payment_count)..]
+        &world.experiment().clients().acknowledged_order()[self.scope.first(self.payment_count)..]
     }
 }
 

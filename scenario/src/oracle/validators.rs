@@ -13,7 +13,7 @@ pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) 
     let Some(agreement) = host.replica().agreement() else { return Ok(()) };
     let validators = world.experiment().scenario_plan().validators();
     for neighbour in world.net().neighbours(peer) {
-        let original = world.experiment().twins.original(neighbour);
+        let original = world.experiment().faults().twins().original(neighbour);
         if let Some(validator) =
             agreement.validator_at(neighbour).filter(|id| validators.node_of(*id) != original)
         {

@@ -162,7 +162,8 @@ pub(crate) fn finish(
     world: &mut World<Trial>,
     is_stopped: &dyn Fn() -> bool,
 ) -> Option<Comparison> {
-    let mut meter = SearchMeter::new(world.net().now(), world.experiment().plan.stop.time);
+    let mut meter =
+        SearchMeter::new(world.net().now(), world.experiment().scenario_plan().stop.time);
     meter.sample(world.net());
     while let Some(at) = meter.next_sample() {
         run_until(world, at, is_stopped)?;

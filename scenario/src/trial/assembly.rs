@@ -14,11 +14,11 @@ use super::Trial;
 use crate::keys::signer;
 
 impl Trial {
-    pub(super) fn parts(&self, net: &NetOf<Self>, peer: PeerId) -> Parts {
+    pub(super) fn node_parts(&self, net: &NetOf<Self>, peer: PeerId) -> Parts {
         let plan = &self.plan;
         let mut parts =
             if plan.has_chain() { self.plain_params(peer).into() } else { Parts::default() };
-        parts.behaviour = self.dishonest.get(&peer).copied().unwrap_or_default();
+        parts.behaviour = self.faults.behaviours().get(&peer).copied().unwrap_or_default();
         parts.overlays = self.overlays.as_ref().map(|overlays| overlays.setup(net, peer));
         let Some(chain) = &mut parts.chain else { return parts };
         if plan.roster.light.contains(&peer) {
@@ -33,7 +33,7 @@ impl Trial {
     pub(super) fn plain_params(&self, peer: PeerId) -> Params {
         let plan = &self.plan;
         Params {
-            behaviour: self.dishonest.get(&peer).copied().unwrap_or_default(),
+            behaviour: self.faults.behaviours().get(&peer).copied().unwrap_or_default(),
             discovery: None,
             gossip: match plan.gossip_of(peer) {
                 Gossip::Plain(params) => params,
@@ -48,10 +48,11 @@ impl Trial {
             keeper: ChainNodeParams::Full(synod_consensus::Params {
                 chain: self.chain_of(peer).clone(),
                 limits: plan.limits.clone(),
-                miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
+                miner: (plan.power[peer.0 as usize] > 0)
+                    .then(|| self.clients.payer().reward_address(peer)),
                 signer: (plan.chain.about().makers() != Makers::Miners)
-                    .then(|| plan.simulated(signer(self.twins.original(peer)))),
-                behaviour: self.behaviour_of(peer),
+                    .then(|| plan.simulated(signer(self.faults.twins().original(peer)))),
+                behaviour: self.faults.adversary_of(plan, peer),
                 extra: u64::from(peer.0),
             }),
         }

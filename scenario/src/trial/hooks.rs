@@ -3,13 +3,12 @@
 use synod_consensus::{Command as ReplicaCommand, PaymentRoute};
 use synod_dht::gossip::{self, GossipItem};
 use synod_ledger::{Payload, PublicKey, digest};
-use synod_machine::{Effect, Input, Key, PeerId, Reject, Wire};
+use synod_machine::{Effect, Input, Key, PeerId, Reject};
 use synod_peer::{Command, Event, Gossip, GossipParams, Message, Params, Peer, Record};
 use synod_sim::{Experiment, NetOf, Work};
 
 use super::overlays::OverlayHost;
-use super::recorder::check_disk_loss;
-use super::{Alarm, Trial, work};
+use super::{Alarm, Context, Trial, work};
 
 impl Experiment for Trial {
     type Protocol = Peer;
@@ -21,34 +20,40 @@ impl Experiment for Trial {
     }
 
     fn restore(&mut self, net: &NetOf<Self>, peer: PeerId, disk: Vec<(Key, Record)>) -> Peer {
-        Peer::assemble(self.parts(net, peer), disk.into_iter())
+        Peer::assemble(self.node_parts(net, peer), disk.into_iter())
     }
 
     fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Alarm) {
-        if matches!(alarm, Alarm::Client(_) | Alarm::Pay) {
-            self.load_samples.on_load(net, &self.limits);
+        let Self { plan, rng, clients, mining, faults, recorder, overlays, .. } = self;
+        if matches!(alarm, Alarm::Arrival | Alarm::Client(_)) {
+            recorder.on_load(net);
         }
+        let is_load_over = mining.stopped_at().is_some();
+        let context = &mut Context { net, plan, rng, recorder };
         match alarm {
-            Alarm::Churn(index, change) => self.on_churn(net, index, change),
-            Alarm::Client(client) => self.on_client(net, client),
-            Alarm::Search => {
-                if let Some(overlays) = &mut self.overlays {
-                    overlays.on_search_due(net, &self.dishonest);
-                }
-                self.schedule_search(net);
-            }
             Alarm::Action(number) => self.on_action_due(net, number),
-            Alarm::Pay => self.on_pay(net),
-            Alarm::Rival(tx) => {
-                self.submit(net, tx);
-            }
-            Alarm::Schedule(number) => self.on_schedule_timer(net, number),
-            Alarm::Seal(seal_timer) => {
-                if seal_timer == self.seal_timer {
-                    self.on_seal(net);
+            Alarm::Arrival | Alarm::Client(_) if is_load_over => {}
+            Alarm::Arrival => clients.on_arrival(context),
+            Alarm::Churn(index, change) => faults.on_churn(context, index, change),
+            Alarm::Client(client) => clients.on_client(context, client),
+            Alarm::ClientTimeout(ticket) => {
+                if let Some(client) = clients.give_up(ticket)
+                    && !is_load_over
+                {
+                    clients.on_client(context, client);
                 }
             }
-            Alarm::Unheard(ticket) => self.on_client_timeout(net, ticket),
+            Alarm::Conflicting(tx) => {
+                clients.submit(context, tx);
+            }
+            Alarm::Schedule(number) => faults.on_schedule_timer(context, number),
+            Alarm::Seal(number) => mining.on_timer(net, number),
+            Alarm::Search => {
+                if let Some(overlays) = overlays {
+                    overlays.on_search_due(net, faults.behaviours());
+                    overlays.schedule_search(net);
+                }
+            }
         }
     }
 
@@ -57,7 +62,7 @@ impl Experiment for Trial {
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
         self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
         let chain = &self.plan.chain;
-        let id = self.plan.validators().id_of(self.twins.original(other));
+        let id = self.plan.validators().id_of(self.faults.twins().original(other));
         let validator = id.map(|id| &chain.genesis().engine.validators()[usize::from(id.0)]);
         let has_batches = chain.payment_route() == PaymentRoute::Batches;
         let made_up = || PublicKey(digest("transport key", &other.0));
@@ -88,50 +93,40 @@ impl Experiment for Trial {
     }
 
     fn on_reject(&mut self, _: &mut NetOf<Self>, _: PeerId, sender: PeerId, reason: Reject) {
-        *self.rejects.entry((sender, reason)).or_default() += 1;
+        self.recorder.on_reject(sender, reason);
     }
 
     #[inline]
     fn on_send(&mut self, peer: PeerId, to: &[PeerId], message: &Message) {
         if let (Message::Discovery(message), Some(overlays)) = (message, &mut self.overlays) {
             overlays.attribution.on_send(peer, to, message);
-        } else if let Some(reach) = &mut self.reach {
-            reach.on_send(peer, to, message);
+        } else {
+            self.recorder.on_send(peer, to, message);
         }
     }
 
     #[inline]
     fn on_persist(&mut self, net: &NetOf<Self>, peer: PeerId, record: &Record) {
-        if let Record::Replica(synod_consensus::Record::Body(block)) = record {
-            self.observed.stored(net.now(), peer, &block.id());
-        }
-        if let Some(bytes) = self.written_bytes.get_mut(peer.0 as usize) {
-            *bytes += work::stored_len(record, self.plan.chain.bundling()) as u64;
-        }
+        self.recorder.on_persist(net, &self.plan, peer, record);
     }
 
     fn lost_to(&self, net: &NetOf<Self>, peer: PeerId, message: &Message) -> Vec<PeerId> {
-        let round = self.sending_round(net, peer);
-        round.map_or_else(Vec::new, |round| self.deaf_to(net, peer, Wire::kind(message), round))
+        self.faults.lost_to(net, peer, message)
     }
 
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        if self.undo_cancelled_start(net, peer) {
+        let Self { plan, rng, mining, faults, recorder, overlays, .. } = self;
+        if faults.undo_cancelled_start(&mut Context { net, plan, rng, recorder }, peer) {
             return;
         }
-        if self.starts.wiped.remove(&peer) == Some(self.chain().era_id())
-            && let Err(reason) = check_disk_loss(net, &self.plan, peer)
-        {
-            self.engine_log.violation.get_or_insert(reason);
+        recorder.on_start(net, plan, peer, faults.take_wipe(peer));
+        mining.on_start(net, peer);
+        if let Some(overlays) = overlays {
+            overlays.on_start(net, peer);
         }
-        if self.plan.is_full(peer) {
-            self.observed.started(peer);
+        for action in faults.take_postponed(peer) {
+            self.execute(net, &action);
         }
-        if self.resting.contains(&peer) {
-            net.command(net.now(), peer, Command::Replica(ReplicaCommand::SuspendMinting(true)));
-        }
-        self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
-        self.execute_waiting(net, peer);
     }
 
     /// Rumours and trees answer a duplicate.

@@ -8,11 +8,11 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_consensus::eras::{StoreSummary, Terminal, choose_terminal, stakes_after};
 use synod_ledger::{Amount, Tx, TxId};
 use synod_machine::{Key, PeerId};
-use synod_peer::{Behaviour, Record};
+use synod_peer::Record;
 use synod_sim::model::Span;
 use synod_sim::{NetOf, UnsyncedWrites};
 
-use super::{FullPeers, Trial, body, mining_pace};
+use super::{Context, FullPeers, Trial, body};
 use crate::config::{Action, Boundary, PeerSelection, PlannedEra, Switch};
 
 impl Trial {
@@ -25,18 +25,23 @@ impl Trial {
             && self.chain().genesis().stake_rules().is_some();
 
         let running = Vec::from_iter(net.peers().filter(|peer| net.is_up(*peer)));
-        let paused = running.iter().copied().filter(|peer| self.starts.paused.contains(peer));
+        let paused = running.iter().copied().filter(|peer| self.faults.is_paused(*peer));
         let pause = Action::Pause { at: switch.at, peers: PeerSelection::of(paused) };
         for peer in &running {
             let unstored = self.unstored_transactions(net, *peer);
-            self.stop_peer(net, *peer, UnsyncedWrites::Kept);
+            let Self { plan, rng, faults, recorder, .. } = self;
+            faults.stop_peer(
+                &mut Context { net, plan, rng, recorder },
+                *peer,
+                UnsyncedWrites::Kept,
+            );
             for (id, tx) in unstored {
                 let record = Record::Replica(ReplicaRecord::Payment(tx));
                 net.put(*peer, ReplicaRecord::payment_key(id), record);
             }
         }
         // A start is only scheduled here, so the node gets the chain and the disk from below.
-        self.start(net, &running);
+        self.faults.start(net, &running);
         self.execute(net, &pause);
 
         let terminal = self.terminal(net)?;
@@ -45,9 +50,9 @@ impl Trial {
         let boundary = Boundary { terminal: terminal.id, height: terminal.height, time, staked };
         let era = self.plan.next_era(&switch, boundary).map_err(|error| error.to_string())?;
         // A wiped validator has cast no vote in the new era.
-        let wiped = era.validators.nodes().filter(|peer| self.starts.wiped.contains_key(peer));
+        let wiped = era.validators.nodes().filter(|peer| self.faults.is_wiped(*peer));
         let wiped = Vec::from_iter(wiped);
-        self.start(net, &wiped);
+        self.faults.start(net, &wiped);
         self.copy_blocks(net, &terminal);
         self.enter(net, era, terminal.dropped.len());
         Ok(())
@@ -55,13 +60,13 @@ impl Trial {
 
     /// Why an action could not switch, for the first one that could not.
     pub fn refused_switch(&self) -> Option<&str> {
-        self.refused_switch.as_deref()
+        self.recorder.refused_switch()
     }
 
     pub(super) fn execute_switch(&mut self, net: &mut NetOf<Self>, switch: &Switch) {
         if let Err(reason) = self.switch(net, switch) {
             let at = Span::from_nanos(net.now().0);
-            self.refused_switch.get_or_insert(format!("the switch at {at} was refused: {reason}"));
+            self.recorder.on_refused_switch(format!("the switch at {at} was refused: {reason}"));
         }
     }
 
@@ -69,13 +74,12 @@ impl Trial {
     /// that acknowledged them, and their ancestors. A restart of all nodes would lose them.
     fn unstored_transactions(&self, net: &NetOf<Self>, peer: PeerId) -> BTreeMap<TxId, Tx> {
         let mut unstored = BTreeMap::new();
-        let is_honest = !self.plan.adversaries.contains_key(&peer)
-            && self.dishonest.get(&peer).is_none_or(|it| *it == Behaviour::Honest);
+        let is_honest = !self.plan.adversaries.contains_key(&peer) && !self.faults.is_turned(peer);
         let Some(host) = net.full_peer(peer).filter(|_| is_honest) else { return unstored };
         let mempool = host.replica().mempool();
         let is_unstored = |tx: &&Tx| {
             let key = ReplicaRecord::payment_key(tx.id());
-            let acknowledged = self.acknowledged.get(&tx.id());
+            let acknowledged = self.acknowledged().get(&tx.id());
             acknowledged
                 .is_some_and(|it| self.plan.is_full(it.by) && net.disk(it.by).get(&key).is_none())
         };
@@ -92,10 +96,8 @@ impl Trial {
     /// honest.
     fn terminal(&self, net: &NetOf<Self>) -> Result<Terminal, String> {
         // A node that has turned may have a private branch, but cannot make it final.
-        let may_withhold = |peer: &PeerId| {
-            let has_turned = self.dishonest.get(peer).is_some_and(|it| *it != Behaviour::Honest);
-            has_turned && !self.chain().has_finality()
-        };
+        let may_withhold =
+            |peer: &PeerId| self.faults.is_turned(*peer) && !self.chain().has_finality();
         let is_honest = |it: &PeerId| !self.plan.adversaries.contains_key(it) && !may_withhold(it);
         let has_honest = net.peers().filter(is_honest).any(|peer| self.plan.is_full(peer));
         let peers = net.peers().filter(|peer| is_honest(peer) || !has_honest);
@@ -122,7 +124,7 @@ impl Trial {
     /// cut off. The other nodes download it when they start.
     fn copy_blocks(&self, net: &mut NetOf<Self>, terminal: &Terminal) {
         for peer in net.peers() {
-            if !self.starts.is_ahead(net, peer) {
+            if !self.faults.is_ahead(net, peer) {
                 continue;
             }
             let mut store = self.summary(net, peer);
@@ -137,20 +139,14 @@ impl Trial {
 
     /// Renews all that belongs to one engine.
     fn enter(&mut self, net: &mut NetOf<Self>, era: PlannedEra, dropped: usize) {
-        self.switch_log.pause(net, &self.plan.chain, &self.written_bytes);
-        self.switch_log.resume(net, &era.chain, &self.written_bytes);
-        for peer in self.plan.adversaries.keys() {
-            self.dishonest.entry(*peer).or_default();
-        }
-        Arc::make_mut(&mut self.plan).enter(era);
-        self.observed.on_switch(net, &self.plan, dropped);
-        self.replacing_chain.take();
-        self.engine_log.on_switch(&self.plan.chain);
-        self.limits.has_derived_blocks = false;
-        let (rate, target) = mining_pace(&self.plan);
-        self.race.set_pace(rate, target);
-        self.restart_schedule(net);
-        self.restart_seal_timer(net);
+        let Self { plan, replacing_chain, rng, mining, faults, recorder, .. } = self;
+        let old_chain = Arc::clone(&plan.chain);
+        faults.remember_adversaries(plan);
+        Arc::make_mut(plan).enter(era);
+        replacing_chain.take();
+        recorder.on_switch(net, &old_chain, plan, dropped);
+        faults.restart_schedule(&mut Context { net, plan, rng, recorder });
+        mining.on_switch(net, plan);
     }
 }
 

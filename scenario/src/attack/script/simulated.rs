@@ -89,7 +89,7 @@ pub fn play(
     plan.absent.extend(&copies);
     let mut world = Trial::world(plan);
     // The attack makes its own partition.
-    world.parts_mut().0.twins.stop();
+    world.parts_mut().0.stop_splits();
     world.net_mut().heal_all();
 
     let peers = 0..attack.target.names.len();

@@ -79,8 +79,9 @@ pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     let net = world.net();
     let tip =
         |peer: PeerId| net.protocol(peer).filter(|host| host.chain_node().is_settled()).map(tip_of);
-    let mut tips =
-        honest(world).chain(world.experiment().plan.roster.light.iter().copied()).map(tip);
+    let mut tips = honest(world)
+        .chain(world.experiment().scenario_plan().roster.light.iter().copied())
+        .map(tip);
     let first = tips.next().flatten();
     first.is_some() && tips.all(|tip| tip == first)
 }
@@ -108,7 +109,7 @@ pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
     let created = Amount(created.values().map(|stake| stake.0).sum());
     let has_slashed = |replica: &Replica| replica.state().stake_total() < created;
     let was_dishonest = |peer: PeerId| {
-        let mut actions = world.experiment().plan.actions.iter();
+        let mut actions = world.experiment().scenario_plan().actions.iter();
         actions.any(|it| matches!(it, Action::Turn { .. }) && it.peers().contains(&peer))
     };
     !minters().any(|(_, replica)| can_mint(replica))
@@ -137,7 +138,8 @@ pub(super) fn is_tied(world: &World<Trial>) -> bool {
             .filter(|_| replica.is_settled())
             .map(synod_ledger::BlockNode::weight)
     };
-    let mut weights = net.peers().filter(|it| world.experiment().plan.is_full(*it)).map(weight);
+    let mut weights =
+        net.peers().filter(|it| world.experiment().scenario_plan().is_full(*it)).map(weight);
     let first = weights.next().flatten();
     !is_agreed(world) && first.is_some() && weights.all(|weight| weight == first)
 }

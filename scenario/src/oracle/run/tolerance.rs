@@ -118,7 +118,7 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
         && plan.chain.planned_quorums().iter().all(|planned| planned.is_met_by(&voters))
         && has_enough_leaders(plan, |peer| healthy.contains(&peer))
         && (about.faults != Faults::Crashes || plan.adversaries.is_empty())
-        && trial.twins.is_empty()
+        && trial.faults().twins().is_empty()
         && plan.schedule.is_empty()
         && healthy.iter().all(are_linked);
     is_tolerated.then_some(healthy)

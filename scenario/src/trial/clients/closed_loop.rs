@@ -9,72 +9,70 @@ use std::time::Duration;
 
 use synod_ledger::TxId;
 use synod_machine::PeerId;
-use synod_sim::NetOf;
 
-use super::{Alarm, Trial};
+use super::Clients;
 use crate::payer::PaymentOrder;
-use crate::trial::{START_SPREAD, body};
+use crate::trial::{Alarm, Context, START_SPREAD, body};
 
-impl Trial {
-    /// Schedules the clients' first transactions at random times within [`START_SPREAD`].
-    pub(in crate::trial) fn begin_clients(&mut self, net: &mut NetOf<Self>) {
-        let Some(clients) = self.plan.load.clients else { return };
-        for client in 0..clients.count {
-            let delay = Duration::from_nanos(self.rng.below(START_SPREAD.as_nanos() as u64));
-            net.alarm(self.plan.load.from + delay, Alarm::Client(client));
-        }
+/// Schedules the clients' first transactions at random times within [`START_SPREAD`].
+pub(super) fn begin(context: &mut Context) {
+    let load = &context.plan.load;
+    let Some(closed_loop) = load.clients else { return };
+    for client in 0..closed_loop.count {
+        let delay = Duration::from_nanos(context.rng.below(START_SPREAD.as_nanos() as u64));
+        context.net.alarm(load.from + delay, Alarm::Client(client));
     }
+}
 
+impl Clients {
     /// Submits a client's next transaction.
-    pub(in crate::trial) fn on_client(&mut self, net: &mut NetOf<Self>, client: u32) {
-        let Some(clients) = self.plan.load.clients else { return };
-        if net.now() > self.plan.load.until || self.over_at.is_some() {
+    pub(in crate::trial) fn on_client(&mut self, context: &mut Context, client: u32) {
+        let Some(closed_loop) = context.plan.load.clients else { return };
+        if context.net.now() > context.plan.load.until {
             return;
         }
-        let retry_at = net.now() + clients.retry;
-        let Some(PaymentOrder { tx, .. }) = self.next_payment() else {
-            return net.alarm(retry_at, Alarm::Client(client));
+        let retry_at = context.net.now() + closed_loop.retry;
+        let Some(PaymentOrder { tx, .. }) = self.next_payment(context) else {
+            return context.net.alarm(retry_at, Alarm::Client(client));
         };
         let id = tx.id();
-        let Some(ticket) = self.submit(net, tx) else {
-            return net.alarm(retry_at, Alarm::Client(client));
+        let Some(ticket) = self.submit(context, tx) else {
+            return context.net.alarm(retry_at, Alarm::Client(client));
         };
         self.waiting.insert(id, client);
-        net.alarm(retry_at, Alarm::Unheard(ticket));
+        context.net.alarm(retry_at, Alarm::ClientTimeout(ticket));
     }
 
-    /// After a refused transaction, schedules another transaction by the same client.
-    pub(in crate::trial) fn retry_client(&mut self, net: &mut NetOf<Self>, id: &TxId) {
-        let Some(clients) = self.plan.load.clients else { return };
-        if let Some(client) = self.waiting.remove(id) {
-            net.alarm(net.now() + clients.retry, Alarm::Client(client));
-        }
-    }
-
-    /// Called at the deadline for the answer to a submission. If there is no answer, the client
-    /// makes another transaction. The UTXOs of the unanswered transaction stay reserved, because
-    /// that transaction may still be confirmed.
-    pub(in crate::trial) fn on_client_timeout(&mut self, net: &mut NetOf<Self>, ticket: u64) {
-        let client = self.submitted.get(&ticket).and_then(|(tx, _)| self.waiting.remove(&tx.id()));
-        if let Some(client) = client {
-            self.on_client(net, client);
-        }
+    /// Gives up a submission that has no answer by its deadline, and returns its client. The UTXOs
+    /// of the transaction stay reserved, because it may still be confirmed.
+    pub(in crate::trial) fn give_up(&mut self, ticket: u64) -> Option<u32> {
+        let (tx, _) = self.submitted.get(&ticket)?;
+        self.waiting.remove(&tx.id())
     }
 
     /// Schedules the next transactions of the clients whose transactions were committed when `peer`
     /// received a block.
-    pub(in crate::trial) fn on_committed_blocks(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        let committed = self.observed.take_committed(self.plan.blocks_above());
-        if self.plan.load.clients.is_none() {
+    pub(in crate::trial) fn on_tip(&mut self, context: &mut Context, peer: PeerId) {
+        let Context { net, plan, rng, recorder } = context;
+        let committed = recorder.take_committed(plan);
+        if plan.load.clients.is_none() {
             return;
         }
         for id in committed {
             let Some(block) = body(net, peer, id) else { continue };
             for tx in block.payments() {
                 let Some(client) = self.waiting.remove(&tx.id()) else { continue };
-                let think_time = self.plan.load.draw_wait(&mut self.rng);
+                let think_time = plan.load.draw_wait(rng);
                 net.alarm(net.now() + think_time, Alarm::Client(client));
             }
+        }
+    }
+
+    /// After a refused transaction, schedules another transaction by the same client.
+    pub(super) fn retry_client(&mut self, context: &mut Context, id: &TxId) {
+        let Some(closed_loop) = context.plan.load.clients else { return };
+        if let Some(client) = self.waiting.remove(id) {
+            context.net.alarm(context.net.now() + closed_loop.retry, Alarm::Client(client));
         }
     }
 }
@@ -87,6 +85,7 @@ mod tests {
     use crate::measure::{MeasureParams, Measured, measure};
     use crate::terms::Arrivals;
     use crate::testing::{action, plan};
+    use crate::trial::Trial;
     use crate::{ClosedLoop, Load, ScenarioPlan, Watch};
 
     fn closed_loop(seed: u64, count: u32, think: Duration) -> ScenarioPlan {
@@ -171,7 +170,7 @@ mod tests {
             measured.figures
         );
         assert!(in_flight_max(&measured) <= 12);
-        assert!(world.experiment().waiting.is_empty(), "all payments must be committed");
+        assert!(world.experiment().clients.waiting.is_empty(), "all payments must be committed");
     }
 
     #[test]
@@ -187,7 +186,10 @@ mod tests {
             }
         }
         let (measured, world) = run(plan);
-        assert!(!world.experiment().submitted.is_empty(), "some payments must remain unanswered");
+        assert!(
+            !world.experiment().clients.submitted.is_empty(),
+            "some payments must remain unanswered"
+        );
         let first_of_last_12 =
             measured.payments.iter().rev().take(12).map(|paid| paid.at).fold(f64::MAX, f64::min);
         assert!(

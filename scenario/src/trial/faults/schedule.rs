@@ -17,10 +17,11 @@ use synod_peer::Command;
 use synod_sim::{CutId, Direction, NetOf, UnsyncedWrites};
 
 use self::senders::Senders;
+use super::Faults;
 use crate::ScenarioPlan;
 use crate::config::{Move, MoveKind, SCHEDULED};
 use crate::history::{MoveChange, RoundStart};
-use crate::trial::{Alarm, FullPeers, Trial};
+use crate::trial::{Alarm, Context, FullPeers, Trial};
 
 /// Moves that do not repeat end after this many of the engine's timeouts, if no validator has got
 /// to a new round or block in that time.
@@ -28,7 +29,7 @@ const TIMEOUTS_MAX: u32 = 6;
 
 /// The state of a schedule.
 #[derive(Debug)]
-pub(crate) struct Schedule {
+pub(super) struct Schedule {
     moves: Vec<Move>,
     /// By the index of the move.
     in_force: BTreeMap<usize, InForce>,
@@ -38,8 +39,8 @@ pub(crate) struct Schedule {
     /// `None` unless a move follows the rounds of senders.
     senders: Option<Senders>,
     /// The last is the current one.
-    pub(in crate::trial) rounds: Vec<RoundStart>,
-    pub(in crate::trial) changes: Vec<MoveChange>,
+    rounds: Vec<RoundStart>,
+    changes: Vec<MoveChange>,
     patience: Duration,
     /// The number of the timer that counts. Earlier ones are ignored.
     timer: u64,
@@ -81,7 +82,7 @@ impl Position {
 }
 
 impl Schedule {
-    pub(in crate::trial) fn new(plan: &ScenarioPlan) -> Self {
+    pub(super) fn new(plan: &ScenarioPlan) -> Self {
         let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
         Self {
             moves: plan.schedule.clone(),
@@ -111,72 +112,81 @@ impl Schedule {
     }
 }
 
-impl Trial {
+impl Faults {
+    /// The rounds so far.
+    pub(in crate::trial) fn rounds(&self) -> &[RoundStart] {
+        &self.schedule.rounds
+    }
+
+    /// When the scenario's moves began and ended.
+    pub(in crate::trial) fn move_changes(&self) -> &[MoveChange] {
+        &self.schedule.changes
+    }
+
     /// Begins the moves of the first round.
-    pub(in crate::trial) fn begin_schedule(&mut self, net: &mut NetOf<Self>) {
+    pub(in crate::trial) fn begin_schedule(&mut self, context: &mut Context) {
         if self.schedule.senders.is_some() {
-            net.expect_faults();
+            context.net.expect_faults();
         }
-        self.enter_rounds(net, 1..=1);
-        self.draw_split(net);
-        self.restart_schedule_timer(net);
+        self.enter_rounds(context, 1..=1);
+        self.draw_split(context);
+        self.restart_schedule_timer(context);
     }
 
     /// Follows the rounds of a new era. Twins get further splits if it has validators.
-    pub(in crate::trial) fn restart_schedule(&mut self, net: &mut NetOf<Self>) {
-        self.end_moves(net, |_, _| true);
+    pub(in crate::trial) fn restart_schedule(&mut self, context: &mut Context) {
+        self.end_moves(context, |_, _| true);
         let timer = self.schedule.timer + 1;
-        self.schedule = Schedule { timer, ..Schedule::new(&self.plan) };
-        if self.plan.validators().count() > 0 {
-            self.begin_schedule(net);
+        self.schedule = Schedule { timer, ..Schedule::new(context.plan) };
+        if context.plan.validators().count() > 0 {
+            self.begin_schedule(context);
         }
     }
 
     /// Ends all moves for good.
-    pub(in crate::trial) fn stop_schedule(&mut self, net: &mut NetOf<Self>) {
-        self.twins.stop();
-        self.end_moves(net, |_, _| true);
+    pub(super) fn stop_schedule(&mut self, context: &mut Context) {
+        self.end_moves(context, |_, _| true);
         self.schedule.moves.clear();
     }
 
     /// Since when no move has begun or ended, apart from those that come and go for ever. `None`
     /// while a move that does not repeat is in force.
-    pub fn calm_since(&self) -> Option<Time> {
+    pub(in crate::trial) fn calm_since(&self, plan: &ScenarioPlan) -> Option<Time> {
         let Schedule { moves, in_force, changes, .. } = &self.schedule;
         if in_force.keys().any(|index| !moves[*index].repeats()) {
             return None;
         }
         let is_single = |step: &Move| !step.repeats() || step.every == Some(1);
-        let last = changes.iter().rfind(|change| is_single(&self.plan.schedule[change.index]));
-        Some(last.map_or(self.plan.era_start(), |change| change.at))
+        let last = changes.iter().rfind(|change| is_single(&plan.schedule[change.index]));
+        Some(last.map_or(plan.era_start(), |change| change.at))
     }
 
     /// The behaviour of a validator under the moves in force. The last of them counts.
-    pub(in crate::trial) fn behaviour_of(&self, peer: PeerId) -> Behaviour {
+    pub(in crate::trial) fn adversary_of(&self, plan: &ScenarioPlan, peer: PeerId) -> Behaviour {
         let last = self.schedule.in_force_for(peer, MoveKind::Misbehave).last();
         if let Some(name) = last.and_then(|it| it.behaviour.as_ref()) {
-            return self.plan.chain.adversary(name).expect("the scenario was checked");
+            return plan.chain.adversary(name).expect("the scenario was checked");
         }
         let will_misbehave =
             |it: &Move| it.kind == MoveKind::Misbehave && it.peers.contains(&peer.0);
         match self.twins.contains(peer) {
             // Only a validator that starts as an adversary can become another.
-            true if self.plan.schedule.iter().any(will_misbehave) => Behaviour::Other(SCHEDULED),
+            true if plan.schedule.iter().any(will_misbehave) => Behaviour::Other(SCHEDULED),
             true => Behaviour::Honest,
-            false => self.plan.adversaries.get(&peer).copied().unwrap_or_default(),
+            false => plan.adversaries.get(&peer).copied().unwrap_or_default(),
         }
     }
 
     /// A node has a new tip, round or leader.
-    pub(in crate::trial) fn on_progress(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        if !self.schedule.has_moves() && !self.observed.keeps_arrivals {
+    pub(in crate::trial) fn on_progress(&mut self, context: &mut Context, peer: PeerId) {
+        if !self.schedule.has_moves() && !context.recorder.observed().keeps_arrivals {
             return;
         }
-        let validators = self.plan.validators();
+        let validators = context.plan.validators();
         if !validators.contains(self.twins.original(peer)) {
             return;
         }
-        let Some(node) = net.full_peer(peer) else { return };
+        let Some(node) = context.net.full_peer(peer) else { return };
         let Position { progress, counts_on, leader } = Position::of(node.replica());
         let schedule = &mut self.schedule;
         let own = schedule.progress.entry(peer).or_default();
@@ -191,44 +201,44 @@ impl Trial {
                 if let Some(senders) = &mut schedule.senders {
                     senders.on_new_round(progress, number);
                 }
-                schedule.rounds.push(RoundStart { number, at: net.now(), leader: None });
-                self.enter_rounds(net, current + 1..=number);
+                schedule.rounds.push(RoundStart { number, at: context.net.now(), leader: None });
+                self.enter_rounds(context, current + 1..=number);
             }
         }
         // The validators of an ordering protocol start in a round 0, which the schedule lacks.
         let is_in_front = progress == self.schedule.front && number > 0;
         if is_in_front && let Some(leader) = leader {
-            self.on_leader(net, validators.node_of(leader).0);
+            self.on_leader(context, validators.node_of(leader).0);
         }
-        self.end_expired_moves(net);
+        self.end_expired_moves(context);
         if is_news {
-            self.restart_schedule_timer(net);
+            self.restart_schedule_timer(context);
         }
     }
 
     /// The timer may ring after the last move.
-    pub(in crate::trial) fn on_schedule_timer(&mut self, net: &mut NetOf<Self>, number: u64) {
+    pub(in crate::trial) fn on_schedule_timer(&mut self, context: &mut Context, number: u64) {
         if number == self.schedule.timer {
-            self.end_moves(net, |step, _| !step.repeats());
-            self.draw_split(net);
-            self.restart_schedule_timer(net);
+            self.end_moves(context, |step, _| !step.repeats());
+            self.draw_split(context);
+            self.restart_schedule_timer(context);
         }
     }
 
     /// Begins the moves that are due in these rounds. Validators can skip all but the last.
-    fn enter_rounds(&mut self, net: &mut NetOf<Self>, rounds: RangeInclusive<u64>) {
+    fn enter_rounds(&mut self, context: &mut Context, rounds: RangeInclusive<u64>) {
         for index in 0..self.schedule.moves.len() {
             let Move { round: first, every, leader, .. } = self.schedule.moves[index];
             let Some(passed) = rounds.end().checked_sub(first) else { continue };
             let latest = every.map_or(first, |every| rounds.end() - passed % every);
             if leader.is_none() && rounds.contains(&latest) {
-                self.begin_move(net, index, latest);
+                self.begin_move(context, index, latest);
             }
         }
     }
 
     /// Begins the moves that wait for this leader, if it is the first that the round has.
-    fn on_leader(&mut self, net: &mut NetOf<Self>, leader: u32) {
+    fn on_leader(&mut self, context: &mut Context, leader: u32) {
         let Some(round) = self.schedule.rounds.last_mut().filter(|it| it.leader.is_none()) else {
             return;
         };
@@ -237,40 +247,42 @@ impl Trial {
         for index in 0..self.schedule.moves.len() {
             let step = &self.schedule.moves[index];
             if step.leader == Some(leader) && step.round <= number {
-                self.begin_move(net, index, number);
+                self.begin_move(context, index, number);
             }
         }
     }
 
     /// Ends the moves whose rounds are over. Those that have just begun again go on without a gap.
-    fn end_expired_moves(&mut self, net: &mut NetOf<Self>) {
+    fn end_expired_moves(&mut self, context: &mut Context) {
         let round = self.schedule.round().number;
         let rear = self.schedule.rear();
-        self.end_moves(net, |step, last| last < if step.by_sender { rear } else { round });
-        self.draw_split(net);
+        self.end_moves(context, |step, last| last < if step.by_sender { rear } else { round });
+        self.draw_split(context);
     }
 
     /// Lets twins without a written schedule have their next split, if the last one has ended.
-    fn draw_split(&mut self, net: &mut NetOf<Self>) {
-        if !self.plan.schedule.is_empty() || !self.schedule.in_force.is_empty() {
+    fn draw_split(&mut self, context: &mut Context) {
+        if !context.plan.schedule.is_empty() || !self.schedule.in_force.is_empty() {
             return;
         }
         let round = self.schedule.round().number;
-        if let Some(split) = self.twins.draw_split(net.len() as u32, round) {
+        if let Some(split) = self.twins.draw_split(context.net.len() as u32, round) {
             self.schedule.moves = vec![split];
-            self.begin_move(net, 0, round);
+            self.begin_move(context, 0, round);
         }
     }
 
-    fn restart_schedule_timer(&mut self, net: &mut NetOf<Self>) {
+    fn restart_schedule_timer(&mut self, context: &mut Context) {
         let schedule = &mut self.schedule;
         schedule.timer += 1;
         if schedule.in_force.keys().any(|index| !schedule.moves[*index].repeats()) {
-            net.alarm(net.now() + schedule.patience, Alarm::Schedule(schedule.timer));
+            context
+                .net
+                .alarm(context.net.now() + schedule.patience, Alarm::Schedule(schedule.timer));
         }
     }
 
-    fn begin_move(&mut self, net: &mut NetOf<Self>, index: usize, first_round: u64) {
+    fn begin_move(&mut self, context: &mut Context, index: usize, first_round: u64) {
         let last_round = first_round.saturating_add(self.schedule.moves[index].rounds - 1);
         if let Some(in_force) = self.schedule.in_force.get_mut(&index) {
             in_force.last_round = last_round;
@@ -278,16 +290,17 @@ impl Trial {
         }
         let step = self.schedule.moves[index].clone();
         let peers = Vec::from_iter(step.peers.iter().copied().map(PeerId));
-        self.note_change(net, index, true);
+        self.note_change(context, index, true);
         if step.kind == MoveKind::Restart {
-            return peers.iter().for_each(|peer| self.restart(net, *peer));
+            return peers.iter().for_each(|peer| self.restart(context, *peer));
         }
-        let before = Vec::from_iter(peers.iter().map(|peer| self.behaviour_of(*peer)));
-        self.schedule.in_force.insert(index, InForce { last_round, cuts: cut(net, &step) });
+        let before =
+            Vec::from_iter(peers.iter().map(|peer| self.adversary_of(context.plan, *peer)));
+        self.schedule.in_force.insert(index, InForce { last_round, cuts: cut(context.net, &step) });
         match step.kind {
-            MoveKind::Crash => self.crash(net, &peers, UnsyncedWrites::Lost),
-            MoveKind::Delay => change_delays(net, &step, Duration::saturating_add),
-            MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
+            MoveKind::Crash => self.crash(context, &peers, UnsyncedWrites::Lost),
+            MoveKind::Delay => change_delays(context.net, &step, Duration::saturating_add),
+            MoveKind::Misbehave => self.change_behaviours(context, &peers, &before),
             MoveKind::Deafen
             | MoveKind::Lie
             | MoveKind::Mute
@@ -297,28 +310,29 @@ impl Trial {
     }
 
     /// Ends the moves in force for which `is_over` holds, given a move and its last round.
-    fn end_moves(&mut self, net: &mut NetOf<Self>, is_over: impl Fn(&Move, u64) -> bool) {
+    fn end_moves(&mut self, context: &mut Context, is_over: impl Fn(&Move, u64) -> bool) {
         let Schedule { moves, in_force, .. } = &self.schedule;
         let over = in_force.iter().filter(|(index, it)| is_over(&moves[**index], it.last_round));
         for index in Vec::from_iter(over.map(|(index, _)| *index)) {
-            self.end_move(net, index);
+            self.end_move(context, index);
         }
     }
 
-    fn end_move(&mut self, net: &mut NetOf<Self>, index: usize) {
+    fn end_move(&mut self, context: &mut Context, index: usize) {
         let step = self.schedule.moves[index].clone();
         let mut peers = Vec::from_iter(step.peers.iter().copied().map(PeerId));
-        let before = Vec::from_iter(peers.iter().map(|peer| self.behaviour_of(*peer)));
+        let before =
+            Vec::from_iter(peers.iter().map(|peer| self.adversary_of(context.plan, *peer)));
         let ended = self.schedule.in_force.remove(&index).expect("the move is in force");
-        ended.cuts.into_iter().for_each(|cut| net.heal(cut));
-        self.note_change(net, index, false);
+        ended.cuts.into_iter().for_each(|cut| context.net.heal(cut));
+        self.note_change(context, index, false);
         match step.kind {
             MoveKind::Crash => {
                 peers.retain(|it| self.schedule.in_force_for(*it, step.kind).next().is_none());
-                self.start(net, &peers);
+                self.start(context.net, &peers);
             }
-            MoveKind::Delay => change_delays(net, &step, Duration::saturating_sub),
-            MoveKind::Misbehave => self.change_behaviours(net, &peers, &before),
+            MoveKind::Delay => change_delays(context.net, &step, Duration::saturating_sub),
+            MoveKind::Misbehave => self.change_behaviours(context, &peers, &before),
             MoveKind::Deafen
             | MoveKind::Lie
             | MoveKind::Mute
@@ -327,34 +341,34 @@ impl Trial {
         }
     }
 
-    fn note_change(&mut self, net: &NetOf<Self>, index: usize, begins: bool) {
-        if !self.plan.schedule.is_empty() {
+    fn note_change(&mut self, context: &Context, index: usize, begins: bool) {
+        if !context.plan.schedule.is_empty() {
             let round = self.schedule.round().number;
-            self.schedule.changes.push(MoveChange { at: net.now(), round, index, begins });
+            self.schedule.changes.push(MoveChange { at: context.net.now(), round, index, begins });
         }
     }
 
-    fn restart(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        if net.is_up(peer) {
-            self.stop_peer(net, peer, UnsyncedWrites::Lost);
-            self.starts.schedule(net, net.now(), peer);
+    fn restart(&mut self, context: &mut Context, peer: PeerId) {
+        if context.net.is_up(peer) {
+            self.stop_peer(context, peer, UnsyncedWrites::Lost);
+            self.starts.schedule(context.net, context.net.now(), peer);
         }
     }
 
     /// Tells validators their behaviours, if these differ from those `before`. One that is down
     /// gets its own when it starts.
-    fn change_behaviours(&mut self, net: &mut NetOf<Self>, peers: &[PeerId], before: &[Behaviour]) {
+    fn change_behaviours(&mut self, context: &mut Context, peers: &[PeerId], before: &[Behaviour]) {
         for (&peer, &before) in peers.iter().zip(before) {
-            let behaviour = self.behaviour_of(peer);
-            if behaviour == before || !net.is_up(peer) {
+            let behaviour = self.adversary_of(context.plan, peer);
+            if behaviour == before || !context.net.is_up(peer) {
                 continue;
             }
             // The engine of a silent plugin has missed its events, and cannot go on from there.
             if before == Behaviour::Other("silent") {
-                self.restart(net, peer);
+                self.restart(context, peer);
             } else {
-                net.command(
-                    net.now(),
+                context.net.command(
+                    context.net.now(),
                     peer,
                     Command::Replica(ReplicaCommand::Misbehave(behaviour)),
                 );

@@ -15,9 +15,26 @@ use synod_sim::NetOf;
 use super::attribution::Purpose;
 use super::{OverlayHost, Ring, command, online_count, routing};
 use crate::Trial;
-use crate::log::searches::{End, Search};
+use crate::log::searches::{End, Search, SearchResults};
+use crate::trial::Alarm;
 
 impl Trial {
+    /// What the plan's searches have found and cost so far, for each overlay.
+    pub fn search_results(&self, net: &NetOf<Self>) -> Vec<SearchResults> {
+        self.overlays.as_ref().map_or_else(Vec::new, |overlays| overlays.results(net))
+    }
+
+    /// Lets a node search in an overlay. Returns `None` if it is down or lacks that overlay.
+    pub fn search(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        overlay: OverlayKind,
+        question: Question,
+    ) -> Option<QueryId> {
+        self.search_until(net, peer, overlay, question, 1)
+    }
+
     /// Like [`search`](Self::search), but until the node has `wanted` hits.
     pub fn search_until(
         &mut self,
@@ -57,6 +74,13 @@ impl Trial {
 }
 
 impl OverlayHost {
+    /// Sets the alarm for the plan's next search, if there is one.
+    pub(crate) fn schedule_search(&self, net: &mut NetOf<Trial>) {
+        if let Some(at) = self.searches.next_time() {
+            net.alarm(at, Alarm::Search);
+        }
+    }
+
     /// Sends the plan's next search.
     pub(crate) fn on_search_due(
         &mut self,

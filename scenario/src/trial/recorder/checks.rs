@@ -16,7 +16,7 @@ type VoteRecord = pbft::Record<Block>;
 
 /// Checks that a validator that was wiped in the current era still has the marker of that after
 /// its start. It has heard from nobody yet, so without the marker it could vote twice.
-pub(crate) fn check_disk_loss(
+pub(super) fn check_disk_loss(
     net: &NetOf<Trial>,
     plan: &ScenarioPlan,
     peer: PeerId,
@@ -29,7 +29,7 @@ pub(crate) fn check_disk_loss(
 }
 
 /// Checks that a node that begins to mine has left the blocks of past eras behind.
-pub(crate) fn check_mining_tip(net: &NetOf<Trial>, peer: PeerId) -> Result<(), String> {
+pub(super) fn check_mining_tip(net: &NetOf<Trial>, peer: PeerId) -> Result<(), String> {
     if net.full_peer(peer).is_some_and(|host| !host.replica().has_reached_era()) {
         return Err(format!("node {} mines on a block of a past era", peer.0));
     }
@@ -44,7 +44,7 @@ pub(crate) fn check_mining_tip(net: &NetOf<Trial>, peer: PeerId) -> Result<(), S
 /// 3. The view was not started by a view change from before its author lost its disk. An exception
 ///    is a view in which a block is decided, because a quorum has entered that. This is checked
 ///    only if the disk syncs at once: otherwise it may have records of later steps.
-pub(crate) fn check_view_start(
+pub(super) fn check_view_start(
     net: &NetOf<Trial>,
     peer: PeerId,
     disk_sync: Duration,

@@ -2,24 +2,42 @@
 
 use synod_sim::NetOf;
 
-use crate::Broken;
+use super::Recorder;
 use crate::trial::Trial;
+use crate::{Broken, ScenarioPlan};
 
 #[derive(Default)]
-pub(crate) struct ConflictWatch {
+pub(super) struct ConflictWatch {
     found: Option<Broken>,
     /// The run stops at the conflict with this reason.
     awaited: Option<String>,
 }
 
-impl Trial {
+impl Recorder {
+    /// The first conflicting commits of honest nodes, with or without certificates.
+    ///
+    /// A probabilistic engine may overrule a commit, so its validators report only what ends the
+    /// chain. A schedule is an attack on safety, however, and there each fork counts.
+    pub(in crate::trial) fn conflicting_commits(&self, plan: &ScenarioPlan) -> Option<String> {
+        let finality = &self.observed.finality;
+        let may_overrule =
+            plan.chain.about().profile().is_probabilistic && plan.schedule.is_empty();
+        match finality.fork {
+            Some(fork) if !may_overrule && !finality.is_fork_expected => Some(fork.to_string()),
+            _ => {
+                let violation = finality.violation.as_ref().or(finality.dropped.as_ref());
+                violation.or(self.engine_log.conflict.as_ref()).cloned()
+            }
+        }
+    }
+
     /// The [conflicting commits](Self::conflicting_commits), with the step that has shown them.
-    pub const fn conflict(&self) -> Option<&Broken> {
+    pub(in crate::trial) const fn conflict(&self) -> Option<&Broken> {
         self.conflict_watch.found.as_ref()
     }
 
     /// Lets the run stop at the conflict that an earlier run of its plan has had.
-    pub fn stop_at_conflict(&mut self, conflict: &Broken) {
+    pub(in crate::trial) fn stop_at_conflict(&mut self, conflict: &Broken) {
         self.conflict_watch.awaited = Some(conflict.reason.clone());
     }
 
@@ -29,7 +47,7 @@ impl Trial {
     }
 
     /// A fork takes the place of a conflict that a validator has reported before.
-    pub(in crate::trial) fn look_for_conflict(&mut self, net: &mut NetOf<Self>) {
+    pub(super) fn look_for_conflict(&mut self, net: &mut NetOf<Trial>, plan: &ScenarioPlan) {
         let finality = &self.observed.finality;
         let has_any = finality.fork.is_some()
             || finality.violation.is_some()
@@ -37,7 +55,7 @@ impl Trial {
         if !has_any || self.stopping_conflict().is_some() {
             return;
         }
-        let Some(reason) = self.conflicting_commits() else { return };
+        let Some(reason) = self.conflicting_commits(plan) else { return };
         if self.conflict().is_some_and(|known| known.reason == reason) {
             return;
         }

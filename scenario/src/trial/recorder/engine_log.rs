@@ -32,7 +32,7 @@ pub(crate) struct EngineLog {
 }
 
 impl EngineLog {
-    pub(in crate::trial) fn new(chain: &Chain) -> Self {
+    pub(super) fn new(chain: &Chain) -> Self {
         Self {
             counts: BTreeMap::new(),
             rounds: BTreeMap::new(),
@@ -47,7 +47,7 @@ impl EngineLog {
     }
 
     /// The next engine has its own rounds and lemmas.
-    pub(in crate::trial) fn on_switch(&mut self, chain: &Chain) {
+    pub(super) fn on_switch(&mut self, chain: &Chain) {
         self.oracle = Self::new(chain).oracle;
         self.rounds.clear();
         self.earlier_rounds = self.round_starts.len();
@@ -59,7 +59,7 @@ impl EngineLog {
         (!self.round_starts.is_empty()).then(|| starts.count() as u64)
     }
 
-    pub(in crate::trial) fn on_event(
+    pub(super) fn on_event(
         &mut self,
         now: Time,
         peer: PeerId,

@@ -9,8 +9,8 @@ use synod_ledger::Height;
 use synod_machine::{PeerId, Reject, Time};
 use synod_sim::{BusyTimes, NetOf, Resource};
 
+use crate::ScenarioPlan;
 use crate::log::Bound;
-use crate::payer::PaymentOrder;
 use crate::trial::{FullPeers, Trial};
 
 /// Totals since the start of a run. They count simulated transactions.
@@ -53,7 +53,7 @@ impl LimitLog {
     }
 
     /// `engines/ordering` counts the transactions that it holds back.
-    pub(in crate::trial) fn on_engine_event(&mut self, event: &EngineEvent) {
+    pub(super) fn on_engine_event(&mut self, event: &EngineEvent) {
         match event {
             EngineEvent::Count("held back") => {
                 *self.stopped.entry(Bound::Batches).or_default() += 1
@@ -63,7 +63,7 @@ impl LimitLog {
         }
     }
 
-    pub(in crate::trial) fn on_refused(&mut self, error: &SubmitError) {
+    pub(super) fn on_refused(&mut self, error: &SubmitError) {
         let bound = match error {
             SubmitError::TooMany { .. } => Bound::Unconfirmed,
             SubmitError::Tx(error) if error.reason() == Reject::TxPoolFull => Bound::Mempool,
@@ -76,6 +76,24 @@ impl LimitLog {
             SubmitError::Halted { .. } | SubmitError::Loading | SubmitError::Tx(_) => return,
         };
         *self.stopped.entry(bound).or_default() += 1;
+    }
+
+    /// Asks the first node that reaches a height who the leader is.
+    pub(super) fn note_leader(
+        &mut self,
+        net: &NetOf<Trial>,
+        plan: &ScenarioPlan,
+        peer: PeerId,
+        height: Height,
+    ) {
+        if height <= self.height {
+            return;
+        }
+        self.height = height;
+        let leader = net.full_peer(peer).and_then(|it| it.replica().engine_state().leader);
+        if leader.is_some() || self.leader.is_some() {
+            self.begin_turn(net, leader.map(|leader| plan.validators().node_of(leader)));
+        }
     }
 
     /// Ends the present turn, and begins that of `next`.
@@ -97,35 +115,5 @@ impl LimitLog {
         }
         self.busy_before_turn = busy;
         self.leader = next.map(|leader| (leader, net.now()));
-    }
-}
-
-impl Trial {
-    /// Makes the transaction that is due, unless the users lack the UTXOs.
-    pub(in crate::trial) fn next_payment(&mut self) -> Option<PaymentOrder> {
-        let order = self.payer.next_payment(&self.plan.chain);
-        self.limits.due += 1;
-        if order.is_none() {
-            *self.limits.stopped.entry(Bound::Coins).or_default() += 1;
-        }
-        order
-    }
-
-    /// Asks the first node that reaches a height who the leader is.
-    pub(in crate::trial) fn note_leader(
-        &mut self,
-        net: &NetOf<Self>,
-        peer: PeerId,
-        height: Height,
-    ) {
-        let limits = &mut self.limits;
-        if height <= limits.height {
-            return;
-        }
-        limits.height = height;
-        let leader = net.full_peer(peer).and_then(|it| it.replica().engine_state().leader);
-        if leader.is_some() || limits.leader.is_some() {
-            limits.begin_turn(net, leader.map(|leader| self.plan.validators().node_of(leader)));
-        }
     }
 }

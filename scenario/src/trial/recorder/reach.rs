@@ -31,8 +31,8 @@ impl Reach {
         blocks: impl Iterator<Item = &'a Found>,
     ) -> Option<f64> {
         let net = world.net();
-        let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
-        let is_healthy = |peer: &PeerId| net.is_up(*peer) && !dishonest.contains(peer);
+        let byzantine: BTreeSet<PeerId> = world.experiment().byzantine().collect();
+        let is_healthy = |peer: &PeerId| net.is_up(*peer) && !byzantine.contains(peer);
         let healthy: Vec<usize> = net.peers().filter(is_healthy).map(|it| it.0 as usize).collect();
         let mut pairs = 0;
         let mut reached = 0;

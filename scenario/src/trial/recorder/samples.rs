@@ -1,7 +1,7 @@
 //! Samples of how busy the network is, from which a report finds what was saturated.
 
 use synod_machine::Time;
-use synod_sim::{BusyTimes, NetOf, World};
+use synod_sim::{BusyTimes, NetOf};
 
 use super::limits::LimitLog;
 use super::observe::Observed;
@@ -16,11 +16,7 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    pub(crate) fn of(world: &World<Trial>) -> Self {
-        Self::new(world.net(), &world.experiment().limits)
-    }
-
-    fn new(net: &NetOf<Trial>, limits: &LimitLog) -> Self {
+    pub(super) fn new(net: &NetOf<Trial>, limits: &LimitLog) -> Self {
         Self { at: net.now(), busy: net.busy_times(), limits: limits.clone() }
     }
 }
@@ -33,11 +29,11 @@ pub(crate) struct LoadSamples {
 }
 
 impl LoadSamples {
-    pub(crate) fn on_load(&mut self, net: &NetOf<Trial>, limits: &LimitLog) {
+    pub(super) fn on_load(&mut self, net: &NetOf<Trial>, limits: &LimitLog) {
         self.first.get_or_insert_with(|| Sample::new(net, limits));
     }
 
-    pub(crate) fn on_tip(&mut self, net: &NetOf<Trial>, limits: &LimitLog, observed: &Observed) {
+    pub(super) fn on_tip(&mut self, net: &NetOf<Trial>, limits: &LimitLog, observed: &Observed) {
         let (Some(first), Some(block)) = (&self.first, observed.found().last()) else { return };
         let sampled = self.last.as_ref().unwrap_or(first).at;
         if block.payments > 0 && block.at > sampled + sampled.since(first.at) / SAMPLE_PARTS {

@@ -1,7 +1,6 @@
 //! What the simulated nodes have sent and computed.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::Chain;
@@ -10,8 +9,8 @@ use synod_machine::{MessageCount, PeerId};
 use synod_sim::{BusiestSeconds, NetOf, World};
 
 use crate::Trial;
+use crate::log::NodeUsage;
 use crate::log::traffic::is_sent_per_transaction;
-use crate::log::{EraMeter, NodeUsage};
 
 /// The traffic and the work of all nodes together, and of each.
 #[derive(Clone, Default)]
@@ -27,10 +26,11 @@ pub(crate) struct Totals {
 
 impl Totals {
     pub(crate) fn so_far(world: &World<Trial>) -> Self {
-        Self::of(world.net(), world.experiment().chain(), &world.experiment().written_bytes)
+        let trial = world.experiment();
+        trial.recorder().totals(world.net(), trial.chain())
     }
 
-    pub(crate) fn of(net: &NetOf<Trial>, chain: &Chain, written_bytes: &[u64]) -> Self {
+    pub(super) fn of(net: &NetOf<Trial>, chain: &Chain, written_bytes: &[u64]) -> Self {
         let work = net.work_done();
         let checked = work.verified + work.verified_singly + work.aggregates;
         let of_node = |peer: PeerId| {
@@ -95,19 +95,3 @@ fn sent(net: &NetOf<Trial>, chain: &Chain) -> impl Iterator<Item = (&'static str
 
 /// The messages and bytes sent, by kind of message.
 pub(crate) type SentByKind = BTreeMap<&'static str, MessageCount>;
-
-/// The eras of a simulated run.
-#[derive(Default)]
-pub(crate) struct SwitchLog {
-    pub(crate) meter: EraMeter<Totals>,
-}
-
-impl SwitchLog {
-    pub(crate) fn pause(&mut self, net: &NetOf<Trial>, old: &Arc<Chain>, written_bytes: &[u64]) {
-        self.meter.pause(net.now(), old, Totals::of(net, old, written_bytes));
-    }
-
-    pub(crate) fn resume(&mut self, net: &NetOf<Trial>, new: &Arc<Chain>, written_bytes: &[u64]) {
-        self.meter.resume(net.now(), new, Totals::of(net, new, written_bytes));
-    }
-}

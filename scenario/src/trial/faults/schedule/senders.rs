@@ -3,11 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use synod_machine::PeerId;
+use synod_machine::{PeerId, Wire};
+use synod_peer::Message;
 use synod_sim::NetOf;
 
 use super::{Position, Progress, Schedule};
 use crate::config::{Move, MoveKind};
+use crate::trial::faults::Faults;
 use crate::trial::{FullPeers, Trial};
 
 /// A move waits for this many rounds for senders that are behind. One that it mutes might never
@@ -44,9 +46,9 @@ impl Schedule {
     }
 }
 
-impl Trial {
+impl Faults {
     /// A validator has counted a new round, amid the messages of its step.
-    pub(in crate::trial) fn on_round_counted(&mut self, net: &NetOf<Self>, peer: PeerId) {
+    pub(in crate::trial) fn on_round_counted(&mut self, net: &NetOf<Trial>, peer: PeerId) {
         if let Some(senders) = &mut self.schedule.senders
             && let Some(node) = net.full_peer(peer)
         {
@@ -54,8 +56,19 @@ impl Trial {
         }
     }
 
+    /// The nodes that miss a message, if a node sends it now.
+    pub(in crate::trial) fn lost_to(
+        &self,
+        net: &NetOf<Trial>,
+        from: PeerId,
+        message: &Message,
+    ) -> Vec<PeerId> {
+        let round = self.sending_round(net, from);
+        round.map_or_else(Vec::new, |round| self.deaf_to(net, from, Wire::kind(message), round))
+    }
+
     /// The round in which a node sends now. `None` if no move depends on it.
-    pub(in crate::trial) fn sending_round(&self, net: &NetOf<Self>, peer: PeerId) -> Option<u64> {
+    fn sending_round(&self, net: &NetOf<Trial>, peer: PeerId) -> Option<u64> {
         let senders = self.schedule.senders.as_ref()?;
         let Position { progress, counts_on, .. } = Position::of(net.full_peer(peer)?.replica());
         Some(if counts_on {
@@ -68,13 +81,7 @@ impl Trial {
     }
 
     /// The nodes that miss a message of this kind, which a node sends in this round.
-    pub(in crate::trial) fn deaf_to(
-        &self,
-        net: &NetOf<Self>,
-        from: PeerId,
-        kind: &str,
-        round: u64,
-    ) -> Vec<PeerId> {
+    fn deaf_to(&self, net: &NetOf<Trial>, from: PeerId, kind: &str, round: u64) -> Vec<PeerId> {
         let schedule = &self.schedule;
         let mut deaf = Vec::new();
         for (index, step) in schedule.moves.iter().enumerate().filter(|(_, it)| it.by_sender) {
