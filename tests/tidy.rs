@@ -14,7 +14,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on.
-const EDGES: [(&str, &[&str]); 44] = [
+const EDGES: [(&str, &[&str]); 45] = [
     ("engines/subprocess", &["consensus", "ordering", "text"]),
     (
         "lab/classics",
@@ -56,6 +56,7 @@ const EDGES: [(&str, &[&str]); 44] = [
     (
         "lab/experiment",
         &[
+            "attacks",
             "consensus",
             "dht",
             "files",
@@ -79,6 +80,7 @@ const EDGES: [(&str, &[&str]); 44] = [
         &[
             "allocator",
             "attack-search",
+            "attacks",
             "classics",
             "consensus",
             "dht",
@@ -108,6 +110,7 @@ const EDGES: [(&str, &[&str]); 44] = [
     (
         "lab/localnet",
         &[
+            "attacks",
             "consensus",
             "crash",
             "dht",
@@ -160,6 +163,10 @@ const EDGES: [(&str, &[&str]); 44] = [
         "scenario",
         &["consensus", "dht", "ledger", "machine", "parallel", "peer", "sim", "tables", "text"],
     ),
+    (
+        "scenario/attacks",
+        &["consensus", "ledger", "machine", "parallel", "peer", "scenario", "sim", "text"],
+    ),
     ("lab/attack-search", &["consensus", "machine", "parallel", "peer", "scenario", "sim", "text"]),
     ("sim", &["machine", "tables"]),
     ("support/text", &[]),
@@ -169,6 +176,7 @@ const EDGES: [(&str, &[&str]); 44] = [
     (
         "lab/view",
         &[
+            "attacks",
             "consensus",
             "dht",
             "experiment",
@@ -495,11 +503,10 @@ const MAY_NAME_ENGINES: &[&str] = &[
     "lab/localnet/src/reset/genesis.rs",
     "node/src/testing.rs",
     "peer/benches",
-    "scenario/src/attack",
+    "scenario/attacks",
     "scenario/src/trial/recorder/engine_log.rs",
     "scenario/src/trial/mining.rs",
     "scenario/src/config",
-    "scenario/src/direct_replica.rs",
     "scenario/src/forge",
     "scenario/src/forge.rs",
     "scenario/src/oracle",

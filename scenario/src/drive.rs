@@ -36,7 +36,7 @@ pub enum Watch {
 
 impl Watch {
     /// The same answer for a parallel map.
-    pub(crate) const fn flow(self) -> ControlFlow<()> {
+    pub const fn flow(self) -> ControlFlow<()> {
         match self {
             Self::GoOn => ControlFlow::Continue(()),
             Self::Stop => ControlFlow::Break(()),

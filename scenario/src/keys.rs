@@ -34,7 +34,7 @@ pub fn signer(peer: PeerId) -> SecretKey {
 }
 
 /// The address that receives a node's mining rewards. No simulated user has its key.
-pub(crate) fn unspendable_reward_address(peer: u32) -> Address {
+pub fn unspendable_reward_address(peer: u32) -> Address {
     let mut bytes = [0xa5; 20];
     bytes[..4].copy_from_slice(&peer.to_le_bytes());
     Address(Bytes(bytes))

@@ -4,13 +4,11 @@
 //! This crate connects the simulator (`sim`), which is independent of any protocol, with the nodes
 //! (`peer`), which are independent of the simulator.
 
-pub mod attack;
 pub mod averaging;
 pub mod bundled;
 pub mod check;
 pub mod checked_run;
 pub mod config;
-mod direct_replica;
 mod drive;
 pub mod energy;
 mod error;
@@ -26,7 +24,6 @@ pub mod overlay;
 pub mod padding;
 pub mod payer;
 pub mod plan;
-pub mod private_mining;
 pub mod readings;
 pub mod real;
 mod run;

@@ -30,7 +30,7 @@ impl Interval {
 
     /// Whether this interval of a share is too wide to test a theory: it contains the expected
     /// share, but also more than half of all others.
-    pub(crate) fn is_too_wide_to_test(&self, expected: f64) -> bool {
+    pub fn is_too_wide_to_test(&self, expected: f64) -> bool {
         self.contains(expected) && self.high - self.low > 0.5
     }
 

@@ -10,5 +10,6 @@ mod validator_nodes;
 pub use self::churn_schedule::ChurnSchedule;
 pub use self::load::{Arrivals, ClosedLoop, Load};
 pub(crate) use self::load::{Pace, exponential, uniform, wait};
-pub(crate) use self::twins::{TWINS, twins_in};
+pub use self::twins::TWINS;
+pub(crate) use self::twins::twins_in;
 pub use self::validator_nodes::ValidatorNodes;

@@ -120,7 +120,7 @@ fn success_without_end(params: &DuelParams) -> f64 {
 /// Returns the same probability as [`success`] if honest miners and the merchant receive honest
 /// blocks after `delay`, in block times of the total hash power. Blocks arrive at random times;
 /// [`DuelParams::wait`] is ignored.
-pub(crate) fn success_with_delay(params: &DuelParams, delay: f64) -> f64 {
+pub fn success_with_delay(params: &DuelParams, delay: f64) -> f64 {
     let attack = Attack::new(&DuelParams { wait: Wait::Raced, ..*params }, Some(params.behind_max));
     let Some(behind) = params.confirmations.checked_sub(params.in_hand) else { return 1.0 };
     // The distributions of the number of blocks that the attacker finds before delivery, while no
@@ -343,7 +343,7 @@ pub fn selfish_revenue(alpha: f64, gamma: f64) -> f64 {
 
 /// Returns the α above which a selfish pool earns more than its share of the hash power, given γ
 /// (Eyal and Sirer 2014, observation 1).
-pub(crate) fn selfish_threshold(gamma: f64) -> f64 {
+pub fn selfish_threshold(gamma: f64) -> f64 {
     (1.0 - gamma) / (3.0 - 2.0 * gamma)
 }
 

@@ -40,7 +40,7 @@ pub use self::clients::Acknowledged;
 use self::clients::Clients;
 use self::faults::Faults;
 use self::mining::Mining;
-pub(crate) use self::mining::Race;
+pub use self::mining::Race;
 use self::overlays::OverlayHost;
 use self::recorder::Recorder;
 pub use self::recorder::{Found, Observed, ObservedEra, REACHES};
@@ -280,7 +280,7 @@ fn settled_replica(net: &NetOf<Trial>, peer: PeerId) -> Option<&Replica> {
 }
 
 /// The full nodes of a network, which alone have replicas.
-pub(crate) trait FullPeers {
+pub trait FullPeers {
     /// A node, if it is up and full.
     fn full_peer(&self, peer: PeerId) -> Option<&Peer>;
 }

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use synod_attacks::script::{Attack, Ended, Outcome, Params, Strategy, simulated};
 use synod_consensus::engine::{EngineType, register};
 use synod_ordering::{
     About, Ordered, Ordering, Ref, Reject, Shape, Tally, TimeoutParams, Validator, ValidatorId,
     Vertex, Vote, about,
 };
-use synod_scenario::attack::script::{Attack, Ended, Outcome, Params, Strategy, simulated};
 use synod_scenario::check::run;
 
 #[test]

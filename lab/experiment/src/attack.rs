@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_attacks::{COMPARED_BLOCK_TIME, Case, Finding, Measure, Model, Study};
 use synod_consensus::engine;
-use synod_scenario::attack::{COMPARED_BLOCK_TIME, Case, Finding, Measure, Model, Study};
 use synod_scenario::config::Lottery;
 use synod_scenario::metrics::{AttackMetric, Figures};
 use synod_scenario::theory::{self, Wait};

@@ -22,9 +22,9 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 use serde::Serialize;
+use synod_attacks::script::{Family, Strategy};
 use synod_localnet::attack::{AttackedNetwork, PairStatus, Roles};
 use synod_localnet::folder::files;
-use synod_scenario::attack::script::{Family, Strategy};
 
 use self::page::Page;
 use super::context::Context;

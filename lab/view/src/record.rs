@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
+use synod_attacks::script::{Attack, Params, Strategy, Target};
 use synod_consensus::{Chain, engine};
 use synod_ledger::{Address, Era, Height};
 use synod_localnet::attack::AttackStep;
 use synod_node::api::types::TransactionOutcome;
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::attack::script::{Attack, Params, Strategy, Target};
 use synod_scenario::theory::{self, DuelParams, Wait};
 
 use crate::Narration;

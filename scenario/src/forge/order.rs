@@ -18,13 +18,13 @@ pub struct Order {
 
 impl Order {
     /// One coin, with the chain's minimum fee for both transactions.
-    pub(crate) fn on(chain: &Chain) -> Self {
+    pub fn on(chain: &Chain) -> Self {
         let fee = chain.rules().params.fee_min;
         Self { amount: Amount(Amount::COIN), fee, rival_fee: fee }
     }
 
     /// The same with the least fee by which the conflicting transaction replaces the payment.
-    pub(crate) fn outbidding(self) -> Self {
+    pub fn outbidding(self) -> Self {
         Self { rival_fee: Amount(self.fee.0.saturating_add(self.fee.0.max(1))), ..self }
     }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use synod_consensus::adversary::Behaviour;
 use synod_machine::PeerId;
 
-/// The name of the behaviour.
-pub(crate) const TWINS: &str = "twins";
+/// The name of the twins' behaviour.
+pub const TWINS: &str = "twins";
 
 pub(crate) fn twins_in(
     adversaries: &BTreeMap<PeerId, Behaviour>,

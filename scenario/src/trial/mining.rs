@@ -10,7 +10,7 @@ use synod_machine::{PeerId, Time};
 use synod_peer::Command;
 use synod_sim::NetOf;
 
-pub(crate) use self::race::Race;
+pub use self::race::Race;
 use super::{Alarm, Context, FullPeers, Trial};
 use crate::ScenarioPlan;
 

@@ -1,7 +1,7 @@
 //! Selfish mining by a whole node: the revenue of a pool in a network with delays, compared with
 //! equation 8 of Eyal and Sirer 2014.
 //!
-//! `synod_scenario::attack::selfish` sets γ directly and simulates replicas only. Here γ results
+//! `synod_attacks::selfish` sets γ directly and simulates replicas only. Here γ results
 //! from the network: one node mines selfishly, and its blocks win ties at the nodes that receive
 //! them first. Seeds are 0, 1, 2, … and were not selected by result.
 

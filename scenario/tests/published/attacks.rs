@@ -1,4 +1,4 @@
-//! Double spends and selfish mining in `synod_scenario::attack`, compared with theory.
+//! Double spends and selfish mining in `synod_attacks`, compared with theory.
 //!
 //! Nakamoto's and Rosenfeld's tables are in `double_spend.rs`. This file covers attackers that give
 //! up early or have a majority, for which no paper prints probabilities;
@@ -8,7 +8,7 @@
 
 use std::cmp::Ordering::{Equal, Greater, Less};
 
-use synod_scenario::attack::{Axis, Finding, Model};
+use synod_attacks::{Axis, Finding, Model};
 
 use crate::grids::findings;
 use crate::sample_multiplier;

@@ -13,7 +13,7 @@
 //! Confidence intervals are Clopper and Pearson's. Cells with fewer than 100 expected successes are
 //! not tested.
 
-use synod_scenario::private_mining::DuelSetup;
+use synod_attacks::private_mining::DuelSetup;
 use synod_scenario::stats::{Interval, probability};
 use synod_scenario::theory::{DuelParams, Wait};
 

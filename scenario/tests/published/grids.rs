@@ -4,8 +4,8 @@ use std::num::NonZero;
 use std::ops::RangeInclusive;
 use std::thread::available_parallelism;
 
+use synod_attacks::{Axis, Findings, Grid, Model};
 use synod_scenario::Watch;
-use synod_scenario::attack::{Axis, Findings, Grid, Model};
 
 use crate::show;
 

@@ -8,7 +8,7 @@
 //! fast payments in Bitcoin", count races that succeeded on Bitcoin's network, where payments take
 //! time to spread; here, payments arrive at once.
 
-use synod_scenario::attack::{Axis, Finding, Model};
+use synod_attacks::{Axis, Finding, Model};
 use synod_scenario::stats::probability;
 use synod_scenario::theory;
 

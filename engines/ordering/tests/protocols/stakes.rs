@@ -2,8 +2,8 @@
 
 use std::io;
 
+use synod_attacks::script::{Attack, Outcome, Params, Strategy, simulated};
 use synod_consensus::engine::{self, EngineType, params_of};
-use synod_scenario::attack::script::{Attack, Outcome, Params, Strategy, simulated};
 use synod_scenario::check::{run, twins_with_stakes};
 use synod_scenario::swarm::{Swarm, SwarmTest};
 use synod_scenario::{Scenario, ScenarioPlan};

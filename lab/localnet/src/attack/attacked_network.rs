@@ -12,11 +12,11 @@ use std::fs::{File, TryLockError};
 use std::time::Duration;
 
 use futures::future::join_all;
+use synod_attacks::script::Target;
 use synod_ledger::{Address, BlockId, Genesis, U256};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressQuery, Faults, StakeInfo, Status};
 use synod_node::config::load_genesis;
-use synod_scenario::attack::script::Target;
 
 pub(super) use self::conflicting_payments::ConflictingPayments;
 use crate::control::{change, reconfigure, restart};

@@ -14,13 +14,13 @@ mod report;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use synod_attacks::script::TimelineEntry;
 use synod_dht::content_routing::{Dht, search_key};
 use synod_dht::search::{Name, Question};
 use synod_dht::{Id, OverlayKind};
 use synod_node::api::types::{FindAnswer, FindQuestion, FindRequest, ItemInfo, NewItem};
 use synod_node::config::OverlaysConfig;
 use synod_node::net::public_key_of;
-use synod_scenario::attack::script::TimelineEntry;
 use synod_scenario::plan::overlays::Target;
 use synod_text::duration::format_duration;
 

@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
+use synod_attacks::script::{Attack, Outcome};
 use synod_consensus::engine::Makers;
-use synod_scenario::attack::script::{Attack, Outcome};
 
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::attacker::Attacker;

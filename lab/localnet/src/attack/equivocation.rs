@@ -5,10 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_attacks::script::{Attack, Outcome, Params, Share, Strategy};
 use synod_consensus::Chain;
 use synod_consensus::engine::Faults;
 use synod_node::api::types::ViolationInfo;
-use synod_scenario::attack::script::{Attack, Outcome, Params, Share, Strategy};
 
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::attack::double_spend::{DoubleSpendOptions, Series};

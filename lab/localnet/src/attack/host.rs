@@ -1,4 +1,4 @@
-//! The backend that runs an attack's [script](synod_scenario::attack::script) on real nodes.
+//! The backend that runs an attack's [script](synod_attacks::script) on real nodes.
 
 mod forfeit;
 mod power;
@@ -9,16 +9,16 @@ use std::pin::pin;
 use std::time::Instant;
 
 use futures::future::{FutureExt as _, try_join_all};
+use synod_attacks::script::{
+    Answer, Attack, Branch, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing,
+    Step, TimelineEntry, Timeout, Votes,
+};
 use synod_ledger::{Amount, BlockId, Tx, TxId, U256};
 use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockSummary, CertifiedBlock, ChainQuery, MempoolQuery, TransactionStatus,
 };
 use synod_peer::observation::short_id;
-use synod_scenario::attack::script::{
-    Answer, Attack, Branch, NodeState, PaymentStatus, Payments, Play, Request, Spend, Standing,
-    Step, TimelineEntry, Timeout, Votes,
-};
 
 pub(super) use self::rewards::Played;
 use crate::attack::attacked_network::{

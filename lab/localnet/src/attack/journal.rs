@@ -6,9 +6,9 @@ use std::io::Write as _;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
+use synod_attacks::script::{Attack, Ended, Outcome, Payments, Share, Split};
 use synod_ledger::Amount;
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::attack::script::{Attack, Ended, Outcome, Payments, Share, Split};
 
 use crate::attack::attacked_network::AttackedNetwork;
 use crate::description::NodeId;

@@ -5,11 +5,11 @@ use std::time::Instant;
 
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
+pub(super) use synod_attacks::script::TimelineEntry;
+use synod_attacks::script::{Attack, Ended, NodeState, Outcome, PaymentStatus, Share};
 use synod_consensus::engine::Makers;
 use synod_ledger::{Amount, TxId};
 use synod_node::api::types::ViolationInfo;
-pub(super) use synod_scenario::attack::script::TimelineEntry;
-use synod_scenario::attack::script::{Attack, Ended, NodeState, Outcome, PaymentStatus, Share};
 use synod_scenario::stats;
 
 use crate::attack::balance::AttackBalance;

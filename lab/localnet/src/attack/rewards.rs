@@ -6,9 +6,9 @@ mod report;
 use std::path::Path;
 use std::time::Duration;
 
+use synod_attacks::script::{Attack, Params, Strategy};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
-use synod_scenario::attack::script::{Attack, Params, Strategy};
 
 pub use self::report::{PoolFigures, RewardsReport, StakerFigures};
 use crate::attack::attacked_network::AttackedNetwork;

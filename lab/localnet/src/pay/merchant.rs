@@ -11,14 +11,14 @@ mod payments;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use synod_attacks::merchant::PaymentObservation;
+pub use synod_attacks::merchant::{DeliveryBook, MerchantEvent, MerchantTotals};
 use synod_ledger::{Address, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     AbandonedBlock, BlockRef, ConflictedQuery, ConflictingTransaction, MempoolQuery, NodeStatus,
     Progress, TransactionInfo, WaitState,
 };
-use synod_scenario::attack::merchant::PaymentObservation;
-pub use synod_scenario::attack::merchant::{DeliveryBook, MerchantEvent, MerchantTotals};
 
 use self::arrivals::Arrivals;
 use self::changes::States;

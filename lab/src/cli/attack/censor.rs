@@ -8,12 +8,12 @@ use clap::Args;
 use comfy_table::Table;
 use indicatif::ProgressBar;
 use serde::Serialize;
+use synod_attacks::script::TimelineEntry;
 use synod_dht::OverlayKind;
 use synod_dht::overlay::{PROVIDER_LIFETIME, Quorum};
 use synod_dht::search::Name;
 use synod_localnet::attack::{self, CensorOptions, CensorReport, CensoredOverlay};
 use synod_node::config::Defence;
-use synod_scenario::attack::script::TimelineEntry;
 use synod_text::counted;
 use synod_text::duration::format_duration;
 

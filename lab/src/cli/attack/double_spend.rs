@@ -8,12 +8,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use synod_attacks::script::simulated::FINALITY_WAIT_MIN;
+use synod_attacks::script::{Attack, Family, Params, Strategy, Target};
 use synod_ledger::Amount;
 use synod_localnet::attack::{self, AttackProgress, DoubleSpendOptions, DoubleSpendReport};
 use synod_localnet::description::settings::Consensus;
 use synod_localnet::folder::files;
-use synod_scenario::attack::script::simulated::FINALITY_WAIT_MIN;
-use synod_scenario::attack::script::{Attack, Family, Params, Strategy, Target};
 use synod_view::Source;
 
 use self::report::Narrator;

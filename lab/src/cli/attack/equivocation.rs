@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_attacks::script::TimelineEntry;
 use synod_localnet::attack;
-use synod_scenario::attack::script::TimelineEntry;
 
 use super::page::{Page, Shown};
 use super::story::Story;

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_attacks::script::Strategy;
+use synod_attacks::{Axis, Model, grinding};
 use synod_localnet::attack::RewardsOptions;
-use synod_scenario::attack::script::Strategy;
-use synod_scenario::attack::{Axis, Model, grinding};
 
 use super::simulation::{Choice, Choices, SimulationArgs};
 use super::{PageArg, RolesArgs, rewards};

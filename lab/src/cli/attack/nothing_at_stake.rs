@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_attacks::script::Strategy;
 use synod_localnet::attack::RewardsOptions;
-use synod_scenario::attack::script::Strategy;
 
 use super::{PageArg, RolesArgs, rewards};
 use crate::cli::context::Context;

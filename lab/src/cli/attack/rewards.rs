@@ -1,10 +1,10 @@
 //! Runs an attack on the rewards of the local network, and prints its report.
 
 use comfy_table::Table;
+use synod_attacks::script::Strategy;
 use synod_localnet::attack::{
     AttackProgress, AttackedNetwork, PoolFigures, RewardsOptions, RewardsReport, attack_rewards,
 };
-use synod_scenario::attack::script::Strategy;
 use synod_text::counted;
 
 use super::page::{Page, Shown};

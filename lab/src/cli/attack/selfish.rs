@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use clap::Args;
+use synod_attacks::script::{Family, Strategy};
+use synod_attacks::{Axis, selfish};
 use synod_consensus::engine::Makers;
 use synod_localnet::attack::{AttackedNetwork, RewardsOptions, Roles};
-use synod_scenario::attack::script::{Family, Strategy};
-use synod_scenario::attack::{Axis, selfish};
 
 use super::simulation::{Choice, Choices, SimulationArgs};
 use super::{JOULES_PER_HASH, PageArg, SHARE_MAX, require_script, rewards, strategies};

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use synod_attacks::script::Strategy;
+use synod_attacks::{Axis, Case, Grid, GridProgress, Model};
 use synod_localnet::folder::files;
 use synod_plots::Plot;
 use synod_scenario::Watch;
-use synod_scenario::attack::script::Strategy;
-use synod_scenario::attack::{Axis, Case, Grid, GridProgress, Model};
 use synod_scenario::stats::Interval;
 
 pub(super) use self::balances::{NO_BREAK_EVEN, Pricing};

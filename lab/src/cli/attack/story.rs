@@ -1,7 +1,7 @@
 //! Prints the steps of an attack while it runs.
 
 use indicatif::ProgressBar;
-use synod_scenario::attack::script::TimelineEntry;
+use synod_attacks::script::TimelineEntry;
 use synod_text::escape;
 
 use crate::shell::{Shell, write_line};

@@ -9,13 +9,13 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
+use synod_attacks::script::Strategy;
 use synod_dht::OverlayKind;
 use synod_dht::search::Question;
 use synod_localnet::description::{NodeId, behaviours};
 use synod_localnet::export;
 use synod_machine::Bytes;
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::attack::script::Strategy;
 use synod_sim::model::Span;
 use synod_subprocess::protocols;
 

@@ -1,9 +1,9 @@
 //! Double spends inside a run that a page shows. Some of the run's nodes are the attacker. Twins
 //! would halt the run for good, so they attack a copy of its validators.
 
+use synod_attacks::script::simulated::{self, News, SimulatedTry};
+use synod_attacks::script::{Attack as Script, Outcome, Params, Strategy, Target};
 use synod_localnet::attack::AttackStep;
-use synod_scenario::attack::script::simulated::{self, News, SimulatedTry};
-use synod_scenario::attack::script::{Attack as Script, Outcome, Params, Strategy, Target};
 use synod_scenario::{Scenario, ScenarioPlan, Trial};
 use synod_sim::World;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use synod_attacks::script::simulated::planned_power;
 use synod_consensus::engine::Makers;
 use synod_ledger::{Block, Seal};
 use synod_machine::{PeerId, Time};
@@ -9,7 +10,6 @@ use synod_peer::Peer;
 use synod_peer::detail::EngineWatch;
 use synod_peer::observation::Observation;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::attack::script::simulated::planned_power;
 
 use super::{State, millis, name, peer};
 use crate::record::{EraFacts, NodeFacts, Note};

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use synod_attacks::script::Strategy;
 use synod_machine::Time;
-use synod_scenario::attack::script::Strategy;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use super::attack::Attack;

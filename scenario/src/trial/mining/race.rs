@@ -17,7 +17,7 @@ use synod_machine::{PeerId, Rng};
 
 /// The mining race of all nodes.
 #[derive(Debug)]
-pub(crate) struct Race {
+pub struct Race {
     /// The cumulative hash power: for each node the sum up to and including its own.
     cumulative: Vec<u64>,
     /// The blocks per second of all nodes at the genesis's target.
@@ -40,7 +40,7 @@ const REJECTED_MAX: u32 = 16;
 impl Race {
     /// Creates the race. `rate` is the total rate in blocks per second at the genesis's target
     /// `first`.
-    pub(crate) fn new(seed: u64, power: &[u64], rate: f64, first: CompactTarget) -> Self {
+    pub fn new(seed: u64, power: &[u64], rate: f64, first: CompactTarget) -> Self {
         let cumulative = power.iter().scan(0_u64, |sum, power| {
             *sum += power;
             Some(*sum)
@@ -73,14 +73,14 @@ impl Race {
     }
 
     /// Draws the time until the next tick.
-    pub(crate) fn wait(&mut self) -> Duration {
+    pub fn wait(&mut self) -> Duration {
         // Uniform in (0, 1], so that the logarithm is finite.
         let uniform = ((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64;
         Duration::from_secs_f64((-libm::log(uniform) / (self.rate * self.easiest)).min(SECS_MAX))
     }
 
     /// Draws the miner of a tick.
-    pub(crate) fn winner(&mut self) -> PeerId {
+    pub fn winner(&mut self) -> PeerId {
         let ticket = self.rng.below(self.total());
         PeerId(self.cumulative.partition_point(|cumulative| *cumulative <= ticket) as u32)
     }
@@ -118,7 +118,7 @@ impl Race {
     }
 
     /// Draws a number that makes the seals of otherwise equal blocks differ.
-    pub(crate) fn draw_nonce(&mut self) -> u64 {
+    pub fn draw_nonce(&mut self) -> u64 {
         self.rng.next_u64()
     }
 

@@ -1,11 +1,11 @@
 //! The report of a censorship attack: its cost and the results of the searches.
 
 use serde::Serialize;
+use synod_attacks::script::TimelineEntry;
 use synod_dht::OverlayKind;
 use synod_machine::Bytes;
 use synod_node::api::types::{FindAnswer, FindQuestion};
 use synod_node::config::Defence;
-use synod_scenario::attack::script::TimelineEntry;
 
 /// The report of the attack.
 #[derive(Clone, Debug, Serialize)]

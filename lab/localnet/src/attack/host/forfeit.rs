@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use synod_attacks::script::Forfeit;
 use synod_node::api::types::{BlockRef, NodeStatus, TreeQuery};
-use synod_scenario::attack::script::Forfeit;
 
 use super::Host;
 use crate::error::LocalnetError;

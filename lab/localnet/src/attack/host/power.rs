@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use synod_attacks::script::Power;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::{Makers, ValidatorId};
 use synod_node::api::client::ClientError;
 use synod_node::api::types::AddressQuery;
-use synod_scenario::attack::script::Power;
 
 use super::Host;
 

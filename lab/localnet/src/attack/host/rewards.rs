@@ -1,8 +1,8 @@
 //! The requests that only attacks on the rewards make.
 
+use synod_attacks::script::{BlocksFound, Rewards, Stake, Step};
 use synod_node::api::types::{BlockRef, ChainQuery, NodeStatus, TreeQuery};
 use synod_peer::Behaviour;
-use synod_scenario::attack::script::{BlocksFound, Rewards, Stake, Step};
 
 use super::{AttackProgress, Host};
 use crate::attack::report::AttackCosts;

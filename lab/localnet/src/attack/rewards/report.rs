@@ -1,9 +1,9 @@
 //! The report of an attack on the rewards.
 
 use serde::Serialize;
+use synod_attacks::script::{Attack, Share, TimelineEntry};
 use synod_ledger::{Amount, Height, Lottery};
 use synod_node::api::types::{BlockRef, EvidenceInfo};
-use synod_scenario::attack::script::{Attack, Share, TimelineEntry};
 use synod_scenario::stats::Interval;
 
 use super::RewardsOptions;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use synod_attacks::merchant::{MerchantEvent, PaymentObservation};
 use synod_ledger::{Amount, BlockId, TxId};
-use synod_scenario::attack::merchant::{MerchantEvent, PaymentObservation};
 
 /// Something that a merchant reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -1,11 +1,11 @@
 //! The page of double spends on a whole network.
 
 use maud::{Markup, html};
+use synod_attacks::script::Outcome;
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendReport, DoubleSpendRun};
 use synod_report::frame::{folded, prose};
-use synod_scenario::attack::script::Outcome;
 use synod_text::counted;
 
 use super::report::{attempts_table, balance, measured_share, summary};

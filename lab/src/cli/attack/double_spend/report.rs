@@ -2,10 +2,10 @@
 //! runs. Of several, each then gets a row when it ends.
 
 use comfy_table::{Cell, Color, Table};
+use synod_attacks::script::{Outcome, PaymentStatus, Share, coins};
 use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_localnet::attack::{AttackBalance, AttackProgress, DoubleSpendReport, DoubleSpendRun};
-use synod_scenario::attack::script::{Outcome, PaymentStatus, Share, coins};
 use synod_text::counted;
 
 use crate::cli::attack::story::Story;

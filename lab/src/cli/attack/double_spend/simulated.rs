@@ -1,6 +1,8 @@
 //! `synod attack double-spend --sim`: many races between replicas for work and stake, and a whole
 //! simulated network for an engine with validators.
 
+use synod_attacks::script::{Strategy, Target, simulated};
+use synod_attacks::{Axis, Model, Prices};
 use synod_consensus::engine::{self, About, Makers};
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
@@ -8,8 +10,6 @@ use synod_localnet::attack::{AttackProgress, DoubleSpendReport, DoubleSpendRun};
 use synod_localnet::description::settings::{Consensus, Settings};
 use synod_localnet::description::{NodeId, peer_name};
 use synod_scenario::Watch;
-use synod_scenario::attack::script::{Strategy, Target, simulated};
-use synod_scenario::attack::{Axis, Model, Prices};
 use synod_scenario::theory::Wait;
 
 use super::DoubleSpendArgs;

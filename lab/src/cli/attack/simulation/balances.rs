@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use serde_json::{Value, json};
+use synod_attacks::{Balance, Case, Finding, Findings, Prices};
 use synod_plots::{Plot, Point, Series};
-use synod_scenario::attack::{Balance, Case, Finding, Findings, Prices};
 use synod_text::{counted, grouped};
 
 use super::findings::{column, summary, varied};

@@ -1,8 +1,8 @@
 //! The depths of reorganisations, after a partition or a secret branch.
 
+use synod_attacks::depth::{EXPECTED_MIN, ReorgDepth};
+use synod_attacks::{Findings, Parameter, Prices};
 use synod_plots::{Plot, Point, Series};
-use synod_scenario::attack::depth::{EXPECTED_MIN, ReorgDepth};
-use synod_scenario::attack::{Findings, Parameter, Prices};
 
 use super::balances::{NO_BREAK_EVEN, format_coins};
 use super::findings::{column, settings, varies};

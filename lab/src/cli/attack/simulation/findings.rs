@@ -1,8 +1,8 @@
 //! The findings of any simulated attack, as a table and as a plot.
 
+use synod_attacks::{Finding, Findings, Measure, Parameter, PlotAxis};
 use synod_experiment::attack::confirmations_needed;
 use synod_plots::{Plot, Point, Series};
-use synod_scenario::attack::{Finding, Findings, Measure, Parameter, PlotAxis};
 
 use super::{show_interval, verdict};
 use crate::cli::layout::wrap;
@@ -153,8 +153,8 @@ fn words(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use synod_attacks::{Case, Model, Study};
     use synod_scenario::Watch;
-    use synod_scenario::attack::{Case, Model, Study};
 
     use super::*;
 

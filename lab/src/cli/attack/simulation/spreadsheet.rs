@@ -1,6 +1,6 @@
 //! The findings of a simulated attack as CSV.
 
-use synod_scenario::attack::{Balance, Finding, Findings, Prices};
+use synod_attacks::{Balance, Finding, Findings, Prices};
 
 /// The name and the value of each column.
 type Row = Vec<(&'static str, String)>;
