@@ -2,7 +2,26 @@
 //! correctness checks.
 //!
 //! This crate connects the simulator (`sim`), which is independent of any protocol, with the nodes
-//! (`peer`), which are independent of the simulator.
+//! (`peer`), which are independent of the simulator. The attacks are a crate above it.
+//!
+//! # Layers
+//!
+//! A module imports only modules that are named before it, also within a row.
+//! `tests/tidy/layers.rs` checks that.
+//!
+//! | Modules | Job |
+//! |---|---|
+//! | `stats`, `averaging`, `energy`, `padding`, `theory` | formulas and models without a scenario |
+//! | `error`, `input`, `keys`, `terms` | errors, limits of files, simulated keys, checked values |
+//! | `config` | the scenario file and its checks, which draw the nodes but run nothing |
+//! | `plan`, `bundled`, `readings` | a scenario drawn for one seed; bundled and stored files |
+//! | `payer`, `forge` | the users' transactions; invalid blocks and double spends |
+//! | `metrics`, `log`, `history` | the table of metrics; the records of real and simulated runs |
+//! | `trial`, `drive` | the world around the simulated nodes; the loop that advances it |
+//! | `measure`, `run`, `overlay` | the figures of a run; whole runs of chains and of overlays |
+//! | `oracle` | the checks of safety and liveness |
+//! | `real` | what real nodes make of a scenario |
+//! | `checked_run`, `shrink`, `swarm`, `check` | runs under checks, and the search for failures |
 
 pub mod averaging;
 pub mod bundled;

@@ -1,5 +1,5 @@
 //! The section `schedule` of a scenario: the moves of an attacker, which follow the validators'
-//! rounds. `chain_experiment/schedule.rs` plays them.
+//! rounds. `trial/faults/schedule.rs` plays them.
 
 mod lies;
 mod sentence;
