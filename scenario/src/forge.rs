@@ -179,7 +179,7 @@ pub(crate) fn spend_twice(
             break;
         }
     }
-    let amount = order.amount.min(sum.checked_sub(order.rival_fee)?);
+    let amount = order.amount.min(sum.checked_sub(order.conflicting_fee)?);
     Order { amount, ..order }.sign(replica.chain().rules().chain, &coins, merchant.address()).ok()
 }
 

@@ -57,21 +57,21 @@ impl DuelSetup {
 
     /// Creates the two transactions on a chain whose genesis gives coins to the simulated users.
     pub(crate) fn on(chain: Arc<Chain>) -> Self {
-        Self::with_rival_fee(chain, FEE)
+        Self::with_conflicting_fee(chain, FEE)
     }
 
     /// Like [`new`](Self::new), with a conflicting transaction whose fee replaces the payment.
     pub(crate) fn outbidding() -> Self {
-        Self::with_rival_fee(chain("duel"), Amount(2 * FEE.0))
+        Self::with_conflicting_fee(chain("duel"), Amount(2 * FEE.0))
     }
 
-    fn with_rival_fee(chain: Arc<Chain>, rival_fee: Amount) -> Self {
+    fn with_conflicting_fee(chain: Arc<Chain>, conflicting_fee: Amount) -> Self {
         let coins = chain.state().coins();
         let buyer = key(0);
         let coin = coins.into_iter().find(|(_, coin)| coin.output.to == buyer.address());
         let coin = coin.expect("the genesis gives every user a coin");
         let payment = pay(&chain, &buyer, coin, &key(1), FEE);
-        let conflicting_payment = pay(&chain, &buyer, coin, &buyer, rival_fee);
+        let conflicting_payment = pay(&chain, &buyer, coin, &buyer, conflicting_fee);
         Self { chain, payment, conflicting_payment }
     }
 

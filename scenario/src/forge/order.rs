@@ -13,24 +13,24 @@ pub struct Order {
     /// The fee of that payment.
     pub fee: Amount,
     /// The fee of the conflicting transaction, which is at least as high.
-    pub rival_fee: Amount,
+    pub conflicting_fee: Amount,
 }
 
 impl Order {
     /// One coin, with the chain's minimum fee for both transactions.
     pub fn on(chain: &Chain) -> Self {
         let fee = chain.rules().params.fee_min;
-        Self { amount: Amount(Amount::COIN), fee, rival_fee: fee }
+        Self { amount: Amount(Amount::COIN), fee, conflicting_fee: fee }
     }
 
     /// The same with the least fee by which the conflicting transaction replaces the payment.
     pub fn outbidding(self) -> Self {
-        Self { rival_fee: Amount(self.fee.0.saturating_add(self.fee.0.max(1))), ..self }
+        Self { conflicting_fee: Amount(self.fee.0.saturating_add(self.fee.0.max(1))), ..self }
     }
 
     /// What the attacker's UTXOs must add up to.
     pub fn cost(&self) -> Amount {
-        self.amount.checked_add(self.rival_fee).unwrap_or(Amount::MAX)
+        self.amount.checked_add(self.conflicting_fee).unwrap_or(Amount::MAX)
     }
 
     /// Signs the payment and the conflicting transaction, which both spend all of these UTXOs. The
@@ -50,6 +50,6 @@ impl Order {
             builder
         };
         let payment = spend(self.fee).pay(merchant, self.amount).build(attacker)?;
-        Ok([payment, spend(self.rival_fee).build(attacker)?])
+        Ok([payment, spend(self.conflicting_fee).build(attacker)?])
     }
 }

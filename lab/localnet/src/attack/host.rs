@@ -390,7 +390,7 @@ impl<'a> Host<'a> {
 
     /// A node's evidence of the double spend, if it has seen both transactions.
     async fn evidence(&self, peer: usize) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
-        let ids = [Spend::Payment, Spend::Rival].map(|spend| self.tx(spend).id());
+        let ids = [Spend::Payment, Spend::Conflicting].map(|spend| self.tx(spend).id());
         let pool = self.client(peer).mempool(MempoolQuery { limit: Some(CONFLICTS_MAX) }).await;
         let conflicts = pool.map_err(|error| self.error(peer, error))?.conflicts.into_iter();
         let ours = conflicts.filter(|it| ids.contains(&it.kept) && ids.contains(&it.seen));

@@ -30,7 +30,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.partition(&[&[&[stage.merchant], &stage.attackers[..]].concat(), &others]).await;
     stage.tell("all of the merchant's connections lead to the attacker").await;
     stage.submit(&[stage.merchant], Spend::Payment).await;
-    stage.submit(&others, Spend::Rival).await;
+    stage.submit(&others, Spend::Conflicting).await;
     let is_delivered = stage.wait_for_delivery(stage.witness()).await;
     if is_delivered {
         // Each further block would defend the payment that the attacker wants to reverse.

@@ -27,7 +27,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.hide_attacker().await;
-    stage.submit(&stage.attackers, Spend::Rival).await;
+    stage.submit(&stage.attackers, Spend::Conflicting).await;
     stage.tell("the attacker mines a private block with the conflicting transaction").await;
     loop {
         let secret = stage.look_at_attacker().await;

@@ -40,7 +40,7 @@ fn needs(target: &Target, _: &Params) -> Result<Needs, String> {
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     stage.hide_attacker().await;
-    stage.submit(&stage.attackers, Spend::Rival).await;
+    stage.submit(&stage.attackers, Spend::Conflicting).await;
     stage
         .tell("the attacker mines a private branch, in which it pays the same coins to itself")
         .await;

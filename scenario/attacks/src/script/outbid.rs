@@ -60,13 +60,13 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     }
     let replacing = &stage.attack.target.replacing;
     let accepted =
-        stage.submit_each(replacing.iter().map(|it| (*it, Spend::Rival)).collect()).await;
+        stage.submit_each(replacing.iter().map(|it| (*it, Spend::Conflicting)).collect()).await;
     let count = accepted.iter().filter(|is_accepted| **is_accepted).count();
     let order = stage.attack.order();
     let text = format!(
         "the attacker offers a fee of {} in place of {}, and {count} of {} take the conflicting \
          transaction",
-        coins(order.rival_fee),
+        coins(order.conflicting_fee),
         order.fee,
         counted(stage.honest.len(), "node"),
     );

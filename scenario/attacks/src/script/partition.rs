@@ -85,7 +85,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     );
     stage.tell(text).await;
     stage.submit(&[stage.merchant], Spend::Payment).await;
-    stage.submit(&far, Spend::Rival).await;
+    stage.submit(&far, Spend::Conflicting).await;
     stage
         .tell("the attacker pays the merchant, and on the other side pays the same coins to itself")
         .await;

@@ -42,7 +42,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let pays_at = (stage.attack.target.chain.block_time() * BLOCK_TIMES_AHEAD)
         .min(stage.attack.params.limit / 2);
     stage.hide_attacker().await;
-    stage.submit(&stage.attackers, Spend::Rival).await;
+    stage.submit(&stage.attackers, Spend::Conflicting).await;
     stage.tell("the attacker mines a private branch, long before it will pay").await;
     let lead = loop {
         let secret = stage.look_at_attacker().await;

@@ -26,8 +26,8 @@ pub(super) static STRATEGY: Strategy = Strategy {
 
 async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
     let others = stage.others();
-    let rivals = others.iter().chain(&stage.attackers).map(|node| (*node, Spend::Rival));
-    let submissions = [(stage.merchant, Spend::Payment)].into_iter().chain(rivals).collect();
+    let conflicting = others.iter().chain(&stage.attackers).map(|node| (*node, Spend::Conflicting));
+    let submissions = [(stage.merchant, Spend::Payment)].into_iter().chain(conflicting).collect();
     let accepted = stage.submit_each(submissions).await;
     let count = accepted[1..=others.len()].iter().filter(|is_accepted| **is_accepted).count();
     stage

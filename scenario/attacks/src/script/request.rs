@@ -184,7 +184,7 @@ pub enum Spend {
     /// The one to the merchant.
     Payment,
     /// The conflicting one, back to the attacker.
-    Rival,
+    Conflicting,
 }
 
 /// Two transactions that spend the same UTXOs.

@@ -235,17 +235,17 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
             .await;
     }
     stage.submit(&[stage.merchant], Spend::Payment).await;
-    stage.submit(&far[..1], Spend::Rival).await;
+    stage.submit(&far[..1], Spend::Conflicting).await;
     stage.show(|split| split.has_transactions = true);
     stage.tell("the attacker pays the merchant, and on the other side pays itself instead").await;
-    let is_rival_final = wait_for_final_blocks(stage, far[0]).await;
-    if is_rival_final && stage.merchant_wait.is_some() {
+    let is_conflicting_final = wait_for_final_blocks(stage, far[0]).await;
+    if is_conflicting_final && stage.merchant_wait.is_some() {
         stage.ask(Request::Rejoin).await;
         stage.show(|split| split.is_healed = true);
         tell_aftermath(stage, [far[0], stage.merchant]).await;
         return Ok(End::Forked);
     }
-    let end = give_up(stage, &far, is_rival_final).await;
+    let end = give_up(stage, &far, is_conflicting_final).await;
     stage.ask(Request::Rejoin).await;
     stage.show(|split| split.is_healed = true);
     stage.tell("the partition heals").await;
@@ -253,7 +253,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
 }
 
 /// Tells which side has no final block, and why.
-async fn give_up(stage: &mut Stage, far: &[usize], is_rival_final: bool) -> End {
+async fn give_up(stage: &mut Stage, far: &[usize], is_conflicting_final: bool) -> End {
     let attack = stage.attack.clone();
     let Attack { target, needs, .. } = &attack;
     let (quorum, unit) = (quorum(target), unit(target));
@@ -269,7 +269,7 @@ async fn give_up(stage: &mut Stage, far: &[usize], is_rival_final: bool) -> End 
         return End::GaveUp;
     }
     let near_votes = target.chain.stakes().total() - target.stake_of(far);
-    let lack = match (is_delivered, is_rival_final) {
+    let lack = match (is_delivered, is_conflicting_final) {
         (true, _) => format!("the other side has no final block with its {votes} {unit}"),
         (false, true) => {
             format!("the merchant's side has no final block with its {near_votes} {unit}")
@@ -324,7 +324,7 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
     let patience = patience(&stage.attack).unwrap_or(Duration::MAX);
     // Splitting real nodes takes time, which is not the engine's.
     let deadline = stage.elapsed() + finality_wait(&stage.attack);
-    let mut is_rival_final = false;
+    let mut is_conflicting_final = false;
     loop {
         let states = stage.look_at(&[stage.merchant, witness]).await;
         let (payment, rival) = (states[0].payment, states[1].rival);
@@ -339,8 +339,8 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
             );
             stage.tell(text).await;
         }
-        if rival.is_final && !is_rival_final {
-            is_rival_final = true;
+        if rival.is_final && !is_conflicting_final {
+            is_conflicting_final = true;
             stage.show(|split| split.sides[1].final_height = Some(rival.height));
             let text = format!(
                 "{} sees a final block {} on its side, in which the same coins go back to the \
@@ -349,10 +349,10 @@ async fn wait_for_final_blocks(stage: &mut Stage, witness: usize) -> bool {
             );
             stage.tell(text).await;
         }
-        let is_over = |wait| is_rival_final || stage.elapsed() - wait > patience;
+        let is_over = |wait| is_conflicting_final || stage.elapsed() - wait > patience;
         let is_late = stage.elapsed() > deadline || stage.is_out_of_time();
         if stage.merchant_wait.is_some_and(is_over) || is_late {
-            return is_rival_final;
+            return is_conflicting_final;
         }
         stage.wait().await;
     }

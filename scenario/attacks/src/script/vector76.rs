@@ -75,7 +75,7 @@ async fn steps(stage: &mut Stage) -> Result<End, Timeout> {
         stage.wait().await;
     }
     let is_late = stage.look(stage.witness()).await.height > first_height;
-    stage.submit(&stage.honest, Spend::Rival).await;
+    stage.submit(&stage.honest, Spend::Conflicting).await;
     if is_late {
         // The attacker cannot fetch the others' new block without revealing the payment.
         abandon(stage).await?;

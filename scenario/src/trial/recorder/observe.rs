@@ -46,7 +46,7 @@ pub struct Found {
     /// of nodes without it.
     pub waited: Duration,
     /// When 50, 90, 99 and 100 per cent of the nodes had received the block, even if they followed
-    /// a rival. `None` if that many never did.
+    /// another branch. `None` if that many never did.
     pub reached_at: [Option<Time>; 4],
     /// When half of the nodes had had it on their chain.
     pub(crate) adopted_by_half: Option<Time>,
