@@ -168,7 +168,7 @@ const EDGES: [(&str, &[&str]); 45] = [
         &["consensus", "ledger", "machine", "parallel", "peer", "scenario", "sim", "text"],
     ),
     ("lab/attack-search", &["consensus", "machine", "parallel", "peer", "scenario", "sim", "text"]),
-    ("sim", &["machine", "tables"]),
+    ("sim", &["machine"]),
     ("support/text", &[]),
     ("support/files", &[]),
     ("support/tables", &["text"]),

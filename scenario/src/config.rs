@@ -37,7 +37,7 @@ use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Time};
-use synod_sim::model::{Links, Processor, Regions, Span, Topology, Transport};
+use synod_sim::model::{Links, Processor, Span, Topology, Transport};
 
 pub(crate) use self::actions::Impact;
 pub use self::actions::{Action, Direction, Forgery, Tail};
@@ -72,7 +72,7 @@ pub use self::stakes::{
     StakeTable, expand_stakes, read_stake_table, read_stakes, staked_coins, takes_stakes,
 };
 pub use self::switch::{NextEra, Switch, SwitchContext};
-use crate::{ChurnSchedule, Load, ScenarioError, input};
+use crate::{ChurnSchedule, Load, ScenarioError, input, network};
 
 /// A scenario: the description of a network. In the simulator, the scenario, the seed and the
 /// program version determine a run.
@@ -286,7 +286,7 @@ impl Scenario {
     /// The fields with [those paths](Self::file_paths). A choice of columns may follow a path, as
     /// in `ours.csv#latency=p90`.
     pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let is_file = |name: &&mut String| Regions::builtin_names().all(|known| known != *name);
+        let is_file = |name: &&mut String| network::built_in_names().all(|known| known != *name);
         let edges =
             if let Topology::File { path } = &mut self.topology { Some(path) } else { None };
         let times = self.load.as_mut().and_then(|load| load.times.as_mut());

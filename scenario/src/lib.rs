@@ -13,6 +13,7 @@
 //! |---|---|
 //! | `stats`, `averaging`, `energy`, `padding`, `theory` | formulas and models without a scenario |
 //! | `error`, `input`, `keys`, `terms` | errors, limits of files, simulated keys, checked values |
+//! | `network` | the graph and the links, with the tables that a user brings |
 //! | `config` | the scenario file and its checks, which draw the nodes but run nothing |
 //! | `plan`, `bundled`, `readings` | a scenario drawn for one seed; bundled and stored files |
 //! | `payer`, `forge` | the users' transactions; invalid blocks and double spends |
@@ -38,6 +39,7 @@ pub mod keys;
 pub mod log;
 pub mod measure;
 pub mod metrics;
+pub mod network;
 pub mod oracle;
 pub mod overlay;
 pub mod padding;

@@ -12,8 +12,8 @@ use synod_sim::model::{Regions, Topology};
 use synod_tables::Choices;
 use synod_tables::former::{self, Kind};
 
-use crate::Scenario;
 use crate::input::SETTINGS_BYTES_MAX;
+use crate::{Scenario, network};
 
 /// The name of the file of readings, which lies beside the copies.
 pub const FILE: &str = "readings.json";
@@ -70,7 +70,7 @@ impl Readings {
 
 /// The names of [`Scenario::files_mut`], each with its kind.
 fn tables_mut(scenario: &mut Scenario) -> impl Iterator<Item = (Kind, &mut String)> {
-    let is_file = |name: &str| Regions::builtin_names().all(|known| known != name);
+    let is_file = |name: &str| network::built_in_names().all(|known| known != name);
     let kinds = [
         scenario.links.regions.as_deref().is_some_and(is_file).then_some(Kind::Latencies),
         matches!(scenario.topology, Topology::File { .. }).then_some(Kind::Edges),

@@ -37,9 +37,7 @@ pub(crate) fn chain() -> Arc<Chain> {
 /// ms. The run ends when the chain has the height `blocks`, or after an hour.
 pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
     let topology = Topology::RandomRegular { degree: 8.min(peers - 1) };
-    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| {
-        unreachable!("no file is referenced")
-    });
+    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"));
     let links =
         Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
     ScenarioPlan {
@@ -51,9 +49,7 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> ScenarioPlan {
         power: vec![1; peers as usize],
         hash_rate: 1.0,
         graph: graph.expect("a regular graph of this degree exists"),
-        links: links
-            .compile(seed, |_| unreachable!("no file is referenced"))
-            .expect("the links are valid"),
+        links: links.compile(seed).expect("the links are valid"),
         disk_sync: Duration::ZERO,
         codec: false,
         load: Load {

@@ -2,8 +2,8 @@
 //!
 //! Each model has two forms. The first is the description in a scenario file, which can be read,
 //! checked and written. It is compiled to the second form, which answers a query in a few
-//! nanoseconds; the answer depends only on the model and the arguments. Models do not read files:
-//! the caller passes a function that does.
+//! nanoseconds; the answer depends only on the model and the arguments. Models read no files:
+//! the crate `scenario` makes a [`Graph`] or an [`Atlas`] of those that users bring.
 
 mod churn;
 mod distribution;
@@ -28,8 +28,11 @@ pub use links::{LinkEnd, LinkModel, Links};
 pub use places::{Place, Processor, Worker};
 pub use quantiles::QuantileTable;
 pub use random::{Chance, CounterRng};
-pub use regions::{LatencyKind, Region, Regions};
+pub use regions::{Atlas, LatencyKind, Region, Regions};
 pub use special::normal_quantile;
 pub use topology::Topology;
 pub use transport::{Tcp, Transport};
 pub use units::{Rate, Span, number_or_text};
+
+/// Why a model that names a file cannot be compiled here.
+const NO_FILES: &str = "the simulator reads no tables; use `synod_scenario::network`";

@@ -2,7 +2,6 @@
 //! an [`Experiment`].
 
 use std::convert::Infallible;
-use std::io;
 use std::time::Duration;
 
 use synod_machine::{PeerId, Protocol, Rng, Time};
@@ -52,11 +51,8 @@ impl<P: Protocol> Simulation<P> {
         params: impl FnMut(PeerId) -> P::Params + 'static,
     ) -> Result<Self, ModelError> {
         let Network { peers, topology, links, seed } = network;
-        let read = |path: &str| -> io::Result<String> {
-            synod_machine::text::decode(&std::fs::read(path)?).map_err(io::Error::other)
-        };
-        let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?;
-        let links = links.compile(seed, read)?;
+        let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"))?;
+        let links = links.compile(seed)?;
         let setup = Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false };
         let mut world =
             World::new(setup, Listener { params: Box::new(params), events: Vec::new() });

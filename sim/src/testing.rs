@@ -186,16 +186,14 @@ impl Experiment for TestExperiment {
 /// A setup without disk syncs. `links` has the form of the `links` section of a scenario.
 pub(crate) fn setup(seed: u64, graph: Graph, links: &str) -> Setup {
     let links: Links = toml::from_str(links).expect("the links parse");
-    let links = links.compile(seed, |path| panic!("the links must not name a file: {path}"));
+    let links = links.compile(seed);
     let links = links.expect("the links are valid");
     Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false }
 }
 
 pub(crate) fn complete_graph(peers: u32) -> Graph {
     let mut rng = Rng::new(0, 0, "complete");
-    Topology::Complete {}
-        .build(peers, &mut rng, |_| panic!("no file must be read"))
-        .expect("the topology is valid")
+    Topology::Complete {}.build(peers, &mut rng).expect("the topology is valid")
 }
 
 /// A world at [`STARTED`]: all nodes are up and connected.

@@ -6,12 +6,14 @@
 use synod_sim::model::Transport;
 
 use super::Scenario;
+use crate::network;
 
 impl Scenario {
     /// Whether `links` or a place limits a bandwidth.
     pub fn has_bandwidth(&self) -> bool {
         let mut places = self.places.iter();
-        self.links.has_bandwidth() || places.any(|it| it.upload.is_some() || it.download.is_some())
+        network::has_bandwidth(&self.links)
+            || places.any(|it| it.upload.is_some() || it.download.is_some())
     }
 
     /// Sets `links.transport`, if the scenario limits a bandwidth and names no transport.

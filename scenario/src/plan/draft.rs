@@ -10,7 +10,7 @@ use synod_sim::model::{Span, Transport};
 use super::overlays::OverlayPlan;
 use super::{Roster, Stop, twins};
 use crate::config::{Action, PeerSelection};
-use crate::{Scenario, ScenarioError, ScenarioPlan, input};
+use crate::{Scenario, ScenarioError, ScenarioPlan, input, network};
 
 impl Scenario {
     /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
@@ -50,7 +50,7 @@ impl Scenario {
         let stake_warnings = with_stakes.read_stakes(read)?;
         let mut drawn = with_stakes.draw_peers(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
-        let graph = self.topology.build_with_warnings(self.peers, &mut rng, read);
+        let graph = network::graph(&self.topology, self.peers, &mut rng, read);
         let (graph, mut warnings) =
             graph.map_err(|error| ScenarioError::model("topology", error))?;
         let graph = twins::add_copies(graph, &mut drawn.adversaries)
@@ -64,7 +64,8 @@ impl Scenario {
             *selection = PeerSelection::of(peers);
         }
         drawn.power.resize(graph.peer_count() as usize, 0);
-        let links = with_stakes.links.compile(seed, read).map_err(|it| self.links_error(it))?;
+        let links = network::link_model(&with_stakes.links, seed, read)
+            .map_err(|it| self.links_error(it))?;
         warnings.extend_from_slice(links.warnings());
         let (graph, links) = self.place_peers(seed, graph, links)?;
         let gaps = links.check_gaps(graph.peer_count(), seed);

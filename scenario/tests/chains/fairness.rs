@@ -17,9 +17,7 @@ const MINERS: u32 = 5;
 fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
     let mut rng = Rng::new(case, 0, "network");
     let degree = *rng.pick(&[8, 12, 16]).expect("there are degrees");
-    let graph = Topology::RandomRegular { degree }
-        .build(PEERS, &mut rng, |_| unreachable!())
-        .expect("a graph");
+    let graph = Topology::RandomRegular { degree }.build(PEERS, &mut rng).expect("a graph");
     let mut links = String::new();
     for peer in 0..PEERS {
         graph

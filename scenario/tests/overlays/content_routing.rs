@@ -149,9 +149,7 @@ impl Network {
         let setup = Setup {
             seed: 1,
             graph: Graph::empty(peers),
-            links: links
-                .compile(1, |_| unreachable!("the links name no file"))
-                .expect("valid links"),
+            links: links.compile(1).expect("valid links"),
             disk_sync: Duration::ZERO,
             codec: is_signed,
         };

@@ -45,8 +45,6 @@ fn push_pull_averaging_reduces_the_variance_by_the_published_factor_per_cycle() 
 fn mean_factor(seed: u64, cycles: u32) -> f64 {
     let links =
         Links { delay: Some(Distribution::constant(Span::from_nanos(1_000))), ..Links::default() };
-    let links = links
-        .compile(seed, |_| unreachable!("no model refers to a file"))
-        .expect("the link model is valid");
+    let links = links.compile(seed).expect("the link model is valid");
     libm::pow(average(seed, PEERS, cycles, links).variance, 1.0 / f64::from(cycles))
 }

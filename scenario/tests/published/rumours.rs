@@ -128,12 +128,9 @@ impl RumourExperiment {
 
 /// Spreads `rumours` rumours among `peers` nodes.
 fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> Vec<RumourSpread> {
-    let graph = topology.build(peers, &mut Rng::new(SEED, 0, "topology"), |_| {
-        unreachable!("no model refers to a file")
-    });
+    let graph = topology.build(peers, &mut Rng::new(SEED, 0, "topology"));
     let delay = Some(Distribution::constant(Span::from_millis(10)));
-    let links = Links { delay, ..Links::default() }
-        .compile(SEED, |_| unreachable!("no model refers to a file"));
+    let links = Links { delay, ..Links::default() }.compile(SEED);
     let setup = Setup {
         seed: SEED,
         graph: graph.expect("the topology is valid"),

@@ -42,7 +42,13 @@ pub enum ModelError {
 }
 
 impl ModelError {
-    pub(super) fn value(field: &str, expected: impl Into<String>, got: impl ToString) -> Self {
+    /// The error for a file that cannot be read or parsed.
+    pub fn file(path: &str, reason: &impl ToString) -> Self {
+        Self::File { path: path.to_owned(), reason: reason.to_string() }
+    }
+
+    /// The error for a field with a wrong value.
+    pub fn value(field: &str, expected: impl Into<String>, got: impl ToString) -> Self {
         Self::Value { field: field.to_owned(), expected: expected.into(), got: got.to_string() }
     }
 

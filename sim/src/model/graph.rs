@@ -14,7 +14,7 @@ pub struct Graph {
 
 impl Graph {
     /// Creates a graph from its links. Each link must be given once, in either direction.
-    pub(super) fn new(peers: u32, links: &[(u32, u32)]) -> Self {
+    pub fn new(peers: u32, links: &[(u32, u32)]) -> Self {
         assert!(
             links.len() as u64 <= LINKS_MAX,
             "the number of links must have been checked with `check_links`"
@@ -98,7 +98,7 @@ impl Graph {
     }
 
     /// The connected component of each node. A component is identified by its lowest node.
-    pub(super) fn components(&self) -> Vec<u32> {
+    pub fn components(&self) -> Vec<u32> {
         let mut components = vec![u32::MAX; self.peer_count() as usize];
         let mut to_visit = Vec::new();
         for first in 0..self.peer_count() {

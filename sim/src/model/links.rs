@@ -7,18 +7,15 @@
 //! heavy tail, the fastest of many copies would arrive unrealistically early, and almost all
 //! messages would be reordered.
 
-use std::io;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
-use synod_tables::Choices;
 
 use super::quantiles::{NANOS_MAX, to_nanos};
 use super::regions::Atlas;
 use super::{
-    Chance, CounterRng, Distribution, LatencyKind, ModelError, Place, QuantileTable, Rate, Region,
-    Regions, Span, Tcp, Transport,
+    Chance, CounterRng, Distribution, LatencyKind, ModelError, NO_FILES, Place, QuantileTable,
+    Rate, Region, Regions, Span, Tcp, Transport,
 };
 
 /// The properties of all links. One of `delay` and `regions` is required, and all other fields are
@@ -124,13 +121,6 @@ impl Links {
         Ok(())
     }
 
-    /// Whether these fields limit a bandwidth. Regions in TOML do, and bare latencies do not.
-    pub fn has_bandwidth(&self) -> bool {
-        let source = self.regions.as_deref().map(|source| Choices::split(source).0);
-        let is_toml = |name: &str| Regions::builtin_text(name).is_some() || name.ends_with(".toml");
-        self.upload.is_some() || self.download.is_some() || source.is_some_and(is_toml)
-    }
-
     /// The parameters of its connections, if `transport` names `tcp`.
     pub const fn tcp(&self) -> Option<&Tcp> {
         match &self.transport {
@@ -139,17 +129,24 @@ impl Links {
         }
     }
 
-    /// Checks the links and compiles them for a run with this seed.
-    ///
-    /// `read` returns the text of the data file that `regions` names. It is not called for built-in
-    /// regions.
-    pub fn compile(
+    /// Checks the links and compiles them for a run with this seed. Their regions must be
+    /// [built in](Regions::builtin): `synod_scenario::network::link_model` reads all others.
+    pub fn compile(&self, seed: u64) -> Result<LinkModel, ModelError> {
+        self.compile_with(seed, |name| {
+            let regions =
+                Regions::builtin(name).ok_or_else(|| ModelError::file(name, &NO_FILES))?;
+            Atlas::of_described(regions, &self.locations)
+        })
+    }
+
+    /// Like [`Self::compile`], with a function that returns the regions that `regions` names.
+    pub fn compile_with(
         &self,
         seed: u64,
-        read: impl FnOnce(&str) -> io::Result<String>,
+        atlas_of: impl FnOnce(&str) -> Result<Atlas, ModelError>,
     ) -> Result<LinkModel, ModelError> {
         self.check()?;
-        let atlas = self.regions.as_deref().map(|it| Atlas::read(it, self, read)).transpose()?;
+        let atlas = self.regions.as_deref().map(atlas_of).transpose()?;
         let jitter = self.jitter.as_ref().or(atlas.as_ref().map(|atlas| &atlas.regions.jitter));
         let latency = match (&self.delay, &atlas) {
             (Some(delay), _) => Latency::Global(QuantileTable::new(delay)?),

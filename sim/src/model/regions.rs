@@ -6,9 +6,8 @@ mod atlas;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
-use synod_tables::latencies::{LATENCY_MS_MAX, PLACES_MAX as REGIONS_MAX};
 
-pub(super) use self::atlas::Atlas;
+pub use self::atlas::Atlas;
 use super::{Distribution, ModelError, Rate, Span};
 
 /// The content of a data file with regions.
@@ -61,17 +60,16 @@ impl Regions {
     /// The built-in regions called `name`, if they exist. The files in `sim/data` name the sources
     /// of their data.
     pub fn builtin(name: &str) -> Option<Self> {
-        let links = super::Links::default();
-        let no_file = |_: &str| Err(std::io::ErrorKind::NotFound.into());
-        Atlas::read(name, &links, no_file).ok().map(|atlas| atlas.regions)
+        Self::parse(Self::builtin_text(name)?).ok()
     }
 
     /// The names that [`Self::builtin`] accepts.
     pub fn builtin_names() -> impl Iterator<Item = &'static str> {
-        BUILTIN.iter().map(|(name, _)| *name).chain([atlas::AWS])
+        BUILTIN.iter().map(|(name, _)| *name)
     }
 
-    pub(super) fn builtin_text(name: &str) -> Option<&'static str> {
+    /// The file of the built-in regions called `name`.
+    pub fn builtin_text(name: &str) -> Option<&'static str> {
         BUILTIN.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
     }
 
@@ -193,6 +191,10 @@ const BUILTIN: [(&str, &str); 3] = [
     ("bitcoin-2015", include_str!("../../data/bitcoin-2015.toml")),
     ("vac-2025", include_str!("../../data/vac-2025.toml")),
 ];
+/// The index of a region must fit into one byte.
+const REGIONS_MAX: usize = u8::MAX as usize;
+/// A minute, which is far longer than any latency on Earth.
+const LATENCY_MS_MAX: f64 = 60_000.0;
 /// The tolerance for the sum of the shares, which are often published with four digits.
 const SHARE_TOLERANCE: f64 = 0.001;
 /// The maximum difference between the two directions, as a share of the larger latency. Pings of

@@ -1,9 +1,6 @@
 //! [`Topology`]: the links between nodes at the start of a run.
 
-mod listed;
 mod regular;
-
-use std::io;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -59,24 +56,9 @@ pub enum Topology {
 }
 
 impl Topology {
-    /// Builds the graph for this number of nodes. `read` returns the text of a file, and is called
-    /// only for [`Topology::File`].
-    pub fn build(
-        &self,
-        peers: u32,
-        rng: &mut Rng,
-        read: impl FnOnce(&str) -> io::Result<String>,
-    ) -> Result<Graph, ModelError> {
-        self.build_with_warnings(peers, rng, read).map(|(graph, _)| graph)
-    }
-
-    /// Like [`Topology::build`], and says what a file has and is not used, such as a column.
-    pub fn build_with_warnings(
-        &self,
-        peers: u32,
-        rng: &mut Rng,
-        read: impl FnOnce(&str) -> io::Result<String>,
-    ) -> Result<(Graph, Vec<String>), ModelError> {
+    /// Builds the graph for this number of nodes. That of a [`Topology::File`] is an error:
+    /// `synod_scenario::network::graph` reads files.
+    pub fn build(&self, peers: u32, rng: &mut Rng) -> Result<Graph, ModelError> {
         if peers == 0 {
             return Err(ModelError::value("peers", "at least 1", peers));
         }
@@ -85,17 +67,13 @@ impl Topology {
                 check_links(u64::from(peers) * u64::from(peers - 1) / 2, "peers")?;
                 complete(peers)
             }
-            Self::File { path } => return listed::build(path, peers, read),
+            Self::File { path } => return Err(ModelError::file(path, &super::NO_FILES)),
             &Self::RandomRegular { degree } => regular::build(peers, degree, rng)?,
             &Self::Ring { neighbours } => ring(peers, neighbours)?,
             &Self::ScaleFree { links } => scale_free(peers, links, rng)?,
         };
-        Ok((graph, Vec::new()))
+        Ok(graph)
     }
-}
-
-pub(super) fn file_error(path: &str, reason: &impl ToString) -> ModelError {
-    ModelError::File { path: path.to_owned(), reason: reason.to_string() }
 }
 
 fn complete(peers: u32) -> Graph {

@@ -118,7 +118,7 @@ pub struct Rate(u64);
 
 impl Rate {
     /// The largest bandwidth.
-    pub(super) const MAX: Self = Self(RATE_MAX as u64);
+    pub const MAX: Self = Self(RATE_MAX as u64);
 
     /// A bandwidth in bytes per second, if it is in range.
     pub fn from_bytes_per_sec(rate: u64) -> Option<Self> {

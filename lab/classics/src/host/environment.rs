@@ -262,7 +262,7 @@ fn network(setup: &Setup) -> synod_sim::Setup {
     });
     let delay = Some(Distribution::constant(span(delay.min)));
     let links = Links { delay, jitter, loss, ..Links::default() }
-        .compile(setup.seed, |_| unreachable!("no file is named"))
+        .compile(setup.seed)
         .expect("the options were checked");
 
     // The simulator keeps the order of messages on links. Nodes without a link send datagrams.

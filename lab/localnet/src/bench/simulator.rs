@@ -154,5 +154,5 @@ fn links() -> LinkModel {
     let delay =
         Distribution::Uniform { least: Span::from_millis(50), most: Span::from_millis(150) };
     let links = Links { delay: Some(delay), ..Links::default() };
-    links.compile(SEED, |_| unreachable!("no file is referenced")).expect("the links are valid")
+    links.compile(SEED).expect("the links are valid")
 }

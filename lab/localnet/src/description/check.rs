@@ -7,6 +7,7 @@ use synod_dht::OverlayKind;
 use synod_dht::overlay::Quorum;
 use synod_ledger::{Address, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MIN};
 use synod_node::config::{GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
+use synod_scenario::network::link_model;
 
 use crate::description::pace::Feature;
 use crate::description::settings::{NODES_MAX, Replacing, Transport};
@@ -124,7 +125,7 @@ impl Description {
                 expected: "only links over TCP have latencies; use `--transport tcp`",
             });
         }
-        match links.compile(0, |_| unreachable!("the regions are built in")) {
+        match link_model(&links, 0, |_| unreachable!("the regions are built in")) {
             Ok(_) => Ok(()),
             Err(error) => Err(LocalnetError::InvalidRequest {
                 message: format!(

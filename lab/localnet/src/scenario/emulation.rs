@@ -8,6 +8,7 @@ use std::time::Duration;
 use synod_machine::Rng;
 use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
+use synod_scenario::network::link_model;
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
 use crate::description::{NodeId, Nodes};
@@ -50,7 +51,7 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
             routes(nodes, index, &regions, (&scenario.links, &plan.links), plan.seed);
     }
     if let Some(links) = description.links() {
-        let model = links.compile(0, |_| unreachable!("the regions are built in"));
+        let model = link_model(&links, 0, |_| unreachable!("the regions are built in"));
         let model =
             model.map_err(|it| LocalnetError::InvalidRequest { message: it.to_string() })?;
         let regions = model.regions_of(nodes.index_end() as u32, 0);

@@ -8,16 +8,16 @@ fn links(text: &str) -> Links {
     toml::from_str(text).expect("the links parse")
 }
 
+fn three_regions(_: &str) -> Result<Atlas, ModelError> {
+    Atlas::of_described(Regions::parse(THREE_REGIONS)?, &[])
+}
+
 fn compile(text: &str, seed: u64) -> LinkModel {
-    links(text).compile(seed, |_| Ok(THREE_REGIONS.to_owned())).expect("the links are valid")
+    links(text).compile_with(seed, three_regions).expect("the links are valid")
 }
 
 fn compile_error(text: &str) -> String {
-    links(text)
-        .compile(0, |_| Ok(THREE_REGIONS.to_owned()))
-        .map(|_| ())
-        .expect_err(text)
-        .to_string()
+    links(text).compile_with(0, three_regions).map(|_| ()).expect_err(text).to_string()
 }
 
 const fn end(peer: u32, region: u8) -> LinkEnd {
@@ -94,9 +94,7 @@ fn delays_between_regions_have_the_published_mean() {
 
 #[test]
 fn built_in_regions_need_no_file() {
-    let no_file =
-        |_: &str| -> io::Result<String> { panic!("built-in regions must not read a file") };
-    let model = links("regions = 'bitcoin'").compile(1, no_file).expect("the links are valid");
+    let model = links("regions = 'bitcoin'").compile(1).expect("the links are valid");
     // Half of the round trip of 119.3 ms, minus a mean jitter of 0.5 ms.
     assert_eq!(model.base_latency(end(1, 0), end(2, 1)), 59_150_000);
     assert_eq!(model.upload(4), Some(1_625_000));
@@ -168,12 +166,6 @@ fn invalid_and_contradictory_fields_are_rejected() {
     for (text, message) in mistakes {
         assert_eq!(compile_error(text), message);
     }
-    let missing = links("regions = 'x.toml'")
-        .compile(0, |_| Err(io::Error::other("no such file")))
-        .map(|_| ());
-    let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`, \
-                   `vac-2025`, `aws`)";
-    assert_eq!(missing.map_err(|error| error.to_string()), Err(message.to_owned()));
     let unknown =
         toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());
     assert!(unknown.is_err_and(|message| message.contains("unknown field `dealy`")));

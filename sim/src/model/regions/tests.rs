@@ -132,33 +132,6 @@ fn invalid_data_files_are_rejected_with_the_field() {
 }
 
 #[test]
-fn a_header_says_whether_latencies_are_round_trips() {
-    let one_way = |column: &str, latency_is| {
-        let links = crate::model::Links { latency_is, ..Default::default() };
-        let atlas = Atlas::read("ours.csv", &links, |_| Ok(format!("from,to,{column}\na,b,80")));
-        atlas.map(|atlas| atlas.latency(0, 1)).map_err(|error| error.to_string())
-    };
-    assert_eq!(one_way("ms", None), Ok(Span::from_millis(40)));
-    assert_eq!(one_way("ms", Some(LatencyKind::OneWay)), Ok(Span::from_millis(80)));
-    assert_eq!(one_way("one_way_ms", None), Ok(Span::from_millis(80)));
-    assert_eq!(one_way("rtt", Some(LatencyKind::OneWay)), Ok(Span::from_millis(80)));
-}
-
-#[test]
-fn built_in_regions_are_valid() {
-    assert_eq!(
-        Regions::builtin_names().collect::<Vec<_>>(),
-        ["bitcoin", "bitcoin-2015", "vac-2025", "aws"]
-    );
-    for name in Regions::builtin_names() {
-        let regions = Regions::builtin(name).expect("the name is listed");
-        assert_eq!(regions.check(), Ok(()));
-        assert_eq!(regions.name, name);
-    }
-    assert_eq!(Regions::builtin("dogecoin"), None);
-}
-
-#[test]
 fn bitcoins_peers_have_the_published_distribution() {
     let bitcoin = Regions::builtin("bitcoin").expect("the regions are built in");
     let names: Vec<_> = bitcoin.regions.iter().map(|region| region.name.as_str()).collect();

@@ -6,12 +6,8 @@ fn rng(seed: u64) -> Rng {
     Rng::new(seed, 0, "topology")
 }
 
-fn no_file(path: &str) -> io::Result<String> {
-    panic!("the topology must not read a file, but it reads {path}")
-}
-
 fn build(topology: &Topology, peers: u32, seed: u64) -> Result<Graph, String> {
-    topology.build(peers, &mut rng(seed), no_file).map_err(|error| error.to_string())
+    topology.build(peers, &mut rng(seed)).map_err(|error| error.to_string())
 }
 
 fn degrees(graph: &Graph) -> BTreeSet<usize> {
@@ -125,41 +121,9 @@ fn equal_seeds_give_equal_graphs_and_different_seeds_different_ones() {
 }
 
 #[test]
-fn a_graph_is_read_from_the_named_file() {
-    let topology = Topology::File { path: "net.txt".to_owned() };
-    let graph = topology.build(3, &mut rng(0), |path| {
-        assert_eq!(path, "net.txt");
-        Ok("0 1\n1 2".to_owned())
-    });
-    assert_eq!(graph.map(|graph| graph.link_count()), Ok(2));
-    let invalid = topology
-        .build(3, &mut rng(0), |_| Ok("0 1\n1 5".to_owned()))
-        .map_err(|error| error.to_string());
-    let message = "net.txt: line 2: expected numbers below 3, the number of nodes, got `1 5`; to \
-                   take the largest component, set `peers = 3` and write `#component=largest` \
-                   behind the path";
-    assert_eq!(invalid, Err(message.to_owned()));
-    let divided = topology.build(3, &mut rng(0), |_| Ok("0 1".to_owned()));
-    let message = "net.txt: links: expected a path from node 0 to every node, got none to node 2; \
-                   to take the largest component, set `peers = 2` and write `#component=largest` \
-                   behind the path";
-    assert_eq!(divided.map_err(|error| error.to_string()), Err(message.to_owned()));
-    let missing = topology.build(3, &mut rng(0), |_| Err(io::Error::other("no such file")));
-    assert_eq!(missing.map_err(|error| error.to_string()), Err("net.txt: no such file".to_owned()));
-}
-
-#[test]
-fn the_largest_component_is_numbered_anew_in_the_order_of_its_nodes() {
-    let topology = Topology::File { path: "net.txt#component=largest".to_owned() };
-    let read = |path: &str| {
-        assert_eq!(path, "net.txt");
-        Ok("1 7\n900 5\n900 40".to_owned())
-    };
-    let (graph, warnings) = topology.build_with_warnings(3, &mut rng(0), read).expect("a graph");
-    assert_eq!(graph, Graph::new(3, &[(0, 2), (1, 2)]));
-    assert_eq!(warnings, ["net.txt: took the largest component, which has 3 of 5 nodes"]);
-    let error = topology.build(5, &mut rng(0), read).expect_err("two nodes are left out");
-    assert_eq!(error.to_string(), "net.txt: the largest component has 3 nodes; set `peers = 3`");
+fn a_file_is_refused_with_the_module_that_reads_it() {
+    let error = build(&Topology::File { path: "net.txt".to_owned() }, 3, 0).expect_err("no reader");
+    assert!(error.contains("synod_scenario::network"), "{error}");
 }
 
 #[test]

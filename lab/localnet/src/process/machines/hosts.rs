@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use synod_node::config::ConfigError;
 use synod_scenario::input;
-use synod_sim::model::Regions;
+use synod_scenario::network::built_in_regions;
 
 pub(super) use self::destination::Destination;
 use crate::description::settings::{self, NODES_MAX};
@@ -157,7 +157,7 @@ fn parse_nodes(word: &str) -> Result<usize, String> {
 }
 
 fn parse_region(word: &str) -> Result<String, String> {
-    let regions = Regions::builtin("aws").expect("the regions are built in").regions;
+    let regions = built_in_regions("aws").expect("the regions are built in").regions;
     let names: Vec<String> = regions.into_iter().map(|region| region.name).collect();
     let found = names.iter().find(|name| name.eq_ignore_ascii_case(word)).cloned();
     found.ok_or_else(|| {

@@ -4,8 +4,7 @@ use std::io;
 
 use synod_tables::{Choices, edges, has_memory_for};
 
-use super::file_error;
-use crate::model::{Graph, LINKS_MAX, ModelError};
+use synod_sim::model::{Graph, LINKS_MAX, ModelError};
 
 /// The graph of a file, and the warnings about it. It must be connected, so that most truncated
 /// files are noticed, unless the user chooses its largest component.
@@ -15,7 +14,7 @@ pub(super) fn build(
     read: impl FnOnce(&str) -> io::Result<String>,
 ) -> Result<(Graph, Vec<String>), ModelError> {
     let (path, choices) = Choices::split(name);
-    let text = read(path).map_err(|error| file_error(path, &error))?;
+    let text = read(path).map_err(|error| ModelError::file(path, &error))?;
     let with_offer = |reason: String| match largest_component(&text, choices) {
         Ok((graph, _)) => format!(
             "{reason}; to take the largest component, set `peers = {}` and write \
@@ -30,11 +29,11 @@ pub(super) fn build(
         Some("largest") => largest_component(&text, choices),
         Some(other) => Err(format!("expected `component=largest`, got `{other:.40}`")),
     };
-    let (graph, warnings) = listed.map_err(|reason| file_error(path, &reason))?;
+    let (graph, warnings) = listed.map_err(|reason| ModelError::file(path, &reason))?;
     let count = graph.peer_count();
     if count != peers {
         let reason = format!("the largest component has {count} nodes; set `peers = {count}`");
-        return Err(file_error(path, &reason));
+        return Err(ModelError::file(path, &reason));
     }
     Ok((graph, warnings.iter().map(|warning| format!("{path}: {warning}")).collect()))
 }
