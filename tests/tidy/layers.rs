@@ -58,6 +58,43 @@ const CONSENSUS: Layers = Layers {
     exemption: Some("pub(crate) type Effects = Out<crate::replica::Replica>;"),
 };
 
+const SCENARIO: Layers = Layers {
+    folder: "scenario/src",
+    modules: &[
+        "stats",
+        "averaging",
+        "energy",
+        "padding",
+        "theory",
+        "error",
+        "input",
+        "keys",
+        "terms",
+        "network",
+        "config",
+        "plan",
+        "bundled",
+        "readings",
+        "payer",
+        "forge",
+        "metrics",
+        "log",
+        "history",
+        "trial",
+        "drive",
+        "measure",
+        "run",
+        "overlay",
+        "oracle",
+        "real",
+        "checked_run",
+        "shrink",
+        "swarm",
+        "check",
+    ],
+    exemption: None,
+};
+
 const LOCALNET: Layers = Layers {
     folder: "lab/localnet/src",
     modules: &[
@@ -89,7 +126,7 @@ const LOCALNET: Layers = Layers {
     exemption: None,
 };
 
-const CRATES: [Layers; 2] = [CONSENSUS, LOCALNET];
+const CRATES: [Layers; 3] = [CONSENSUS, SCENARIO, LOCALNET];
 
 #[test]
 fn no_module_imports_a_higher_one() {
