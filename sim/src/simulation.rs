@@ -15,7 +15,8 @@ pub struct Simulation<P: Protocol> {
     now: Time,
 }
 
-/// The network of a [`Simulation`]. Build it with `..Network::default()`.
+/// The network of a [`Simulation`]. Build it with `..Network::default()`. It can name no
+/// file; see [`Simulation::with_setup`].
 #[derive(Clone, Debug)]
 pub struct Network {
     /// The number of nodes; 100 by default.
@@ -54,6 +55,12 @@ impl<P: Protocol> Simulation<P> {
         let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"))?;
         let links = links.compile(seed)?;
         let setup = Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false };
+        Ok(Self::with_setup(setup, params))
+    }
+
+    /// Like [`Self::start`], with a graph and links that are made already. Those of files and of
+    /// `aws` come from `synod_scenario::network`.
+    pub fn with_setup(setup: Setup, params: impl FnMut(PeerId) -> P::Params + 'static) -> Self {
         let mut world =
             World::new(setup, Listener { params: Box::new(params), events: Vec::new() });
         world.net().peers().for_each(|peer| world.net_mut().start(Time::ZERO, peer));
@@ -61,7 +68,7 @@ impl<P: Protocol> Simulation<P> {
             world.net().peer_states.iter().flat_map(|state| &state.links).map(|link| link.latency);
         let now = Time(latencies.max().unwrap_or_default());
         world.run(now, u64::MAX);
-        Ok(Self { world, now })
+        Self { world, now }
     }
 
     /// Gives a node a command now.

@@ -5,6 +5,7 @@ use crate::model::{ModelError, Span};
 
 /// The number of names that an error lists.
 const NAMED_MAX: usize = 40;
+
 /// The regions of a run.
 #[derive(Clone, Debug)]
 pub struct Atlas {
