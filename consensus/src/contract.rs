@@ -131,8 +131,9 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         U256::from(1)
     }
 
-    /// Whether a header shows the work that its weight stands for ([`HeaderProof::Work`]). The
-    /// weight itself is not checked, so the header's parent may be unknown.
+    /// Whether a header shows the work that its weight stands for
+    /// ([`HeaderProof::Work`](crate::engine::HeaderProof::Work)). The weight itself is not checked,
+    /// so the header's parent may be unknown.
     fn shows_weight(_: &Self::Rule, _: &SharedHeader) -> bool {
         true
     }

@@ -14,7 +14,7 @@ use synod_machine::Bytes;
 pub use self::state::{EngineState, Role, Round};
 use crate::validators::ValidatorId;
 
-/// What a replica's engine knows at one moment, besides its [round](super::EngineState).
+/// What a replica's engine knows at one moment, besides its [round](crate::engine::EngineState).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

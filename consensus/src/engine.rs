@@ -14,7 +14,8 @@
 //!
 //! Each engine has one type of [`Parameters`], whose fields `--param` and scenarios set by name. A
 //! new parameter is a field there, with a doc comment and a default. In synod's own engines, a test
-//! writes the manual's table from these.
+//! writes the manual's table from these. Those of the built-in engines are in `pbft/parameters.rs`
+//! and `pos/parameters.rs`.
 
 pub use synod_ledger::{
     Block, BlockId, BlockNode, BlockStatus, BlockTree, Bundling, Certificate, EngineFields, Header,
@@ -34,11 +35,10 @@ pub use crate::description::{
 pub use crate::interface::EngineEvent;
 pub use crate::message::PluginMessage;
 pub use crate::parameters::{Parameters, SharedParams, SwarmSetting};
-pub use crate::pbft::ValidatorId;
 pub use crate::plugin::{Addable, Config, Executed, Selection, Stamp, Variant, Verified, seal_of};
 pub use crate::rule::{HeaderError, SEAL_BYTES_MAX, era_ancestry};
 pub use crate::table::{
     EngineError, EngineType, added, all, find, params_of, register, register_fallback,
     register_variant,
 };
-pub use crate::validators::{PlannedQuorum, SignatureList, Stakes, ValidatorSet};
+pub use crate::validators::{PlannedQuorum, SignatureList, Stakes, ValidatorId, ValidatorSet};

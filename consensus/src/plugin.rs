@@ -56,8 +56,9 @@ where
     type Params = P;
 }
 
-/// What a plugin engine has put into a header ([`Context::propose`]). `None` for the genesis, for
-/// the first block of an era, and for another type.
+/// What a plugin engine has put into a header
+/// ([`Context::propose`](crate::engine::Context::propose)). `None` for the genesis, for the first
+/// block of an era, and for another type.
 pub fn seal_of<S: Serialize + DeserializeOwned>(header: &Header) -> Option<S> {
     let Seal::Other { data, .. } = &header.seal else { return None };
     wire::decode_value(data).ok()

@@ -201,44 +201,44 @@ impl EngineType {
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
-    /// See [`Parameters::without_effect`].
+    /// See [`Parameters::without_effect`](crate::engine::Parameters::without_effect).
     pub fn param_without_effect(&self, given: &EngineFields, validators: usize) -> Option<String> {
         self.definition.without_effect(given, validators)
     }
 
-    /// See [`Engine::CHOOSES_HEAD`](crate::engine::Engine::CHOOSES_HEAD).
+    /// See [`Engine::CHOOSES_HEAD`].
     pub const fn chooses_head(&self) -> bool {
         self.chooses_head
     }
 
-    /// See [`Engine::WEIGHS_STAKES`](crate::engine::Engine::WEIGHS_STAKES).
+    /// See [`Engine::WEIGHS_STAKES`].
     pub const fn weighs_stakes(&self) -> bool {
         self.weighs_stakes
     }
 
-    /// See [`Engine::shared_in_effect`](crate::engine::Engine::shared_in_effect).
+    /// See [`Engine::shared_in_effect`].
     pub fn shared_in_effect(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
         self.definition
             .shared_in_effect(given)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
-    /// See [`Engine::MESSAGES_VERSION`](crate::engine::Engine::MESSAGES_VERSION).
+    /// See [`Engine::MESSAGES_VERSION`].
     pub const fn messages_version(&self) -> u32 {
         self.messages_version
     }
 
-    /// See [`Parameters::for_swarm`].
+    /// See [`Parameters::for_swarm`](crate::engine::Parameters::for_swarm).
     pub fn params_for_swarm(&self, setting: &SwarmSetting, rng: &mut Rng) -> EngineFields {
         self.definition.for_swarm(setting, rng)
     }
 
-    /// See [`Engine::records_max`](crate::engine::Engine::records_max).
+    /// See [`Engine::records_max`].
     pub fn records_max(&self, validators: usize) -> usize {
         (self.records_max)(validators)
     }
 
-    /// See [`Engine::oracle`](crate::engine::Engine::oracle).
+    /// See [`Engine::oracle`].
     pub fn oracle(&self) -> Option<Box<dyn Oracle>> {
         (self.oracle)()
     }

@@ -9,6 +9,13 @@
 //! it. Pinned transactions are never evicted, nor are those on which they depend. A node pins the
 //! transactions that it has acknowledged to its user; they leave only when they are confirmed,
 //! replaced or invalid.
+//!
+//! # Adding a rule
+//!
+//! A rule that admits fewer transactions goes into `check_payment`, under `Admission::New`, and its
+//! bound into [`MempoolLimits`]. In `check.rs` it would decide which blocks are valid. Wallets and
+//! simulated loads must still meet it, and a replica must get back the transactions that it has
+//! acknowledged (`consensus/src/pool.rs`).
 
 mod chain_update;
 mod conflicts;

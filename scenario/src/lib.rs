@@ -11,11 +11,11 @@
 //!
 //! | Modules | Job |
 //! |---|---|
-//! | `stats`, `averaging`, `energy`, `padding`, `theory` | formulas and models without a scenario |
+//! | `stats`, `energy`, `padding`, `theory` | formulas and models without a scenario |
 //! | `error`, `input`, `keys`, `terms` | errors, limits of files, simulated keys, checked values |
 //! | `network` | the graph and the links, with the tables that a user brings |
 //! | `config` | the scenario file and its checks, which draw the nodes but run nothing |
-//! | `plan`, `bundled`, `readings` | a scenario drawn for one seed; bundled and stored files |
+//! | `plan`, `bundled`, `readings` | a scenario drawn for one seed; bundled files; old copies |
 //! | `payer`, `forge` | the users' transactions; invalid blocks and double spends |
 //! | `metrics`, `log`, `history` | the table of metrics; the records of real and simulated runs |
 //! | `trial`, `drive` | the world around the simulated nodes; the loop that advances it |
@@ -23,6 +23,7 @@
 //! | `oracle` | the checks of safety and liveness |
 //! | `real` | what real nodes make of a scenario |
 //! | `checked_run`, `shrink`, `swarm`, `check` | runs under checks, and the search for failures |
+//! | `averaging` | a benchmark of the simulator itself |
 
 pub mod averaging;
 pub mod bundled;

@@ -2,7 +2,7 @@
 //!
 //! Code refers to a metric by its variant. Its name is for files and users.
 //!
-//! The simulator, real networks and `synod load` each fill a [`RunLog`](crate::measure::RunLog),
+//! The simulator, real networks and `synod load` each fill a [`RunLog`](crate::log::RunLog),
 //! and all figures of chains are computed from it. A figure is a value, or the reason why the run
 //! has none.
 //!

@@ -62,7 +62,6 @@ const SCENARIO: Layers = Layers {
     folder: "scenario/src",
     modules: &[
         "stats",
-        "averaging",
         "energy",
         "padding",
         "theory",
@@ -91,6 +90,7 @@ const SCENARIO: Layers = Layers {
         "shrink",
         "swarm",
         "check",
+        "averaging",
     ],
     exemption: None,
 };

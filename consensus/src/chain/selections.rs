@@ -1,8 +1,9 @@
 //! The selections that simulated validators share.
 //!
 //! A block that is sent is executed once in a simulation, because its receivers have clones of it.
-//! A block that each validator [derives](super::builder) would be executed by each, and each would
-//! have UTXOs of its own. So the first leaves its result here, under all that it follows from.
+//! A block that each validator derives would be executed by each, and
+//! each would have UTXOs of its own. So the first leaves its result here, under all that it follows
+//! from.
 
 use alloc::collections::VecDeque;
 use alloc::sync::Arc;

@@ -20,7 +20,8 @@ pub type EventOf<'a, E> = ChainEvent<'a, <E as Engine>::Message, <E as Engine>::
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ChainEvent<'a, M = Message, T = Timer> {
-    /// The result of [`Context::add_block`]: whether the block is new, or why it is invalid.
+    /// The result of [`Context::add_block`](crate::engine::Context::add_block): whether the block
+    /// is new, or why it is invalid.
     Added(Block, Result<bool, Reject>),
     /// A neighbour has this key, as the transport has proved.
     Authenticated(PeerId, PublicKey),
@@ -41,7 +42,8 @@ pub enum ChainEvent<'a, M = Message, T = Timer> {
     /// A neighbour connected.
     PeerUp(PeerId),
     /// A transaction is new in the mempool: the user submitted it, or a neighbour requested it
-    /// ([`Context::add_payment`]). The replica then sends it on.
+    /// ([`Context::add_payment`](crate::engine::Context::add_payment)). The replica then sends it
+    /// on.
     Pooled(&'a Tx),
     /// The UTXOs after the tip are being written to disk. A restart begins with them, and with what
     /// the engine writes now.
@@ -59,9 +61,10 @@ pub enum ChainEvent<'a, M = Message, T = Timer> {
     Timer(T),
     /// The best chain has changed and is active.
     Tip,
-    /// A block has become a [candidate](BlockTree::is_candidate) for the head, after its parent.
-    /// Its transactions are checked once it is [preferred](Context::prefer). The blocks from before
-    /// `Start` are not reported: they are the tree's [candidates](BlockTree::candidates).
+    /// A block has become a [candidate](crate::engine::BlockTree::is_candidate) for the head, after
+    /// its parent. Its transactions are checked once it is
+    /// [preferred](crate::engine::Context::prefer). The blocks from before `Start` are not
+    /// reported: they are the tree's [candidates](crate::engine::BlockTree::candidates).
     Stored(BlockId),
     /// A block and its descendants are no candidates any more, because it cannot be connected.
     Invalid(BlockId),

@@ -133,7 +133,7 @@ impl Context<'_> {
         }
     }
 
-    /// Tells the engine's [`Oracle`](super::Oracle) a fact, if this replica is a validator.
+    /// Tells the engine's [`Oracle`](crate::engine::Oracle) a fact, if this replica is a validator.
     pub fn report(&mut self, fact: impl Any + Send + Sync) {
         let event = self.me().map(|me| Output::Emit(EngineEvent::Fact(me, Arc::new(fact))));
         self.validator_mut().outputs.extend(event);

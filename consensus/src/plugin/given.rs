@@ -1,7 +1,8 @@
 //! Reads the parameters that a genesis or a user gives a plugin engine.
 //!
-//! A name belongs to the first that has it: the engine's own [`Parameters`], its [`SharedParams`],
-//! or the two that every plugin engine has, [`EARLY_MAX`] and [`STAKES`].
+//! A name belongs to the first that has it: the engine's own
+//! [`Parameters`](crate::engine::Parameters), its [`SharedParams`], or the two that every plugin
+//! engine has, [`EARLY_MAX`] and [`STAKES`].
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -41,7 +42,7 @@ impl Schema {
         }
     }
 
-    /// See [`Parameters::without_effect`].
+    /// See [`Parameters::without_effect`](crate::engine::Parameters::without_effect).
     pub(crate) fn shared_without_effect(&self, given: &Given, validators: usize) -> Option<String> {
         (self.shared.without_effect)(&given.shared, validators)
     }

@@ -27,13 +27,13 @@ pub trait Variant<P>: Sync {
     fn faulty_max(&self, validators: usize) -> usize;
     /// Its names for the first of the type's [adversaries](crate::engine::Engine::adversaries).
     fn adversaries(&self) -> Vec<&'static str>;
-    /// The kinds of messages in which its validators can tell a [`Lie`](super::Lie).
+    /// The kinds of messages in which its validators can tell a [`Lie`](crate::engine::Lie).
     fn lie_kinds(&self) -> Vec<&'static str> {
         Vec::new()
     }
     /// See [`Engine::message_kind`](crate::engine::Engine::message_kind).
     fn message_kind(&self, encoding: &[u8]) -> Option<&'static str>;
-    /// Whether it has this one of the type's [shared parameters](super::SharedParams).
+    /// Whether it has this one of the type's [shared parameters](crate::engine::SharedParams).
     fn has_shared_param(&self, name: &str) -> bool;
     /// The names of its own parameters.
     fn param_names(&self) -> Vec<String>;

@@ -1,4 +1,4 @@
-//! What a replica does only under work, stake or pBFT. No other file of the replica names them.
+//! What a replica does only under work, stake or pBFT.
 
 use core::any::Any;
 

@@ -6,7 +6,7 @@ use synod_ledger::Height;
 
 use super::ValidatorId;
 
-/// A [planned](super::Engine::planned_quorums) change of the validators who decide.
+/// A [planned](crate::engine::Engine::planned_quorums) change of the validators who decide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PlannedQuorum {

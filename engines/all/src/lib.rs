@@ -2,6 +2,16 @@
 //!
 //! The code around an engine is generic, and is compiled in the crate that registers the engine.
 //! That is this crate, so that it is compiled once for the program and all tests, and for speed.
+//!
+//! # Adding an engine to synod
+//!
+//! Write it as `docs/how-to/write-an-engine.md` says, in a `no_std` crate under `engines/` that
+//! depends only on `consensus` or `ordering`. Then name it in these places:
+//!
+//! 1. [`register_all`], as a fallback, because users may have taken its name.
+//! 2. The workspace's `Cargo.toml`, with both profiles, and `lab/templates/manifest.toml`.
+//! 3. `tests/tidy.rs`, `tests/system/conformance.rs` and `lab/experiment/bundles.toml`.
+//! 4. The README and the manual, which list and count the engines.
 
 #![no_std]
 

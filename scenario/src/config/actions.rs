@@ -1,8 +1,7 @@
 //! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
 //! buttons all write this type, and both backends execute it.
 //!
-//! This file has all that the rest of the program knows about a kind of action: its fields, their
-//! bounds, its impact, and what it needs.
+//! This file has the fields of each kind of action, their bounds, its impact, and what it needs.
 //!
 //! # Adding an action
 //!
@@ -12,6 +11,11 @@
 //!    read.
 //! 2. `scenario/src/trial/actions.rs` executes it in the simulator.
 //! 3. `lab/localnet/src/control/faults/effects.rs` executes it on real nodes.
+//!
+//! A fault that lasts on a real node also needs a field of `Faults` (`node/api-types`), which the
+//! node follows (`node/src/net/faults.rs`). `on_named` in `effects.rs` sets the field, and
+//! `lab/localnet/src/control/journal/changes.rs` makes the action of it again. The compiler asks
+//! for none of these.
 //!
 //! Scenario files, shrinking, the journal and the export then know it. A subcommand of `synod
 //! fault`, a button on the page and a place among the swarm's random faults are optional.

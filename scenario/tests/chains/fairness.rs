@@ -130,11 +130,7 @@ fn networks_of_one_size_share_the_luck_of_mining_and_others_do_not() {
 #[test]
 fn the_first_peers_of_a_scale_free_network_are_no_hubs() {
     let degrees = (0..50).map(|seed| {
-        let graph = Topology::ScaleFree { links: 2 }.build(
-            200,
-            &mut Rng::new(seed, 0, "topology"),
-            |_| unreachable!(),
-        );
+        let graph = Topology::ScaleFree { links: 2 }.build(200, &mut Rng::new(seed, 0, "topology"));
         graph.expect("a graph").degree(0)
     });
     assert!(degrees.sum::<usize>() < 50 * 7, "the mean degree of all peers is 4");

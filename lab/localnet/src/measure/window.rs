@@ -29,7 +29,7 @@ pub async fn window(
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
     on_network(real_scenario, options, drop, async |network| {
-        let mut run = RunningScenario::begin(network, &plan)?;
+        let mut run = RunningScenario::begin(network, plan)?;
         run.follow_bursts();
         let from = window.start.max(run.now());
         let window = from..from + window.end.since(window.start);

@@ -1,7 +1,7 @@
 //! A closed loop of clients: each submits a transaction, waits until it is committed, thinks, and
 //! submits the next.
 //!
-//! A transaction is committed as in [`measure`](crate::measure::MeasuredPayment::took). A later,
+//! A transaction is committed as in [`measure`](crate::log::MeasuredPayment::took). A later,
 //! deeper reorganisation does not change that for the client. A client whose transaction every node
 //! has lost waits until the end of the run.
 

@@ -1,4 +1,4 @@
-//! What a run counts so that its report can say [what limited it](crate::measure::Saturation).
+//! What a run counts so that its report can say [what limited it](crate::log::Saturation).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
