@@ -24,7 +24,7 @@ use super::{GridProgress, validators};
 ///     .over(&[1, 3], |case, confirmations| case.confirmations = confirmations);
 /// let findings = study.run(1, &mut |_| Watch::GoOn)?;
 /// assert!(findings.cells[0].value > findings.cells[1].value);
-/// # Ok::<(), crate::StudyError>(())
+/// # Ok::<(), synod_attacks::StudyError>(())
 /// ```
 #[derive(Clone, Debug)]
 pub struct Study {
