@@ -222,7 +222,7 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     }
 
     /// Describes the replica's variables, votes and vertices for the live page. It is called after
-    /// each step, but only while somebody watches.
+    /// each step, but only while the node is watched or recorded.
     fn describe(&self, _: &mut Description) {}
 
     /// The values that the live page writes on a message, such as `round 2, block 7`.

@@ -32,7 +32,7 @@ pub(crate) struct PluginState {
 #[derive(Debug)]
 pub(crate) struct ValidProposal {
     pub(crate) block: Block,
-    /// A block keeps the result of connecting it only as long as somebody else does.
+    /// A block keeps the result of connecting it only while a node holds it too.
     pub(crate) _connected: Arc<ConnectedBlock>,
 }
 

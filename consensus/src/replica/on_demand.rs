@@ -1,5 +1,5 @@
 //! Blocks on demand ([`Genesis::is_on_demand`](synod_ledger::Genesis::is_on_demand)):
-//! blocks are made when somebody asks for them, and nobody else makes any.
+//! blocks are made only on request.
 //!
 //! The host drafts a block ([`Replica::draft`]) and adds it ([`OnDemandCommand::AddBlock`]).
 //! Validators make theirs by votes as on every chain, but a transaction can wait at its peer until

@@ -88,7 +88,7 @@ impl<E: BuiltIn> Definition for Defined<E> {
     fn complete(&self, given: &EngineFields) -> Result<EngineFields, String> {
         let mut own = given.clone();
         let stakes = match E::MAKERS {
-            // They become coins in a genesis, and whoever makes that checks them.
+            // They become coins in a genesis, and are checked when it is made.
             Makers::Stakers => own.remove_entry(STAKES),
             Makers::Validators if own.contains_key(STAKES) => return Err(UNWEIGHED.into()),
             Makers::Miners | Makers::Validators => None,

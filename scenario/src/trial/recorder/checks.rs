@@ -15,7 +15,7 @@ use crate::trial::{FullPeers, Trial};
 type VoteRecord = pbft::Record<Block>;
 
 /// Checks that a validator that was wiped in the current era still has the marker of that after
-/// its start. It has heard from nobody yet, so without the marker it could vote twice.
+/// its start. It has received no message yet, so without the marker it could vote twice.
 pub(super) fn check_disk_loss(
     net: &NetOf<Trial>,
     plan: &ScenarioPlan,
