@@ -78,9 +78,39 @@ impl Engine for PowEngine {
     }
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
-        if let ChainEvent::Message(from, message) = event {
-            return cx.refuse(from, &message);
+        match event {
+            ChainEvent::Message(from, message) => cx.refuse(from, &message),
+            ChainEvent::Added(..)
+            | ChainEvent::Build
+            | ChainEvent::Mined(..)
+            | ChainEvent::Timer(_) => self.mine(event, cx),
+            // These leave the engine untouched: in a large simulation, that saves a cache miss.
+            _ => {}
         }
+    }
+}
+
+impl BuiltIn for PowEngine {
+    const MAKERS: Makers = Makers::Miners;
+
+    type Params = ();
+
+    fn rule(genesis: &Genesis) -> Option<PowRule> {
+        Some(PowRule::new(genesis.engine.pow()?.clone(), genesis.version()))
+    }
+
+    fn block_time(rule: &PowRule) -> Duration {
+        rule.block_time()
+    }
+
+    fn early_max(rule: &PowRule) -> Option<Duration> {
+        Some(rule.future_max())
+    }
+}
+
+impl PowEngine {
+    /// Acts on an event of mining, if this node mines.
+    fn mine(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         let (Some(rule), Some(address)) = (cx.chain().pow(), self.address) else { return };
         match event {
             ChainEvent::Added(block, result) => match result {
@@ -108,27 +138,7 @@ impl Engine for PowEngine {
             _ => {}
         }
     }
-}
 
-impl BuiltIn for PowEngine {
-    const MAKERS: Makers = Makers::Miners;
-
-    type Params = ();
-
-    fn rule(genesis: &Genesis) -> Option<PowRule> {
-        Some(PowRule::new(genesis.engine.pow()?.clone(), genesis.version()))
-    }
-
-    fn block_time(rule: &PowRule) -> Duration {
-        rule.block_time()
-    }
-
-    fn early_max(rule: &PowRule) -> Option<Duration> {
-        Some(rule.future_max())
-    }
-}
-
-impl PowEngine {
     /// Gives the host a job for a new candidate on the current tip.
     fn start_job(&mut self, rule: &PowRule, address: Address, cx: &mut Context<'_>) {
         let tip = cx.tip().id();
