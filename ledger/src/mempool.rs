@@ -16,6 +16,9 @@
 //! bound into [`MempoolLimits`]. In `check.rs` it would decide which blocks are valid. Wallets and
 //! simulated loads must still meet it, and a replica must get back the transactions that it has
 //! acknowledged (`consensus/src/pool.rs`).
+//!
+//! `TxError::reason` gives the refusal its `Reject`. Honest nodes may relay such a transaction, so
+//! `Reject::is_fault` must be false for it.
 
 mod chain_update;
 mod conflicts;

@@ -1,5 +1,5 @@
 //! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
-//! buttons all write this type, and both backends execute it.
+//! buttons all write this type, and both backends execute nearly all of its kinds.
 //!
 //! This file has the fields of each kind of action, their bounds, its impact, and what it needs.
 //!
@@ -8,7 +8,8 @@
 //! The compiler asks for a new action in three files:
 //!
 //! 1. This file gets the variant, the bounds of its fields, and its `Impact`, which the oracles
-//!    read.
+//!    read. Those that allow for a lost disk also match on `Wipe`. If real nodes cannot execute
+//!    the action, `why_only_simulated` says so.
 //! 2. `scenario/src/trial/actions.rs` executes it in the simulator.
 //! 3. `lab/localnet/src/control/faults/effects.rs` executes it on real nodes.
 //!
