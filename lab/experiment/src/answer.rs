@@ -45,8 +45,7 @@ use crate::folder::Results;
 use crate::grid::{GridCell, Workload};
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Platform, Summary};
-use crate::words;
-use crate::{Experiment, presets};
+use crate::{Experiment, format, presets};
 
 /// What an experiment has shown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -113,23 +112,6 @@ pub struct Difference {
     pub difference: Estimate,
 }
 
-/// The names of the metrics that an experiment is about.
-pub(crate) fn headline(experiment: &Experiment, metrics: &[Metric]) -> Vec<String> {
-    if !experiment.headline.is_empty() {
-        return experiment.headline.clone();
-    }
-    let shown = experiment
-        .show
-        .iter()
-        .filter_map(|name| metrics.iter().find(|metric| metric.name == *name));
-    let candidates = shown.chain(metrics.iter().filter(|_| experiment.show.is_empty()));
-    candidates
-        .filter(|metric| metric.better != Better::Neither)
-        .take(3)
-        .map(|metric| metric.name.clone())
-        .collect()
-}
-
 /// The estimates of a summary, by cell and metric.
 pub(crate) struct Lookup<'a>(BTreeMap<&'a [String], &'a BTreeMap<String, Estimate>>);
 
@@ -166,12 +148,12 @@ pub(crate) fn answered(
     runs: &Runs<'_>,
 ) -> Summary {
     let Results { experiment, manifest, .. } = results;
-    let names = headline(experiment, &manifest.metrics);
+    let names = experiment.headline_among(&manifest.metrics);
     // The contest borrows a copy, because the tables take their letters from the summary.
     let unanswered = summary.clone();
     let headline: Vec<&Metric> = names.iter().filter_map(|name| unanswered.metric(name)).collect();
     let mut measured = headline.clone();
-    measured.retain(|metric| words::assumption(metric).is_none());
+    measured.retain(|metric| format::assumption(metric).is_none());
     let compared = compared_axis(&summary, experiment);
     let reference = reference(&summary, experiment, compared, &names);
     let contest =
@@ -372,13 +354,13 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
     let title = opening::subject(metric);
     let varied = summary.varied_axes();
     if low.1.mean == high.1.mean {
-        return Some(format!("{title} is {}.", words::estimate(metric, low.1)));
+        return Some(format!("{title} is {}.", format::estimate(metric, low.1)));
     }
     let [low, high] = [low, high].map(|(cell, figure)| {
         format!(
             "{} with {}",
-            words::in_short(metric, figure),
-            words::place(&summary.axes, &cell.values, &varied)
+            format::in_short(metric, figure),
+            format::place(&summary.axes, &cell.values, &varied)
         )
     });
     Some(format!("{title} ranges from {low} to {high}."))
@@ -389,7 +371,7 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
 fn place_of(summary: &Summary, is_affected: &dyn Fn(usize) -> bool) -> Option<String> {
     let marked =
         summary.cells.iter().enumerate().map(|(at, cell)| (&cell.values[..], is_affected(at)));
-    let mut groups = words::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
+    let mut groups = format::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
     let place = groups.find(|group| group.value)?.place;
     if place.is_empty() {
         return Some(place);

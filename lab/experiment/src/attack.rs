@@ -13,7 +13,7 @@ use synod_scenario::theory::{self, Wait};
 use synod_scenario::{ScenarioError, Watch};
 use synod_text::{counted, percent};
 
-use crate::grid::field_error;
+use crate::error::field_error;
 
 /// The section `[attack]`. The fields mean what the options of `synod attack` mean. A field that
 /// the kind has no use for gets a warning.

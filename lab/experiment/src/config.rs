@@ -8,6 +8,7 @@
 
 mod axis;
 mod chains;
+mod precision;
 mod published;
 mod size;
 
@@ -23,12 +24,13 @@ use toml::{Table, Value};
 pub use self::axis::{AxisConfig, Case, label};
 pub(crate) use self::axis::{matches_rule, parse_label};
 pub use self::chains::{PublishedEnergy, RealChain};
+use self::precision::FIRST_STAGE_MIN;
+pub use self::precision::Precision;
 pub use self::published::{Published, PublishedPoint};
-pub(crate) use self::size::{RUNS_MAX, check_path};
+pub(crate) use self::size::RUNS_MAX;
 use crate::ExperimentError;
 use crate::overrides::get;
-use crate::precision::{FIRST_STAGE_MIN, Precision};
-use crate::summary::Metric;
+use crate::summary::{Better, Metric};
 
 /// An experiment: a grid of cells, each of which is run several times.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -264,6 +266,21 @@ impl Experiment {
     /// The seeds of a cell with this many runs.
     pub fn seeds(&self, runs: u32) -> impl Iterator<Item = u64> + use<> {
         self.first_seed..self.first_seed + u64::from(runs)
+    }
+
+    /// The names of the metrics that it is about.
+    pub(crate) fn headline_among(&self, metrics: &[Metric]) -> Vec<String> {
+        if !self.headline.is_empty() {
+            return self.headline.clone();
+        }
+        let shown =
+            self.show.iter().filter_map(|name| metrics.iter().find(|metric| metric.name == *name));
+        let candidates = shown.chain(metrics.iter().filter(|_| self.show.is_empty()));
+        candidates
+            .filter(|metric| metric.better != Better::Neither)
+            .take(3)
+            .map(|metric| metric.name.clone())
+            .collect()
     }
 
     /// The section that describes the workload.

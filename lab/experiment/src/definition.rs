@@ -13,7 +13,6 @@ use synod_sim::model::Span;
 use crate::Experiment;
 use crate::attack::AttackConfig;
 use crate::config::{Attacker, Knee};
-use crate::folder::Manifest;
 use crate::grid::{GridCell, Workload};
 use crate::search::SearchConfig;
 use crate::summary::Platform;
@@ -29,16 +28,17 @@ pub(crate) struct FieldChange {
     pub(crate) after: Option<String>,
 }
 
-/// The definition of a cell's run with this seed.
+/// The definition of a cell's run with this seed, under these [models](crate::folder::MODELS).
 pub(crate) fn of_run(
     experiment: &Experiment,
-    manifest: &Manifest,
+    place: Platform,
+    models: u32,
     cell: &GridCell,
     seed: u64,
 ) -> RunDefinition {
     let mut fields = Fields {
-        place: manifest.place,
-        models: manifest.origin.models,
+        place,
+        models,
         seed,
         warm_up: cell.window.warm_up,
         duration: cell.window.duration,
@@ -68,7 +68,7 @@ pub(crate) fn of_run(
             scenario.about.clear();
             scenario.seed = 0;
             // Earlier models ran such a cell with the times of ed25519, and its runs say so.
-            if cell.follows_seed() && manifest.origin.models < 4 {
+            if cell.follows_seed() && models < 4 {
                 scenario.price_signatures(SignatureScheme::Ed25519);
             } else {
                 scenario.price_signatures(scenario.chain.signatures);

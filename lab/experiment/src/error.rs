@@ -166,3 +166,12 @@ impl From<SlurmError> for ExperimentError {
         Self::Slurm(error.0)
     }
 }
+
+pub(crate) fn field_error(field: &str, expected: &str, got: impl ToString) -> ScenarioError {
+    ScenarioError::Field {
+        field: field.to_owned(),
+        expected: expected.to_owned(),
+        got: got.to_string(),
+        place: None,
+    }
+}

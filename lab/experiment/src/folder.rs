@@ -10,6 +10,7 @@
 
 mod runs;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -21,10 +22,12 @@ use synod_files::{DEFAULT_MODE, Durability};
 use synod_machine::text;
 use synod_records::digest;
 pub use synod_records::file_digest;
+use synod_scenario::readings::FILE as READINGS_FILE;
 use synod_subprocess::protocols::Fingerprint;
 use sysinfo::{CpuRefreshKind, System};
 
 use crate::grid::GridCell;
+use crate::inputs::{INPUTS, copy_name};
 use crate::record::{RunCost, RunOutcome, RunRecord};
 use crate::summary::{Metric, Platform, RunFailure, Summary};
 use crate::{Experiment, ExperimentError, precision};
@@ -302,6 +305,16 @@ impl ExperimentFolder {
             manifest.origin.left_out.clear();
         }
         Ok(Results { experiment, manifest, records, costs, failures })
+    }
+
+    /// Copies the cells' files into the folder.
+    pub fn save_inputs(&self, cells: &[GridCell]) -> Result<(), ExperimentError> {
+        let files = BTreeMap::from_iter(cells.iter().flat_map(|cell| &cell.files));
+        let Some(cell) = cells.iter().find(|cell| !cell.files.is_empty()) else { return Ok(()) };
+        self.create_dir(INPUTS)?;
+        // Copies without this file count as those of an earlier release.
+        self.write(&format!("{INPUTS}/{READINGS_FILE}"), cell.readings.to_json().as_bytes())?;
+        files.into_iter().try_for_each(|(name, text)| self.write(&copy_name(name), text.as_bytes()))
     }
 
     /// Reads the summary.

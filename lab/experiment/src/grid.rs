@@ -13,9 +13,11 @@ use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
 use crate::config::{AxisConfig, RUNS_MAX, Section, matches_rule, parse_label};
+use crate::error::field_error;
 use crate::overrides::{get, merge, put};
 use crate::references::{REFERENCE, SEED, resolve, with_seed};
 use crate::search::SearchConfig;
+pub use crate::window::Window;
 use crate::{Experiment, ExperimentError, ramp, window};
 
 /// A cell of the grid: one combination of values, and what it runs.
@@ -39,17 +41,6 @@ pub struct GridCell {
     pub(crate) seeded: Option<Table>,
     /// Whether the load of a run rises during the warm-up.
     has_ramp: bool,
-}
-
-/// The times of a scenario's run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Window {
-    /// The time before the measurement.
-    pub warm_up: Span,
-    /// The measured time.
-    pub duration: Span,
-    /// The time afterwards, in which the last transactions can be committed.
-    pub settle: Span,
 }
 
 /// What the runs of a cell measure.
@@ -270,15 +261,6 @@ fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError
         place: None,
     };
     value.into().try_into().map_err(syntax)
-}
-
-pub(crate) fn field_error(field: &str, expected: &str, got: impl ToString) -> ScenarioError {
-    ScenarioError::Field {
-        field: field.to_owned(),
-        expected: expected.to_owned(),
-        got: got.to_string(),
-        place: None,
-    }
 }
 
 /// Completes the fields of a cell's scenario. Moves the times that axes have set to `window`.

@@ -10,11 +10,9 @@ use std::sync::Arc;
 
 use synod_records::digest;
 use synod_scenario::plan::PlanDraft;
-use synod_scenario::readings::FILE as READINGS_FILE;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;
-use crate::folder::ExperimentFolder;
 use crate::grid::GridCell;
 
 /// The subdirectory with the copies.
@@ -56,18 +54,8 @@ pub fn check(cells: &[GridCell], seed: u64) -> Result<BTreeSet<String>, Experime
     Ok(warnings)
 }
 
-/// Copies the cells' files into the folder of the results.
-pub fn save(cells: &[GridCell], folder: &ExperimentFolder) -> Result<(), ExperimentError> {
-    let files: BTreeMap<&String, &Arc<str>> = cells.iter().flat_map(|cell| &cell.files).collect();
-    let Some(cell) = cells.iter().find(|cell| !cell.files.is_empty()) else { return Ok(()) };
-    folder.create_dir(INPUTS)?;
-    // Copies without this file count as those of an earlier release.
-    folder.write(&format!("{INPUTS}/{READINGS_FILE}"), cell.readings.to_json().as_bytes())?;
-    files.into_iter().try_for_each(|(name, text)| folder.write(&copy_name(name), text.as_bytes()))
-}
-
 /// Files of the same name in different folders get different copies.
-fn copy_name(name: &str) -> String {
+pub(crate) fn copy_name(name: &str) -> String {
     let file = Path::new(name).file_name().unwrap_or_default().display();
     format!("{INPUTS}/{}-{file}", &digest(name)[..8])
 }

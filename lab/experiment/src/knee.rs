@@ -16,6 +16,7 @@ mod wait;
 use std::ops::Range;
 
 use synod_machine::Time;
+use synod_records::RunRecord;
 use synod_scenario::ScenarioPlan;
 use synod_scenario::config::Bundle;
 use synod_scenario::log::{RunLog, Saturation, Throughput};
@@ -23,7 +24,6 @@ use synod_scenario::metrics::{ChainMetric, Figures};
 
 use self::wait::Waits;
 use crate::config::Knee;
-use crate::record::RunRecord;
 
 /// The result of a search for the knee.
 #[derive(Clone, Debug)]

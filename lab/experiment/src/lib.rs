@@ -13,6 +13,7 @@ pub mod diff;
 pub mod effort;
 mod error;
 pub mod folder;
+pub mod format;
 pub mod grid;
 pub mod idle_fields;
 pub mod inputs;
@@ -33,7 +34,6 @@ mod summarise;
 pub mod summary;
 mod transport;
 mod window;
-pub mod words;
 
 pub use config::Experiment;
 pub use error::ExperimentError;

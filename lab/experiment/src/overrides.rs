@@ -6,7 +6,6 @@
 use synod_scenario::config::kinds_with_field;
 use toml::{Table, Value};
 
-use crate::config::check_path;
 use crate::references::REFERENCE;
 
 /// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an
@@ -132,6 +131,14 @@ fn tag(table: &Table) -> Option<&Value> {
 /// The names of the fields that select a variant.
 pub(crate) const TAGS: [&str; 2] = ["kind", "rule"];
 const ENGINE: &str = "chain.engine";
+
+/// Checks the number of names in the path of a field. Returns what was expected.
+pub(crate) fn check_path(path: &str) -> Result<(), String> {
+    if path.split('.').count() > NESTING_MAX {
+        return Err(format!("at most {NESTING_MAX} names in a path"));
+    }
+    Ok(())
+}
 
 #[cfg(test)]
 mod tests {

@@ -9,20 +9,15 @@ use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use synod_records::RunRecord;
 use synod_scenario::stats;
 use synod_sim::model::number_or_text;
 
 use crate::Experiment;
-use crate::record::RunRecord;
+use crate::config::Precision;
 use crate::sample::{Sample, varies};
 use crate::summary::{Estimate, Metric};
 
-/// Half the width of a confidence interval, as a share of the mean.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Precision(pub f64);
-
-/// Fewer runs say too little about the variance.
-pub(crate) const FIRST_STAGE_MIN: u32 = 10;
 /// The second stage ends at this many runs of a cell. A metric that is nearly 0 could ask for any
 /// number.
 pub(crate) const RUNS_MAX: u32 = 1_000;
@@ -47,8 +42,7 @@ pub(crate) fn runs_needed<'a>(
         // Without values the ratio is NaN, which counts as no runs.
         (ratio * ratio * sample.len() as f64).ceil() as u32
     };
-    let needed =
-        crate::answer::headline(experiment, metrics).iter().map(needed).max().unwrap_or_default();
+    let needed = experiment.headline_among(metrics).iter().map(needed).max().unwrap_or_default();
     needed.min(RUNS_MAX).max(experiment.first_stage())
 }
 
@@ -61,41 +55,6 @@ pub(crate) fn two_stage_estimate(values: &[f64], first_stage: usize, doubt: f64)
     let half =
         (interval.high - interval.low) / 2.0 * (first.len() as f64 / values.len() as f64).sqrt();
     Estimate { low: all.mean - half, high: all.mean + half, ..all }
-}
-
-impl FromStr for Precision {
-    type Err = String;
-
-    /// Reads `5 %` or `0.05`.
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (number, parts) =
-            text.trim().strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
-        let share = number.trim().parse().ok().map(|number: f64| number / parts);
-        let error = || {
-            format!(
-                "expected a share of the mean from 0.1 % to 50 %, such as \"5 %\", got `{text}`"
-            )
-        };
-        share.filter(|share| (0.001..=0.5).contains(share)).map(Self).ok_or_else(error)
-    }
-}
-
-impl fmt::Display for Precision {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&synod_text::percent(self.0))
-    }
-}
-
-impl Serialize for Precision {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_f64(self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Precision {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        number_or_text(deserializer)?.parse().map_err(de::Error::custom)
-    }
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use synod_scenario::config::{LoadConfig, RateChange};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::Span;
 
-use crate::grid::field_error;
+use crate::error::field_error;
 
 const STEPS: u32 = 8;
 const STEP_MIN: Span = Span::from_millis(1);

@@ -14,11 +14,11 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use synod_records::RunRecord;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
 use synod_scenario::stats::{self, Counts, Interval};
 
 pub(crate) use self::contrast::{Contrast, Scale};
-use crate::record::RunRecord;
 use crate::summary::Estimate;
 
 /// The runs of a cell that have a metric.

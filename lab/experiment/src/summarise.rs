@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::answer::{self, Answer};
 use crate::config::AxisConfig;
 use crate::folder::Results;
+use crate::format::PAYMENTS_PER_SECOND;
 use crate::grid::GridCell;
 use crate::precision::two_stage_estimate;
 use crate::record::RunRecord;
 use crate::sample::{Sample, estimate};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::timeline::Timeline;
-use crate::words::PAYMENTS_PER_SECOND;
 
 /// The records of each cell, by its labels and in the order of their seeds.
 pub(crate) type Runs<'a> = BTreeMap<&'a [String], Vec<&'a RunRecord>>;
@@ -83,7 +83,7 @@ fn estimates(
         records.iter().flat_map(|record| record.figures.keys()).collect();
     let staged = experiment
         .precision
-        .map(|_| answer::headline(experiment, &manifest.metrics))
+        .map(|_| experiment.headline_among(&manifest.metrics))
         .unwrap_or_default();
     let doubt = experiment.doubt;
     let estimate_of = |metric: &String| {

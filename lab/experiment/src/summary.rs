@@ -312,7 +312,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::words::{is_share, title};
+    use crate::format::{is_share, title};
 
     #[test]
     fn a_stored_metric_is_looked_up_in_the_table_and_opens_even_if_it_is_not_there() {

@@ -10,9 +10,8 @@ use synod_scenario::overlay::compare::KADEMLIA_CYCLE_ROUNDS;
 use synod_sim::model::Span;
 
 use crate::Experiment;
-use crate::grid::Window;
+use crate::format::amount;
 use crate::summary::Metric;
-use crate::words::amount;
 
 /// How a chain confirms transactions, unless its blocks are final at once.
 #[derive(Clone, Copy)]
@@ -132,3 +131,14 @@ const MAINTENANCE: [MetricId; 3] = [
 
 /// With fewer, the blocks at both ends of the window shift the throughput by over a tenth.
 const BLOCKS_MIN: u32 = 30;
+
+/// The times of a scenario's run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Window {
+    /// The time before the measurement.
+    pub warm_up: Span,
+    /// The measured time.
+    pub duration: Span,
+    /// The time afterwards, in which the last transactions can be committed.
+    pub settle: Span,
+}

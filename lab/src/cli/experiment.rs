@@ -13,12 +13,12 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
 use clap::{Args, ValueEnum};
+use synod_experiment::config::Precision;
 use synod_experiment::folder::{
     ComputerInfo, EXPERIMENT_FILE, ExperimentFolder, MODELS, Manifest, Origin, Results, now,
 };
 use synod_experiment::grid::{self, GridCell, cells};
 use synod_experiment::pool::{RunShare, planned_runs};
-use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::record::RunOutcome;
 use synod_experiment::summary::Platform;
@@ -518,7 +518,7 @@ fn start(
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
     let folder =
         ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
-    inputs::save(&cells, &folder).map_err(to_error)?;
+    folder.save_inputs(&cells).map_err(to_error)?;
     execution.log_to(&folder);
     execution.save_hosts(&folder)?;
     let stored = StoredExperiment { folder, experiment, cells };

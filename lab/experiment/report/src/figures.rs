@@ -4,8 +4,8 @@ mod latency;
 mod overview;
 mod traffic;
 
+use synod_experiment::format::{axis_title, title};
 use synod_experiment::summary::Summary;
-use synod_experiment::words::{axis_title, title};
 use synod_plots::{Figure, Plot};
 
 use crate::summary_plots::{against, at_reference, axis_index, knee_plots, published};

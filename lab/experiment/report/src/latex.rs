@@ -64,7 +64,7 @@ fn float(table: &Table) -> String {
 
 /// A heading, in several lines if it is long.
 fn heading(title: &str, alignment: char) -> String {
-    let lines = synod_experiment::words::heading_lines(&capitalised(title));
+    let lines = synod_experiment::format::heading_lines(&capitalised(title));
     let lines = Vec::from_iter(lines.iter().map(|line| escape::latex(line)));
     format!(r"\shortstack[{alignment}]{{{}}}", lines.join(r"\\"))
 }

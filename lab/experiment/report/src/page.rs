@@ -15,8 +15,8 @@ pub(crate) mod tests;
 
 use grid::ReportGrid;
 use maud::{Markup, PreEscaped, html};
+use synod_experiment::format::title;
 use synod_experiment::summary::{Platform, Summary};
-use synod_experiment::words::title;
 use synod_plots::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
 use table::{cell_row, headings, number, sortable};
 use text::{format_value, script_json};

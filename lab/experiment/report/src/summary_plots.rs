@@ -3,8 +3,8 @@
 pub(crate) mod published;
 mod styles;
 
+use synod_experiment::format::{self, PAYMENTS_PER_SECOND, title};
 use synod_experiment::summary::{Axis, CellSummary, Estimate, Metric, Summary};
-use synod_experiment::words::{self, PAYMENTS_PER_SECOND, title};
 use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker, Series};
 use synod_records::engine_styles;
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
@@ -101,7 +101,7 @@ pub(crate) fn against(summary: &Summary, vertical: &Metric, horizontal: &Metric)
 
 /// The end of a title that names the axes which are held at these values.
 pub(crate) fn with_place(summary: &Summary, values: &[String], fixed: &[usize]) -> String {
-    let place = words::place(&summary.axes, values, fixed);
+    let place = format::place(&summary.axes, values, fixed);
     if place.is_empty() { place } else { format!(", with {place}") }
 }
 
@@ -176,21 +176,21 @@ fn by_axis(
         title: format!(
             "{} by {}{lines}",
             capitalised(&title(metric)),
-            words::axis_title(&axis.name)
+            format::axis_title(&axis.name)
         ),
         x: axis_label(axis),
         y: with_unit(&title(metric), unit),
         is_log_x: numbers.clone().is_some_and(grows_by_factors),
         is_log: is_log(
             &series,
-            if words::is_share(metric) { LOG_SHARE_RATIO_MIN } else { LOG_RATIO_MIN },
+            if format::is_share(metric) { LOG_SHARE_RATIO_MIN } else { LOG_RATIO_MIN },
         ),
         categories: if numbers.is_some() {
             Vec::new()
         } else {
             axis.values
                 .iter()
-                .map(|label| engine_styles::category(words::label_title(&axis.name, label)))
+                .map(|label| engine_styles::category(format::label_title(&axis.name, label)))
                 .collect()
         },
         series,
@@ -272,8 +272,8 @@ fn latency_by_carried_rate(cell: &CellSummary) -> Vec<(f64, f64)> {
 
 pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
     let name = |&axis: &usize| match summary.axes[axis].numbers() {
-        Some(_) => words::setting(&summary.axes[axis], &[&cell.values[axis]]),
-        None => words::label_title(&summary.axes[axis].name, &cell.values[axis]).to_owned(),
+        Some(_) => format::setting(&summary.axes[axis], &[&cell.values[axis]]),
+        None => format::label_title(&summary.axes[axis].name, &cell.values[axis]).to_owned(),
     };
     axes.iter().map(name).collect::<Vec<_>>().join(", ")
 }
@@ -289,9 +289,9 @@ pub(crate) fn point(x: f64, figure: &Estimate, factor: f64) -> Point {
 
 /// The factor from a metric's values to those of a figure, and their unit there.
 pub(crate) fn scale_of(metric: &Metric) -> (f64, &str) {
-    if words::is_share(metric) {
+    if format::is_share(metric) {
         (100.0, "%")
-    } else if words::is_throughput(metric) {
+    } else if format::is_throughput(metric) {
         (1.0, "tx/s")
     } else {
         (1.0, metric.unit.as_str())
@@ -305,7 +305,7 @@ fn connect(series: &mut Series) {
 
 fn axis_label(axis: &Axis) -> String {
     with_unit(
-        &words::axis_title(&axis.name),
+        &format::axis_title(&axis.name),
         if axis.numbers().is_some() { axis.numbers_unit() } else { "" },
     )
 }

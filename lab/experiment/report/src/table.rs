@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use synod_experiment::answer::{ColumnKind, Table, published_tables};
 use synod_experiment::config::AxisConfig;
 use synod_experiment::folder::Results;
+use synod_experiment::format::label_title;
 use synod_experiment::summary::{CellSummary, Estimate, Metric, Platform, Summary};
-use synod_experiment::words::label_title;
 use synod_text::{csv, decimals_for_three_digits, escape, list};
 
 use crate::figures::figures;

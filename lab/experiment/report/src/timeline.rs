@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use synod_experiment::format;
 use synod_experiment::summary::{CellSummary, Summary};
-use synod_experiment::words;
 use synod_plots::Plot;
 use synod_records::timeline::{Timeline, columns, plots};
 
@@ -16,7 +16,7 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let mut order = Vec::new();
     let mut settings: BTreeMap<String, Vec<(&str, &Timeline)>> = BTreeMap::new();
     for (cell, timeline) in timelines(summary) {
-        let setting = words::place(&summary.axes, &cell.values, &others);
+        let setting = format::place(&summary.axes, &cell.values, &others);
         if !settings.contains_key(&setting) {
             order.push(setting.clone());
         }

@@ -17,10 +17,10 @@ use synod_text::{capitalised, number, percent};
 use super::{conditions, engines, leaders};
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
+use crate::format::{self, Group, amount};
 use crate::grid::{GridCell, Window, Workload};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
-use crate::words::{self, Group, amount};
 
 /// What an assumption is about. Reports and `summary.json` show the names of the variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,7 +82,7 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
         })
     };
     let describe = |(topic, texts): (Topic, Vec<_>)| {
-        let groups: Vec<Group<String>> = words::group(&summary.axes, &texts);
+        let groups: Vec<Group<String>> = format::group(&summary.axes, &texts);
         let rest =
             texts.iter().filter(|(_, text)| groups.iter().all(|it| it.value != *text)).count();
         let mut sentences = Vec::from_iter(groups.into_iter().map(sentence));

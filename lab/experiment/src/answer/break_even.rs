@@ -6,9 +6,9 @@ use std::ops::RangeInclusive;
 use synod_scenario::metrics::AttackMetric;
 use synod_text::{list, percent};
 
+use crate::format;
 use crate::grid::{GridCell, Workload};
 use crate::summary::Summary;
-use crate::words;
 
 /// The sentence, if pools of several sizes have mined selfishly.
 pub(super) fn sentence(summary: &Summary, cells: &[GridCell]) -> Option<String> {
@@ -20,7 +20,7 @@ pub(super) fn sentence(summary: &Summary, cells: &[GridCell]) -> Option<String> 
             && let Some(revenue) = results.figure(AttackMetric::RevenueShare)
         {
             let pool = Pool { share: attack.share, revenue: revenue.low..=revenue.high };
-            let setting = words::place(&summary.axes, &cell.values, &others);
+            let setting = format::place(&summary.axes, &cell.values, &others);
             settings.entry(setting).or_default().push(pool);
         }
     }

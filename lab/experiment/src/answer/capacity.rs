@@ -11,7 +11,7 @@ use super::place_of;
 use crate::record::RunRecord;
 use crate::summarise::Runs;
 use crate::summary::{Axis, Estimate, Summary};
-use crate::{Experiment, words};
+use crate::{Experiment, format};
 
 /// The capacities of the reference setting whose causes were recorded.
 pub(super) struct Capacities<'a> {
@@ -66,7 +66,7 @@ impl<'a> Capacities<'a> {
         let mut labels = Vec::from_iter(rivals.iter().map(|(label, _)| label.as_str()));
         let group = self.groups.iter().find(|group| group.labels.contains(&labels[0]))?;
         labels.retain(|label| group.labels.contains(label));
-        (labels.len() > 1).then(|| (words::rivals(self.axis, &labels), group.cause.words()))
+        (labels.len() > 1).then(|| (format::rivals(self.axis, &labels), group.cause.words()))
     }
 
     /// The end of a sentence on the first rival, if its cause also limits lower ones.
@@ -78,7 +78,7 @@ impl<'a> Capacities<'a> {
         let mut labels = Vec::from_iter(rivals.iter().map(|(label, _)| label.as_str()));
         labels.retain(|label| cause_of(label) == Some(cause));
         (labels.len() > 1).then(|| {
-            let (names, cause) = (words::rivals(self.axis, &labels), cause.words());
+            let (names, cause) = (format::rivals(self.axis, &labels), cause.words());
             format!("; {names} are limited by {cause}, and their order holds only for that limit")
         })
     }
@@ -93,7 +93,7 @@ impl<'a> Capacities<'a> {
         ];
         let names = |group: &Group<'_>| {
             let alike = if group.labels.len() > 1 { " alike" } else { "" };
-            format!("{}{alike}", words::rivals(self.axis, &group.labels))
+            format!("{}{alike}", format::rivals(self.axis, &group.labels))
         };
         for Group { cause, .. } in &self.groups {
             let groups = self.groups.iter().filter(|group| group.cause == *cause);
@@ -163,7 +163,7 @@ pub(super) fn cautions(summary: &Summary, experiment: &Experiment, runs: &Runs<'
     };
     if let Some(place) = place_of(summary, &is_cut_short) {
         let limit = match knee.wait_max {
-            Some(limit) => words::amount(limit.secs(), "s"),
+            Some(limit) => format::amount(limit.secs(), "s"),
             None => "five times that at a low load".to_owned(),
         };
         cautions.push(format!(

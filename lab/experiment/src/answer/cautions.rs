@@ -16,7 +16,7 @@ use crate::record::CORE_WAIT_SHARE_MAX;
 use crate::sample::Sample;
 use crate::summarise::Runs;
 use crate::summary::{Metric, Platform, Summary};
-use crate::{window, words};
+use crate::{format, window};
 
 /// What changes the answer of these runs, such as failures and loads that were not carried.
 pub(super) fn of_result(
@@ -149,7 +149,7 @@ fn repetition(summary: &Summary, runs: &Runs<'_>, headline: &[&Metric]) -> Optio
     };
     headline.iter().find_map(|metric| {
         let place = place_of(summary, &|at| is_repeated(at, metric))?;
-        let what = if words::is_capacity(metric) { "search for the capacity" } else { "run" };
+        let what = if format::is_capacity(metric) { "search for the capacity" } else { "run" };
         Some(format!(
             "All seeds gave the same {what}{place}, so they count as one. Give the links random \
              delays to see how much it varies."

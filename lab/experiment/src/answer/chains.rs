@@ -12,7 +12,7 @@ use super::{Column, Entry, PointVerdict, Row, Table, conditions};
 use crate::config::RealChain;
 use crate::grid::GridCell;
 use crate::summary::{CellSummary, Metric, Summary};
-use crate::{Experiment, words};
+use crate::{Experiment, format};
 
 /// Opens an answer with the experiment's real chains, if any of them has a result.
 pub(super) fn with_chains(
@@ -68,7 +68,7 @@ const FINALITY: ChainMetric = ChainMetric::ClientLatencyMean;
 fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
     let part = |chain: &SimulatedChain<'_>| {
         let mean = chain.results.figure(FINALITY)?.mean;
-        Some(format!("{} for {}", words::quantity(&Metric::of(FINALITY), mean), chain.real.case))
+        Some(format!("{} for {}", format::quantity(&Metric::of(FINALITY), mean), chain.real.case))
     };
     let parts = Vec::from_iter(chains.iter().filter_map(part));
     (!parts.is_empty() && summary.axes.len() == 1)
@@ -89,7 +89,7 @@ fn overview(summary: &Summary, experiment: &Experiment, chains: &[SimulatedChain
     ];
     let entries = |chain: &SimulatedChain<'_>| {
         let rate = chain.scenario.load.as_ref().and_then(|load| load.rate);
-        let load = rate.map(|rate| words::payments_per_second(&number(rate)));
+        let load = rate.map(|rate| format::payments_per_second(&number(rate)));
         let energy = chain.real.energy.as_ref().map(|it| energy(it.gwh_per_year));
         vec![
             chain.figure(FINALITY),
@@ -196,7 +196,7 @@ impl SimulatedChain<'_> {
     fn figure(&self, id: ChainMetric) -> Entry {
         let Some(figure) = self.results.figure(id) else { return Entry::text("") };
         Entry {
-            text: words::estimate(&Metric::of(id), figure),
+            text: format::estimate(&Metric::of(id), figure),
             mean: Some(figure.mean),
             ..Entry::default()
         }
@@ -210,7 +210,7 @@ impl SimulatedChain<'_> {
                 let is_missed = point.verdict == PointVerdict::Missed;
                 if group.metric == FINALITY.spec().name && group.saturation.is_none() {
                     let derived = if group.derived { " (derived)" } else { "" };
-                    let time = words::quantity(&Metric::of(FINALITY), point.published) + derived;
+                    let time = format::quantity(&Metric::of(FINALITY), point.published) + derived;
                     return Some(if is_missed { format!("{time}, missed") } else { time });
                 } else if is_missed {
                     other_miss = Some("none; other checks fail".to_owned());

@@ -8,16 +8,16 @@ use synod_text::{capitalised, list, number, percent};
 
 use super::assumptions::{bandwidth, time};
 use crate::Experiment;
+use crate::format::{self, amount};
 use crate::grid::{GridCell, Workload};
 use crate::summary::{Platform, Summary};
-use crate::words::{self, amount};
 
 /// Sentences on a scenario's size, links and load, and on the leaders of its engine.
 pub fn describe_network(scenario: &Scenario) -> Vec<String> {
     let mut facts = vec![format!("{} simulated nodes", scenario.peers)];
     facts.extend(link_facts(scenario));
     let rate = scenario.load.as_ref().and_then(|load| load.rate);
-    facts.extend(rate.map(|rate| words::payments_per_second(&number(rate))));
+    facts.extend(rate.map(|rate| format::payments_per_second(&number(rate))));
     facts.push(format!("`chain.block-time` is {}", time(scenario.chain.block_time)));
     let leaders =
         super::leaders::settings(scenario).map(|it| format!("Leaders and timeouts: {it}."));
@@ -86,7 +86,8 @@ pub(super) fn in_full(
             shared.extend((!shared.contains(&fact)).then_some(fact));
         } else if let Some(axis) = compared {
             let rivals: Vec<&String> = holders.iter().map(|cell| &cell.values[axis]).collect();
-            sentences.push(format!("For {}: {fact}.", words::rivals(&summary.axes[axis], &rivals)));
+            sentences
+                .push(format!("For {}: {fact}.", format::rivals(&summary.axes[axis], &rivals)));
         }
     }
     let shared = (!shared.is_empty()).then(|| capitalised(&format!("{}.", shared.join("; "))));
@@ -127,8 +128,8 @@ fn common(
     let mut parts = Vec::from_iter(peers(summary, cells));
     let named = axes.iter().filter(|axis| summary.axes[**axis].name != "peers");
     parts.extend(named.map(|&axis| {
-        let setting = words::setting(&summary.axes[axis], &[&first.values[axis]]);
-        if experiment.knee.is_some() && summary.axes[axis].unit == words::PAYMENTS_PER_SECOND {
+        let setting = format::setting(&summary.axes[axis], &[&first.values[axis]]);
+        if experiment.knee.is_some() && summary.axes[axis].unit == format::PAYMENTS_PER_SECOND {
             format!("a search that begins near {setting}")
         } else {
             setting
@@ -147,7 +148,7 @@ fn load(experiment: &Experiment, scenario: &Scenario) -> Option<String> {
         (None, Some(clients), _) => format!("{} clients", clients.count),
         (None, None, _) if !load.changes.is_empty() => "a changing rate".to_owned(),
         (None, None, None) => format!("the arrivals of `{}`", load.times.as_ref()?),
-        (None, None, Some(rate)) => words::payments_per_second(&number(rate)),
+        (None, None, Some(rate)) => format::payments_per_second(&number(rate)),
     })
 }
 

@@ -16,11 +16,10 @@ use self::fit::{Load, MARGIN, Point, TOLERANCE};
 use super::lineup::{Lineup, Member};
 use super::table::{Column, Entry, Table};
 use super::{LOSS_MAX, ascending, assumptions, causes, conditions, with_label};
-use crate::Experiment;
 use crate::record::RunRecord;
 use crate::summarise::Runs;
 use crate::summary::{Metric, Platform};
-use crate::words;
+use crate::{Experiment, format};
 
 /// How the traffic of a node follows the load, in the reference setting.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -148,7 +147,7 @@ impl Traffic<'_> {
         for index in summary.varied_axes() {
             let axis = &summary.axes[index];
             if index != self.axis && Some(index) != *compared && axis.name != "peers" {
-                parts.push(words::setting(axis, &[&cells[0].values[index]]));
+                parts.push(format::setting(axis, &[&cells[0].values[index]]));
             }
         }
         list(&parts, "and")
@@ -192,7 +191,7 @@ impl Traffic<'_> {
     fn table_of_loads(&self, lacks_lines: bool) -> Table {
         let summary = self.lineup.summary;
         let metric = Metric::of(ChainMetric::BytesPerPeerSecond);
-        let titles = self.rates.iter().map(|(_, rate)| words::payments_per_second(&number(*rate)));
+        let titles = self.rates.iter().map(|(_, rate)| format::payments_per_second(&number(*rate)));
         let columns = titles.map(|title| Column::figure(&title)).collect();
         let caption = format!("What a node sends at each load, with {}", self.setting());
         let mut table = self.lineup.table("loads", caption, columns, |member| {

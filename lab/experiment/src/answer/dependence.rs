@@ -2,8 +2,8 @@
 
 use super::lineup::Lineup;
 use super::{Lookup, with_label};
+use crate::format;
 use crate::summary::Metric;
-use crate::words;
 
 /// How much a rival's figure changes along an axis.
 struct Change<'a> {
@@ -38,7 +38,7 @@ pub(super) fn sentence(lineup: &Lineup<'_>, metric: &Metric) -> Option<String> {
             else {
                 continue;
             };
-            let size = match words::is_share(metric) {
+            let size = match format::is_share(metric) {
                 true => (high.1.mean - low.1.mean) / SHARE_MIN,
                 false => high.1.mean / low.1.mean / FACTOR_MIN,
             };
@@ -51,15 +51,15 @@ pub(super) fn sentence(lineup: &Lineup<'_>, metric: &Metric) -> Option<String> {
     let most = changes.into_iter().rev().max_by(|one, other| one.size.total_cmp(&other.size))?;
     let axis = &summary.axes[most.axis];
     let [low, high] = most.ends.map(|(label, value)| {
-        format!("{} with {}", words::quantity(metric, value), words::setting(axis, &[label]))
+        format!("{} with {}", format::quantity(metric, value), format::setting(axis, &[label]))
     });
     Some(format!(
         "Beside that, it depends most on the {}: for {}, it goes from {low} to {high}.",
         if matches!(&*axis.name, "confirmations" | "peers" | "replicas") {
-            format!("number of {}", words::axis_title(&axis.name))
+            format!("number of {}", format::axis_title(&axis.name))
         } else {
-            words::axis_title(&axis.name)
+            format::axis_title(&axis.name)
         },
-        words::rivals(&summary.axes[compared], &[most.rival])
+        format::rivals(&summary.axes[compared], &[most.rival])
     ))
 }

@@ -5,9 +5,9 @@ use synod_consensus::engine::EngineType;
 use synod_scenario::Scenario;
 use synod_text::counted;
 
+use crate::format::{self, Group};
 use crate::grid::GridCell;
 use crate::summary::Summary;
-use crate::words::{self, Group};
 
 /// The parameters that [`sentences`] tells.
 pub(super) const PARAMETERS: [&str; 6] = [
@@ -30,7 +30,7 @@ pub(super) fn sentences(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
         };
         Some(format!("Leaders and timeouts{place}: {}.", value?))
     };
-    words::group(&summary.axes, &Vec::from_iter(texts)).into_iter().filter_map(sentence).collect()
+    format::group(&summary.axes, &Vec::from_iter(texts)).into_iter().filter_map(sentence).collect()
 }
 
 /// `None` for an engine without such settings.

@@ -4,9 +4,9 @@ use synod_text::list;
 
 use super::engines::{self, EngineFacts};
 use super::table::{Column, Entry, Row, Table};
+use crate::format;
 use crate::grid::GridCell;
 use crate::summary::{Metric, Summary};
-use crate::words;
 
 /// The cells that differ from the reference only on the compared axis. Engines are in the order of
 /// their families.
@@ -69,7 +69,7 @@ impl<'a> Lineup<'a> {
         let label = self.compared.map(|axis| Column::label(&self.summary.axes[axis].name));
         let row = |member: &Member<'a>| {
             let label = self.compared.map(|axis| {
-                Entry::text(words::label_title(&self.summary.axes[axis].name, member.label))
+                Entry::text(format::label_title(&self.summary.axes[axis].name, member.label))
             });
             Row { family: None, entries: label.into_iter().chain(entries(member)).collect() }
         };
@@ -88,7 +88,7 @@ impl<'a> Lineup<'a> {
         axes.retain(|axis| ![self.compared, except].contains(&Some(*axis)));
         match self.members.first().filter(|_| !axes.is_empty()) {
             Some(it) => {
-                format!(" with {}", words::place(&self.summary.axes, &it.cell.values, &axes))
+                format!(" with {}", format::place(&self.summary.axes, &it.cell.values, &axes))
             }
             None => String::new(),
         }
@@ -106,7 +106,7 @@ impl<'a> Lineup<'a> {
             fits.find(|it| it.metric == metric.name && it.axis == "peers" && it.at == others)
         };
         let mut metrics = metrics.to_vec();
-        metrics.retain(|metric| !words::is_share(metric));
+        metrics.retain(|metric| !format::is_share(metric));
         let mut columns = Vec::from_iter(metrics.iter().map(|metric| Column::of_metric(metric)));
         columns.push(Column::text("fitted over nodes"));
         let caption =

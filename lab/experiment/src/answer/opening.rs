@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
-use synod_scenario::metrics::ChainMetric::MessagesPerPayment;
-use synod_scenario::metrics::{AttackMetric, ChainMetric};
+use synod_scenario::metrics::AttackMetric;
+use synod_scenario::metrics::ChainMetric::{self, MessagesPerPayment};
 use synod_text::list;
 
 use super::capacity::Capacities;
@@ -17,9 +17,9 @@ use super::table::{Column, Entry, Table};
 use super::thresholds::about_runs;
 use super::{Answer, conditions};
 use crate::Experiment;
+use crate::format::{self, title};
 use crate::grid::GridCell;
 use crate::summary::{Axis, Better, Estimate, Metric, Summary};
-use crate::words::{self, title};
 
 /// The answer in short.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -94,7 +94,7 @@ pub(super) fn of_findings(
     // An axis on which all measured cells agree is among what they share.
     let varies = |axis: &usize| cells.iter().any(|it| it.values[*axis] != cells[0].values[*axis]);
     let axes = (0..summary.axes.len()).filter(varies).filter(is_whole).map(|it| &summary.axes[it]);
-    let spans = axes.filter(|axis| peers.is_none() || axis.name != "peers").map(words::span);
+    let spans = axes.filter(|axis| peers.is_none() || axis.name != "peers").map(format::span);
     let covered: Vec<String> = peers.iter().cloned().chain(spans).collect();
     let scope = match (cells.len(), summary.cells.len()) {
         (0, _) => Some("No run has a result.".to_owned()),
@@ -156,7 +156,7 @@ impl<'a> ContestOpening<'a> {
         let first = *metrics.first()?;
         let axis = self.contest.axis;
         let cells = Vec::from_iter(self.lineup.members.iter().map(|member| member.cell));
-        let is_capacity = words::is_capacity(first);
+        let is_capacity = format::is_capacity(first);
         let setting =
             match conditions::in_short(self.summary, experiment, &cells, axis, is_capacity) {
                 setting if setting.is_empty() => "In these runs".to_owned(),
@@ -164,7 +164,7 @@ impl<'a> ContestOpening<'a> {
             };
         let rivals = self.rivals(first);
         let mut table = self.table(headline, setting.clone());
-        if headline.iter().any(|metric| words::is_capacity(metric)) {
+        if headline.iter().any(|metric| format::is_capacity(metric)) {
             table.notes.splice(..0, Capacities::new(self.lineup, self.contest).notes());
             table.notes.extend(costs::routes(self.lineup));
         }
@@ -239,7 +239,7 @@ impl<'a> ContestOpening<'a> {
     fn of_featured(&self, metric: &Metric) -> Option<String> {
         let clause = |member: &Member<'_>| {
             let figure = self.summary.cells[member.index].figures.get(&metric.name)?;
-            Some(format!("{} with {}", words::in_short(metric, figure), member.label))
+            Some(format!("{} with {}", format::in_short(metric, figure), member.label))
         };
         let clauses = Vec::from_iter(self.lineup.featured().filter_map(clause));
         // The featured shares alone would suggest that no case is worse.
@@ -247,7 +247,7 @@ impl<'a> ContestOpening<'a> {
         all.reverse();
         all.truncate(all.iter().take_while(|(_, it)| it.mean == all[0].1.mean).count());
         let is_featured = all.iter().any(|(label, _)| self.summary.answer.featured.contains(label));
-        let worst = (words::is_share(metric) && !is_featured)
+        let worst = (format::is_share(metric) && !is_featured)
             .then(|| format!("; it is worst with {}", self.with_figure(metric, &all)));
         let (subject, worst) = (subject(metric), worst.unwrap_or_default());
         (!clauses.is_empty()).then(|| format!("{subject} is {}{worst}", list(&clauses, "and")))
@@ -268,7 +268,7 @@ impl<'a> ContestOpening<'a> {
         }
         let clause = |(wait, labels): &(String, Vec<&str>)| match labels.len() {
             count if count == self.lineup.members.len() => format!("for {wait}"),
-            _ => format!("with {} for {wait}", words::rivals(self.axis(), labels)),
+            _ => format!("with {} for {wait}", format::rivals(self.axis(), labels)),
         };
         let clauses = Vec::from_iter(groups.iter().map(clause));
         (!clauses.is_empty()).then(|| format!("A client waits {}.", clauses.join(", and ")))
@@ -321,9 +321,9 @@ impl<'a> ContestOpening<'a> {
         let mut all = self.ranked(metric);
         let subject = subject(metric);
         let capacities =
-            words::is_capacity(metric).then(|| Capacities::new(self.lineup, self.contest));
+            format::is_capacity(metric).then(|| Capacities::new(self.lineup, self.contest));
         if let Some((alike, cause)) = capacities.as_ref().and_then(|it| it.shared(&all)) {
-            let figure = words::in_short(metric, all[0].1);
+            let figure = format::in_short(metric, all[0].1);
             return format!(
                 "{subject} is highest with {alike} ({figure}), limited alike by {cause}"
             );
@@ -402,7 +402,7 @@ impl<'a> ContestOpening<'a> {
         let labels =
             Vec::from_iter(self.lineup.members.iter().filter(needs_none).map(|it| it.label));
         (!labels.is_empty()).then(|| {
-            let names = words::rivals(self.axis(), &labels);
+            let names = format::rivals(self.axis(), &labels);
             format!("With {names}, a partition suffices, because this merchant does not wait for finality.")
         })
     }
@@ -454,7 +454,7 @@ impl<'a> ContestOpening<'a> {
     }
 
     fn names(&self, rivals: &[&String]) -> String {
-        words::rivals(self.axis(), rivals)
+        format::rivals(self.axis(), rivals)
     }
 
     fn axis(&self) -> &Axis {
@@ -468,10 +468,10 @@ fn span(metric: &Metric, rivals: &[Ranked<'_>]) -> String {
     if ends[0].mean > ends[1].mean {
         ends.reverse();
     }
-    match ends.map(|it| words::in_short(metric, it)) {
+    match ends.map(|it| format::in_short(metric, it)) {
         [low, high] if low == high => low,
-        _ if words::is_capacity(metric) => {
-            words::in_short(metric, &Estimate { low: ends[0].low, ..*ends[1] })
+        _ if format::is_capacity(metric) => {
+            format::in_short(metric, &Estimate { low: ends[0].low, ..*ends[1] })
         }
         texts => texts.join(" to "),
     }

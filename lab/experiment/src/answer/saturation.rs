@@ -3,10 +3,10 @@
 use synod_scenario::log::Saturation;
 
 use super::place_of;
+use crate::format;
 use crate::record::RunRecord;
 use crate::summarise::Runs;
 use crate::summary::Summary;
-use crate::words;
 
 /// A sentence for each group of cells in which the same was saturated. A cell counts by what most
 /// of its runs have found.
@@ -32,7 +32,7 @@ pub(super) fn notes(summary: &Summary, runs: &Runs<'_>) -> Vec<String> {
     }
     let has_knee = runs.values().flatten().any(|record| record.knee_saturation.is_some());
     let when = if has_knee { " just above the capacity" } else { "" };
-    let note = |group: words::Group<usize>| {
+    let note = |group: format::Group<usize>| {
         let runs = &kinds[group.value];
         let place = match group.place.as_str() {
             "" => String::new(),
@@ -41,7 +41,7 @@ pub(super) fn notes(summary: &Summary, runs: &Runs<'_>) -> Vec<String> {
         };
         format!("Saturated{when}{place}: {}.", runs[0].describe_with(runs.iter().copied()))
     };
-    words::group(&summary.axes, &cells).into_iter().map(note).collect()
+    format::group(&summary.axes, &cells).into_iter().map(note).collect()
 }
 
 /// A sentence for each bound of ours that was the limit of a run.

@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use synod_scenario::metrics::SearchMetric;
 
 use super::published_tables;
+use crate::format;
 use crate::summary::{Estimate, Metric, Summary};
-use crate::words;
 
 /// A table whose entries are already in words.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -154,7 +154,7 @@ impl Table {
         for (at, cell) in summary.cells.iter().enumerate() {
             if cell.runs + cell.failed > 0 {
                 let labels = axes.iter().map(|&axis| {
-                    Entry::text(words::label_title(&summary.axes[axis].name, &cell.values[axis]))
+                    Entry::text(format::label_title(&summary.axes[axis].name, &cell.values[axis]))
                 });
                 let figures = metrics.iter().map(|metric| Entry::figure(summary, at, metric));
                 table.rows.push(Row { family: None, entries: labels.chain(figures).collect() });
@@ -225,7 +225,7 @@ const METRICS_ACROSS_MAX: usize = 4;
 impl Column {
     /// The column of an axis.
     pub(super) fn label(axis: &str) -> Self {
-        Self::new(words::axis_title(axis), ColumnKind::Label)
+        Self::new(format::axis_title(axis), ColumnKind::Label)
     }
 
     pub(super) fn text(title: &str) -> Self {
@@ -241,7 +241,7 @@ impl Column {
     }
 
     pub(super) fn of_metric(metric: &Metric) -> Self {
-        Self::new(words::title(metric), ColumnKind::Figure)
+        Self::new(format::title(metric), ColumnKind::Figure)
     }
 
     const fn new(title: String, kind: ColumnKind) -> Self {
@@ -270,12 +270,12 @@ impl Entry {
 
     /// An estimate, and beside that of real nodes the simulator's.
     pub(super) fn estimate(metric: &Metric, own: &Estimate, simulated: Option<&Estimate>) -> Self {
-        let beside = simulated.map(|it| format!(" (simulated {})", words::in_short(metric, it)));
+        let beside = simulated.map(|it| format!(" (simulated {})", format::in_short(metric, it)));
         let beside = beside.unwrap_or_default();
         Self {
-            text: words::estimate(metric, own) + &beside,
+            text: format::estimate(metric, own) + &beside,
             mean: Some(own.mean),
-            short: Some(words::in_short(metric, own) + &beside),
+            short: Some(format::in_short(metric, own) + &beside),
             letters: String::new(),
         }
     }

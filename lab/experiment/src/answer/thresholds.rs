@@ -7,8 +7,8 @@ use synod_text::{capitalised, list, number};
 use super::opening::subject;
 use super::table::{Column, Entry, Row, Table};
 use super::{Lookup, ascending, with_label};
+use crate::format::{self, title};
 use crate::summary::{Estimate, Metric, Summary};
-use crate::words::{self, title};
 
 /// For each threshold, a sentence about the line through the reference cell, and a table if there
 /// are several lines.
@@ -53,7 +53,7 @@ fn crossings_of(
         let last_change =
             line_points.windows(2).rfind(|pair| is_above(&pair[0]) != is_above(&pair[1]));
         let range = format!("{} to {}", line_points.first()?.0, line_points.last()?.0);
-        let range = format!("for {}", words::setting(axis, &[range]));
+        let range = format!("for {}", format::setting(axis, &[range]));
         let is_undecided = line_points
             .iter()
             .all(|&(label, _)| figure(label).is_some_and(|estimate| estimate.high > threshold));
@@ -66,7 +66,7 @@ fn crossings_of(
                     with_unit(crossing(pair[0].1, pair[1].1, threshold)?, axis.numbers_unit());
                 let side = if is_above(&pair[0]) { "below" } else { "above" };
                 let [from, to] = [0, 1].map(|end| pair[end].0);
-                let limit = words::setting(axis, &[format!("about {near}")]);
+                let limit = format::setting(axis, &[format!("about {near}")]);
                 Extent::Beyond(format!("{side} {limit} (between {from} and {to})"))
             }
         };
@@ -74,12 +74,12 @@ fn crossings_of(
         Some((extent, undecided(figures, threshold)))
     };
     let caption =
-        format!("{} exceeds {}", capitalised(&title(metric)), words::quantity(metric, threshold));
+        format!("{} exceeds {}", capitalised(&title(metric)), format::quantity(metric, threshold));
     let (extent, open) = describe(reference)?;
-    let place = words::place(&summary.axes, reference, &others);
+    let place = format::place(&summary.axes, reference, &others);
     let place = if place.is_empty() { place } else { format!(", with {place}") };
     let open = open.map(|open| format!(" That is undecided at {open}.")).unwrap_or_default();
-    let (subject, threshold) = (subject(metric), words::quantity(metric, threshold));
+    let (subject, threshold) = (subject(metric), format::quantity(metric, threshold));
     let sentence = match &extent {
         Extent::Always(values) | Extent::Beyond(values) => {
             format!("{subject} exceeds {threshold} {values}")
@@ -177,8 +177,8 @@ fn crossing(from: (f64, f64), to: (f64, f64), y: f64) -> Option<f64> {
 /// An interpolated value of an axis. Units that the sentence has named are left out.
 fn with_unit(value: f64, unit: &str) -> String {
     match unit {
-        "" | words::PAYMENTS_PER_SECOND => two_digits(value),
-        unit => words::amount(two_digits(value).parse().unwrap_or(value), unit),
+        "" | format::PAYMENTS_PER_SECOND => two_digits(value),
+        unit => format::amount(two_digits(value).parse().unwrap_or(value), unit),
     }
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use synod_text::list;
 
 use super::place_of;
+use crate::format::title;
 use crate::summary::{Metric, Summary};
-use crate::words::title;
 
 /// Metrics that the same cells lack for the same reason.
 struct Gap<'a> {

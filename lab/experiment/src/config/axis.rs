@@ -12,9 +12,9 @@ use toml::{Table, Value};
 use super::size::{CELLS_MAX, check_count};
 use super::{Experiment, Section, check_path, invalid};
 use crate::ExperimentError;
+use crate::format::label_title;
 use crate::overrides::{TAGS, get, put, tagged_table};
 use crate::summary::number_with_unit;
-use crate::words::label_title;
 
 /// An axis of the grid: a factor that is varied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]

@@ -6,6 +6,7 @@ use toml::Value;
 
 use super::{AxisConfig, Experiment, invalid};
 use crate::ExperimentError;
+use crate::overrides::check_path;
 
 impl Experiment {
     pub(super) fn check_size(&self) -> Result<(), ExperimentError> {
@@ -36,14 +37,6 @@ impl Experiment {
         let of_cell = common + self.axes.iter().map(of_axis).sum::<usize>();
         check_count("axes", of_cell * cells, GRID_BYTES_MAX, "bytes of fields in all cells")
     }
-}
-
-/// Checks the number of names in the path of a field. Returns what was expected.
-pub(crate) fn check_path(path: &str) -> Result<(), String> {
-    if path.split('.').count() > NESTING_MAX {
-        return Err(format!("at most {NESTING_MAX} names in a path"));
-    }
-    Ok(())
 }
 
 pub(super) fn check_count(

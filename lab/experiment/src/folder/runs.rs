@@ -11,7 +11,7 @@ use std::fs;
 use synod_files::{DEFAULT_MODE, Durability};
 use synod_records::{RunDefinition, SavedRun};
 
-use super::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, RUNS_DIR, read};
+use super::{EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, Manifest, RUNS_DIR, read};
 use crate::definition::{self, FieldChange, changes};
 use crate::grid::{self, GridCell};
 use crate::record::RunOutcome;
@@ -134,7 +134,8 @@ impl ExperimentFolder {
     }
 
     fn definition(&self, cell: &GridCell, seed: u64) -> RunDefinition {
-        definition::of_run(&self.experiment, &self.manifest, cell, seed)
+        let Manifest { place, origin, .. } = &self.manifest;
+        definition::of_run(&self.experiment, *place, origin.models, cell, seed)
     }
 
     fn encode(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Vec<u8> {

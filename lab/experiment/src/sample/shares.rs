@@ -1,9 +1,8 @@
 //! The counts on which shares of successes rest.
 
+use synod_records::RunRecord;
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_scenario::stats::Counts;
-
-use crate::record::RunRecord;
 
 /// The successes and trials of a run, if the metric is a share of successes and the record tells
 /// its trials. `share` is the metric's value in the run.

@@ -3,7 +3,7 @@
 use comfy_table::Cell;
 use console::measure_text_width;
 use synod_experiment::answer::{ColumnKind, Entry, Table};
-use synod_experiment::words;
+use synod_experiment::format;
 
 use super::super::layout;
 use crate::shell::{Shell, render};
@@ -65,7 +65,7 @@ fn part(
     let heading = |at: &usize| {
         let column = &table.columns[*at];
         let alignment = if column.kind == ColumnKind::Figure { "#" } else { "" };
-        format!("{alignment}{}", words::heading_lines(&column.title.to_uppercase()).join("\n"))
+        format!("{alignment}{}", format::heading_lines(&column.title.to_uppercase()).join("\n"))
     };
     let header = Vec::from_iter(columns.iter().map(heading));
     let mut rendered = shell.table(&Vec::from_iter(header.iter().map(String::as_str)));

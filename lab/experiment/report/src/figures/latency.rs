@@ -1,7 +1,7 @@
 //! The latency of clients in the reference setting: its distribution, and its phases.
 
+use synod_experiment::format;
 use synod_experiment::summary::{CellSummary, Metric, Summary};
-use synod_experiment::words;
 use synod_plots::{Marks, Panel, Plot, Rows, Series};
 use synod_scenario::metrics::ChainMetric;
 
@@ -64,7 +64,7 @@ pub(super) fn phases(summary: &Summary) -> Option<Rows> {
     cases.retain(|(cell, _)| shares_of(cell).is_some());
     let (cells, rows): (Vec<_>, Vec<_>) = cases.into_iter().unzip();
     let text =
-        |cell: &&CellSummary| cell.figures.get(&mean.name).map(|it| words::in_short(mean, it));
+        |cell: &&CellSummary| cell.figures.get(&mean.name).map(|it| format::in_short(mean, it));
     let title = format!("Phases of the client's mean latency{}", place(summary));
     let panel = Panel {
         title: title.clone(),

@@ -1,7 +1,7 @@
 //! The main figure: each case in a row, and a panel for each metric.
 
+use synod_experiment::format::{self, title};
 use synod_experiment::summary::{CellSummary, Metric, Summary};
-use synod_experiment::words::{self, title};
 use synod_plots::{Dot, Marks, Panel, Row, Rows};
 use synod_records::engine_styles::{engine_index, group_of, styles_of};
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
@@ -68,11 +68,11 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
     let dots = Vec::from_iter(cells.iter().map(dot));
     let text = |cell: &&CellSummary| match cell.figures.get(&metric.name) {
         Some(figure) if is_cores => format!("{} %", synod_text::number(figure.mean * factor)),
-        Some(figure) => words::in_short(metric, figure),
+        Some(figure) => format::in_short(metric, figure),
         None => "–".to_owned(),
     };
     let values = || dots.iter().flatten().map(|dot| dot.point.y).filter(|value| *value > 0.0);
-    let is_log = !words::is_share(metric)
+    let is_log = !format::is_share(metric)
         && values().fold(0.0, f64::max) > LOG_RATIO_MIN * values().fold(f64::INFINITY, f64::min);
     let has_second = dots.iter().flatten().any(|dot| dot.beside.is_some());
     Panel {

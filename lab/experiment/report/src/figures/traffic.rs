@@ -1,7 +1,7 @@
 //! A node's traffic against the load, with the lines on which the answer's crossovers lie.
 
+use synod_experiment::format::PAYMENTS_PER_SECOND;
 use synod_experiment::summary::{Metric, Summary};
-use synod_experiment::words::PAYMENTS_PER_SECOND;
 use synod_plots::{CURVES_MAX, Plot};
 use synod_scenario::metrics::ChainMetric;
 

@@ -3,8 +3,8 @@
 
 use maud::{Markup, html};
 use synod_experiment::answer::Table;
+use synod_experiment::format::title;
 use synod_experiment::summary::Summary;
-use synod_experiment::words::title;
 use synod_plots::Figure;
 use synod_text::capitalised;
 

@@ -1,8 +1,8 @@
 //! The table of means: a row for each cell, and a column for each metric and execution.
 
 use maud::{Markup, html};
+use synod_experiment::format::title;
 use synod_experiment::summary::{CellSummary, Metric};
-use synod_experiment::words::title;
 use synod_text::counted;
 
 use super::table::{cell_row, sortable, with_interval};

@@ -2,7 +2,7 @@
 
 use maud::{Markup, Render, html};
 use synod_experiment::answer::{ColumnKind, Table};
-use synod_experiment::words::label_title;
+use synod_experiment::format::label_title;
 
 use super::grid::{CellKey, ReportGrid};
 use crate::frame::prose;

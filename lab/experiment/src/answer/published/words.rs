@@ -3,8 +3,8 @@
 use synod_text::{capitalised, list, number, percent};
 
 use super::{ComparedPoint, PointVerdict, Reproduction, SATURATION_FACTOR};
+use crate::format::{self, title};
 use crate::summary::{Better, Metric, Platform, Summary};
-use crate::words::{self, title};
 
 /// The points of one [`Reproduction`] as plain text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,7 +118,7 @@ fn explanation(group: &Reproduction, metric: &Metric) -> String {
 fn columns(group: &Reproduction, metric: &Metric, point: &ComparedPoint) -> [String; 4] {
     let quantity = |value: f64| match group.saturation {
         Some(_) => number(value),
-        None => words::quantity(metric, value),
+        None => format::quantity(metric, value),
     };
     let mut published = quantity(point.published);
     if let Some([low, high]) = point.range {
