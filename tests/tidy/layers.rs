@@ -1,5 +1,5 @@
-//! The modules of `consensus`, `scenario` and `localnet` are layers, and each imports only those
-//! before it. Each crate's `lib.rs` describes them.
+//! The modules of `consensus`, `scenario`, `experiment` and `localnet` are layers, and each imports
+//! only those before it. Each crate's `lib.rs` describes them.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -95,6 +95,44 @@ const SCENARIO: Layers = Layers {
     exemption: None,
 };
 
+const EXPERIMENT: Layers = Layers {
+    folder: "lab/experiment/src",
+    modules: &[
+        "error",
+        "references",
+        "overrides",
+        "summary",
+        "format",
+        "sample",
+        "search",
+        "attack",
+        "config",
+        "ramp",
+        "window",
+        "grid",
+        "transport",
+        "presets",
+        "inputs",
+        "definition",
+        "precision",
+        "knee",
+        "record",
+        "effort",
+        "idle_fields",
+        "memory",
+        "folder",
+        "recordings",
+        "pool",
+        "slurm",
+        "estimates",
+        "diff",
+        "findings",
+        "wording",
+        "summarise",
+    ],
+    exemption: None,
+};
+
 const LOCALNET: Layers = Layers {
     folder: "lab/localnet/src",
     modules: &[
@@ -126,7 +164,7 @@ const LOCALNET: Layers = Layers {
     exemption: None,
 };
 
-const CRATES: [Layers; 3] = [CONSENSUS, SCENARIO, LOCALNET];
+const CRATES: [Layers; 4] = [CONSENSUS, SCENARIO, EXPERIMENT, LOCALNET];
 
 #[test]
 fn no_module_imports_a_higher_one() {

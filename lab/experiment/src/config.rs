@@ -8,6 +8,7 @@
 
 mod axis;
 mod chains;
+pub(crate) mod claims;
 mod precision;
 mod published;
 mod size;
@@ -24,6 +25,7 @@ use toml::{Table, Value};
 pub use self::axis::{AxisConfig, Case, label};
 pub(crate) use self::axis::{matches_rule, parse_label};
 pub use self::chains::{PublishedEnergy, RealChain};
+pub use self::claims::Claim;
 use self::precision::FIRST_STAGE_MIN;
 pub use self::precision::Precision;
 pub use self::published::{Published, PublishedPoint};
@@ -44,6 +46,10 @@ pub struct Experiment {
     /// A description in a sentence or two.
     #[serde(default)]
     pub about: String,
+    /// What a reader must know to compare the cases, such as what is not counted. It is always
+    /// shown, so it should state no result.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub reading: String,
     /// The number of runs of each cell, each with another seed.
     #[serde(default = "default_repetitions")]
     pub repetitions: u32,
@@ -113,8 +119,8 @@ pub struct Experiment {
     /// `plots` is the main figure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub panels: Vec<String>,
-    /// Labels on the compared axis. The opening sentences are about these, instead of the lowest
-    /// and the highest.
+    /// Labels on the compared axis. They come first in the table, and `fit-costs` finds where they
+    /// change their order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub featured: Vec<String>,
     /// Whether the report has the fixed and the marginal traffic of a node. It needs an axis
@@ -160,6 +166,9 @@ pub struct Experiment {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<BTreeMap<String, serde_json::Value>>")]
     pub skip: Vec<BTreeMap<String, Vec<Value>>>,
+    /// The sentences that answer the question. Without them, a report has no prose.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub claims: Vec<Claim>,
     /// Figures that others have measured. The report compares the results with them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub published: Vec<Published>,
@@ -334,6 +343,7 @@ impl Experiment {
             .chain(self.panels.iter().map(|name| ("panels", name.as_str())))
             .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))
             .chain(self.published.iter().map(|it| ("published", it.metric.as_str())))
+            .chain(self.claims.iter().map(|claim| ("claims", claim.metric.as_str())))
             .chain(plotted);
         match named.find(|(_, name)| !names.contains(name)) {
             Some((field, name)) => {

@@ -64,6 +64,9 @@ pub struct Origin {
     pub command: String,
     /// The values of the full grid that are left out, such as `peers = 32, 64`.
     pub left_out: Vec<String>,
+    /// The axes that `--only` has named. The first table has all their values.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub named: Vec<String>,
     /// The [`MODELS`] of the release that began the experiment; 0 in the first release.
     #[serde(default)]
     pub models: u32,

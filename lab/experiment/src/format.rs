@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use synod_consensus::engine;
 use synod_dht::OverlayKind;
 use synod_scenario::metrics::{ChainMetric, MetricId, Unit};
 use synod_text::duration::format_duration;
-use synod_text::{WITHOUT_EXPONENT, decimals_for_three_digits, list, number, wrap_words};
+use synod_text::{
+    WITHOUT_EXPONENT, capitalised, decimals_for_three_digits, list, number, wrap_words,
+};
 
-use crate::summary::{Axis, Estimate, Metric, number_with_unit};
+use crate::summary::{Axis, Estimate, Metric};
 
 /// What people call a metric. If it follows from an assumption, the title says so.
 pub fn title(metric: &Metric) -> String {
@@ -19,7 +22,7 @@ pub fn title(metric: &Metric) -> String {
     }
 }
 
-/// What a metric rests on, if it is a product of an assumption. No rival wins by such a metric.
+/// What a metric rests on, if it is a product of an assumption. Such a metric is not tested.
 pub(crate) fn assumption(metric: &Metric) -> Option<&'static str> {
     match metric.id? {
         MetricId::Chain(ChainMetric::HashesPerPayment) => Some("assumed rate"),
@@ -152,9 +155,37 @@ pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
     if matches!(axis, "mode" | "overlay") { OverlayKind::label_of(label) } else { label }
 }
 
+/// A text with the ids of protocols spelt as papers spell them: `pbft` becomes `pBFT`. Files keep
+/// the ids.
+pub fn paper_names(text: &str) -> String {
+    let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let mut named = String::new();
+    for piece in text.split_inclusive(|letter| !is_part(letter)) {
+        let word = piece.trim_end_matches(|letter| !is_part(letter));
+        named += &paper_name(word).unwrap_or_else(|| word.to_owned());
+        named += &piece[word.len()..];
+    }
+    named
+}
+
+fn paper_name(id: &str) -> Option<String> {
+    const OVERLAYS: [&str; 6] = ["chord", "kadcast", "kademlia", "pastry", "plumtree", "tapestry"];
+    Some(match id {
+        "hotstuff" => "HotStuff".to_owned(),
+        "pbft" => "pBFT".to_owned(),
+        "pos" => "PoS".to_owned(),
+        "pow" => "PoW".to_owned(),
+        // It is a plain word, too.
+        "slots" => return None,
+        _ if OVERLAYS.contains(&id) || engine::find(id).is_some() => capitalised(id),
+        _ => return None,
+    })
+}
+
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
 pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    let names = labels.iter().map(|label| plain(label_title(&axis.name, label.as_ref())));
+    let names =
+        labels.iter().map(|label| paper_names(plain(label_title(&axis.name, label.as_ref()))));
     let names = Vec::from_iter(names);
     let labels = list(&names, "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
@@ -176,40 +207,6 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
         (name, _) => format!("{} {labels}", name.replace('-', " ")),
     }
 }
-
-/// All labels of an axis, in short: `4 to 16 peers`, `network lan or wan`.
-pub(crate) fn span(axis: &Axis) -> String {
-    let numbers = axis.numbers().unwrap_or_default();
-    let mut labels: Vec<(&String, f64)> = axis.values.iter().zip(numbers).collect();
-    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
-    match &labels[..] {
-        [(least, _), .., (most, _)] => setting(axis, &[format!("{} to {most}", plain(least))]),
-        _ if axis.values.len() <= LABELS_NAMED_MAX => setting(axis, &axis.values),
-        _ => format!("{} values of {}", axis.values.len(), axis.name.replace('-', " ")),
-    }
-}
-
-/// A longer list of labels is counted instead.
-const LABELS_NAMED_MAX: usize = 4;
-
-/// Labels of the compared axis as the subject of a sentence: `pow and pos`. A label that would be
-/// misread alone comes with its axis: `churn "none"`, `4 peers`.
-pub(crate) fn rivals<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    let name = |label: &T| match label.as_ref() {
-        label if NO_NAMES.contains(&&*label.to_lowercase()) => {
-            format!("{} \"{label}\"", axis.name.replace('-', " "))
-        }
-        label if number_with_unit(label).is_some() => setting(axis, &[label]),
-        label => label_title(&axis.name, label).to_owned(),
-    };
-    list(&labels.iter().map(name).collect::<Vec<_>>(), "and")
-}
-
-/// Labels that do not read as names.
-const NO_NAMES: [&str; 13] = [
-    "all", "any", "both", "false", "neither", "no", "none", "nothing", "off", "on", "one", "true",
-    "yes",
-];
 
 /// A load: `5 tx/s`.
 pub(crate) fn payments_per_second(rate: &str) -> String {
@@ -325,6 +322,12 @@ fn product(axes: &[Axis], all: &[&[String]], members: &[&[String]]) -> Option<St
     Some(if parts.is_empty() { String::new() } else { format!("with {}", parts.join(" and ")) })
 }
 
+/// An estimated or interpolated number. Near 1 it has three digits.
+pub(crate) fn two_digits(value: f64) -> String {
+    let digits = if (0.8..1.25).contains(&value) { 2 } else { 1 };
+    number(format!("{value:.digits$e}").parse().unwrap_or(value))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -350,6 +353,12 @@ mod tests {
     }
 
     #[test]
+    fn only_whole_ids_get_the_names_of_papers() {
+        assert_eq!(paper_names("pow, pbft-eager (chord)"), "PoW, pBFT-eager (Chord)");
+        assert_eq!(paper_names("power of pos_1 in 4 slots"), "power of pos_1 in 4 slots");
+    }
+
+    #[test]
     fn groups_of_cells_are_named_by_the_axes_that_set_them_apart() {
         let axes = [Axis::new("peers", &["4", "8", "16"]), Axis::new("engine", &["pow", "pbft"])];
         let cells: Vec<Vec<String>> = axes[0]
@@ -372,7 +381,7 @@ mod tests {
         );
         assert_eq!(
             grouped(|labels| labels == ["16", "pow"]),
-            ["true with 16 nodes and pow", "false otherwise"]
+            ["true with 16 nodes and PoW", "false otherwise"]
         );
     }
 }

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::Makers;
 use synod_scenario::config::ChainConfig;
 use synod_scenario::{Scenario, ScenarioError, TextPosition};
 use synod_sim::model::{Span, Topology};
@@ -372,4 +374,13 @@ pub fn fingerprints(cells: &[GridCell]) -> Vec<Fingerprint> {
         Workload::Search(_) => Vec::new(),
     });
     engines.collect::<BTreeSet<_>>().into_iter().filter_map(Fingerprint::of).collect()
+}
+
+/// How transactions travel.
+pub(crate) fn payment_route(scenario: &Scenario) -> PaymentRoute {
+    // To build a chain derives a key for each stake, and only validators can have a leader.
+    let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
+    let chain = has_validators.then(|| scenario.chain().ok()).flatten();
+    let route = chain.map(|chain| chain.payment_route());
+    scenario.chain.payments.map(PaymentRoute::from).or(route).unwrap_or(PaymentRoute::Gossip)
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use synod_records::digest;
 use synod_scenario::plan::PlanDraft;
+use synod_scenario::readings::FILE as READINGS_FILE;
 use synod_scenario::{Scenario, ScenarioPlan, input};
 
 use crate::ExperimentError;

@@ -4,6 +4,7 @@
 //! a table keeps its fields, except those that only other kinds have.
 
 use synod_scenario::config::kinds_with_field;
+use synod_scenario::input::NESTING_MAX;
 use toml::{Table, Value};
 
 use crate::references::REFERENCE;

@@ -5,13 +5,8 @@
 //! calculated from that same variance. To stop as soon as an interval happens to be narrow would
 //! make it miss more often than it promises.
 
-use std::fmt;
-use std::str::FromStr;
-
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_records::RunRecord;
 use synod_scenario::stats;
-use synod_sim::model::number_or_text;
 
 use crate::Experiment;
 use crate::config::Precision;

@@ -1,154 +1,37 @@
-//! Makes the summary of an experiment from the records of its runs.
+//! Makes the summary of an experiment: first its numbers, then its findings, and last its words.
 
-mod growth;
-
-use std::collections::{BTreeMap, BTreeSet};
-
-use crate::answer::{self, Answer};
-use crate::config::AxisConfig;
+use crate::findings::{Evidence, Findings};
 use crate::folder::Results;
-use crate::format::PAYMENTS_PER_SECOND;
 use crate::grid::GridCell;
-use crate::precision::two_stage_estimate;
-use crate::record::RunRecord;
-use crate::sample::{Sample, estimate};
-use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
-use crate::timeline::Timeline;
-
-/// The records of each cell, by its labels and in the order of their seeds.
-pub(crate) type Runs<'a> = BTreeMap<&'a [String], Vec<&'a RunRecord>>;
+use crate::summary::Summary;
+use crate::{Experiment, estimates, presets, wording};
 
 /// Summarises the results of an experiment. `cells` are all cells of its grid.
 pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
-    let Results { experiment, manifest, records, failures, .. } = results;
-    let axes: Vec<Axis> = experiment.axes.iter().map(axis).collect();
-    let mut runs = Runs::new();
-    records.iter().for_each(|record| runs.entry(&record.cell).or_default().push(record));
-    let summarise_cell = |cell: &GridCell| {
-        let records = runs.get(&cell.values[..]).map_or(&[][..], Vec::as_slice);
-        let figures = estimates(records, results);
-        CellSummary {
-            values: cell.values.clone(),
-            runs: records.len() as u32,
-            failed: failures.iter().filter(|failure| failure.cell == cell.values).count() as u32,
-            simulated: simulated(records, experiment.doubt),
-            unmeasured: unmeasured(records, &figures),
-            figures,
-            curve: by_rate(records.iter().flat_map(|record| &record.curve), experiment.doubt),
-            carried: by_rate(records.iter().flat_map(|record| &record.carried), experiment.doubt),
-            explanations: records.iter().flat_map(|record| record.explanations.clone()).collect(),
-            latencies: distribution(records),
-            timeline: Timeline::mean_of(records.iter().filter_map(|it| it.timeline.as_ref())),
-        }
-    };
-    let summaries: Vec<CellSummary> = cells.iter().map(summarise_cell).collect();
-    let is_measured =
-        |metric: &&Metric| summaries.iter().any(|cell| cell.figures.contains_key(&metric.name));
-    let mut metrics: Vec<Metric> = manifest.metrics.iter().filter(is_measured).cloned().collect();
-    // The metrics to show come first, in the order of the experiment.
-    let position = |metric: &Metric| {
-        experiment.show.iter().position(|name| *name == metric.name).unwrap_or(usize::MAX)
-    };
-    metrics.sort_by_key(position);
-    let summary = Summary {
-        name: experiment.name.clone(),
-        about: experiment.about.clone(),
-        place: manifest.place,
-        repetitions: experiment.first_stage(),
-        doubt: experiment.doubt,
-        growths: growth::growths(&axes, &metrics, cells, &runs, experiment.doubt),
-        axes,
-        metrics,
-        cells: summaries,
-        failures: failures.clone(),
-        answer: Answer::default(),
-    };
-    answer::answered(summary, results, cells, &runs)
+    summarise_about(results, cells, &[])
 }
 
-fn axis(config: &AxisConfig) -> Axis {
-    let unit = match config.fields.first().map(String::as_str) {
-        Some("load.rate") => PAYMENTS_PER_SECOND,
-        Some(field) if field.contains("bytes") => "B",
-        Some(_) | None => "",
-    };
-    Axis { name: config.name.clone(), values: config.labels(), unit: unit.to_owned() }
-}
-
-fn estimates(
-    records: &[&RunRecord],
-    Results { experiment, manifest, .. }: &Results,
-) -> BTreeMap<String, Estimate> {
-    let metrics: BTreeSet<&String> =
-        records.iter().flat_map(|record| record.figures.keys()).collect();
-    let staged = experiment
-        .precision
-        .map(|_| experiment.headline_among(&manifest.metrics))
-        .unwrap_or_default();
-    let doubt = experiment.doubt;
-    let estimate_of = |metric: &String| {
-        let sample = Sample::of(records.iter().copied(), metric);
-        if sample.is_empty() {
-            return None;
-        }
-        if !staged.contains(metric) {
-            return Some((metric.clone(), sample.estimate(doubt)));
-        }
-        let of_runs =
-            two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
-        Some((metric.clone(), sample.widened(of_runs, doubt)))
-    };
-    metrics.into_iter().filter_map(estimate_of).collect()
-}
-
-/// See [`CellSummary::latencies`]. Transactions that were never confirmed keep the share below 1.
-fn distribution(records: &[&RunRecord]) -> Vec<(f64, f64)> {
-    let clients = || records.iter().flat_map(|record| &record.clients);
-    let mut latencies = Vec::from_iter(clients().filter_map(|client| client.latency()));
-    latencies.sort_unstable_by(f64::total_cmp);
-    let (confirmed, all) = (latencies.len(), clients().count() as f64);
-    let mut ranks = Vec::from_iter((1..=POINTS).map(|step| (confirmed * step).div_ceil(POINTS)));
-    ranks.retain(|rank| *rank > 0);
-    ranks.dedup();
-    ranks.into_iter().map(|rank| (latencies[rank - 1], rank as f64 / all)).collect()
-}
-
-/// The points of a distribution.
-const POINTS: usize = 100;
-
-/// The estimates from the simulations of real runs.
-fn simulated(records: &[&RunRecord], doubt: f64) -> BTreeMap<String, Estimate> {
-    let mut values: BTreeMap<&String, Vec<f64>> = BTreeMap::new();
-    for (name, value) in records.iter().flat_map(|record| &record.simulated) {
-        values.entry(name).or_default().push(*value);
+/// Like [`summarise`], with an answer about other headline metrics, if any are given. The
+/// estimates stay the same.
+pub fn summarise_about(results: &Results, cells: &[GridCell], headline: &[String]) -> Summary {
+    let manifest = &results.manifest;
+    let runs = estimates::by_cell(&results.records);
+    let summary = estimates::of(results, cells, &runs);
+    let mut experiment = results.experiment.clone();
+    // An earlier release has stored built-in comparisons without their questions.
+    if experiment.question.is_empty()
+        && !manifest.origin.command.is_empty()
+        && let Some(Ok(preset)) =
+            presets::find(&experiment.name).map(|it| Experiment::parse(it.text))
+    {
+        experiment.question = preset.question;
+        experiment.panels = preset.panels;
     }
-    values.into_iter().map(|(name, values)| (name.clone(), estimate(&values, doubt))).collect()
-}
-
-/// The reasons of the runs for each metric that is not among the cell's `figures`.
-fn unmeasured(
-    records: &[&RunRecord],
-    figures: &BTreeMap<String, Estimate>,
-) -> BTreeMap<String, String> {
-    let mut reasons: BTreeMap<&String, BTreeSet<&str>> = BTreeMap::new();
-    for (name, reason) in records.iter().flat_map(|record| &record.unmeasured) {
-        reasons.entry(name).or_default().insert(reason);
+    if !headline.is_empty() {
+        experiment.choose_headline(headline);
     }
-    reasons.retain(|name, _| !figures.contains_key(*name));
-    let joined = |reasons: BTreeSet<&str>| Vec::from_iter(reasons).join(", or ");
-    reasons.into_iter().map(|(name, reasons)| (name.clone(), joined(reasons))).collect()
-}
-
-/// A figure at each rate that a search for the knee has tried. The searches of all seeds begin at
-/// the same rate, so most rates are common to several.
-fn by_rate<'a>(points: impl Iterator<Item = &'a (f64, f64)>, doubt: f64) -> Vec<(f64, Estimate)> {
-    // The bits of positive numbers are in the order of the numbers.
-    let mut figures: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
-    for (rate, figure) in points {
-        figures.entry(rate.to_bits()).or_default().push(*figure);
-    }
-    figures
-        .into_iter()
-        .map(|(rate, values)| (f64::from_bits(rate), estimate(&values, doubt)))
-        .collect()
+    let evidence =
+        Evidence { summary: &summary, experiment: &experiment, manifest, cells, runs: &runs };
+    let answer = wording::answer(evidence, Findings::of(evidence));
+    Summary { answer, ..summary }
 }

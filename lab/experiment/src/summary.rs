@@ -2,6 +2,11 @@
 //! and confidence interval of each metric in each cell, the growth of metrics along axes, and the
 //! failed runs.
 
+mod answer;
+mod costs;
+mod published;
+mod table;
+
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
@@ -11,7 +16,10 @@ pub use synod_scenario::metrics::Better;
 use synod_scenario::metrics::{ChainMetric, MetricId};
 use synod_sim::model::{Rate, Span};
 
-use crate::answer::Answer;
+pub use self::answer::{Answer, Difference, Opening, Ranking};
+pub use self::costs::{CostLine, Costs, Crossover};
+pub use self::published::{ComparedPoint, PointVerdict, Reproduction};
+pub use self::table::{Column, ColumnKind, Entry, Row, Table};
 
 /// The summary of an experiment.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -34,6 +42,9 @@ pub struct Summary {
     pub cells: Vec<CellSummary>,
     /// The growth of metrics along numeric axes.
     pub growths: Vec<Growth>,
+    /// The growth of searches in DHTs with the nodes, which follows no power law.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub doublings: Vec<Doubling>,
     /// The runs that failed.
     pub failures: Vec<RunFailure>,
     /// The result in words, and what was assumed.
@@ -61,6 +72,16 @@ impl Summary {
     /// Whether a run has this metric of the table.
     pub fn has(&self, id: impl Into<MetricId>) -> bool {
         self.metric(id.into().spec().name).is_some()
+    }
+
+    /// The index of the cell with these labels.
+    pub fn cell_index(&self, labels: &[String]) -> Option<usize> {
+        self.cells.iter().position(|cell| cell.values == labels)
+    }
+
+    /// The index of the axis with this name.
+    pub fn axis_index(&self, name: &str) -> Option<usize> {
+        self.axes.iter().position(|axis| axis.name == name)
     }
 
     /// The indices of the axes that have several values.
@@ -107,12 +128,26 @@ impl Axis {
         self.values.iter().map(|label| number_with_unit(label).map(|(number, _)| number)).collect()
     }
 
+    /// The labels of a numeric axis with their numbers, in ascending order.
+    pub(crate) fn ascending(&self) -> Option<Vec<(&String, f64)>> {
+        let mut labels = Vec::from_iter(self.values.iter().zip(self.numbers()?));
+        labels.sort_by(|one, other| one.1.total_cmp(&other.1));
+        Some(labels)
+    }
+
     /// The unit of [`numbers`](Self::numbers).
     pub fn numbers_unit(&self) -> &str {
         let mut units =
             self.values.iter().filter_map(|label| number_with_unit(label)).map(|(_, unit)| unit);
         units.find(|unit| !unit.is_empty()).unwrap_or(&self.unit)
     }
+}
+
+/// The labels of a cell with another label on one axis.
+pub fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<String> {
+    let mut labels = labels.to_vec();
+    label.clone_into(&mut labels[axis]);
+    labels
 }
 
 /// A label as a number: a plain one, a duration in seconds, or a bandwidth in megabits per second.
@@ -284,6 +319,20 @@ pub struct Growth {
     /// a theory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub theory: Option<f64>,
+}
+
+/// What a metric gains each time that the nodes double: a line fitted against log₂ n to the runs of
+/// each seed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Doubling {
+    /// The metric.
+    pub metric: String,
+    /// The labels on the axes other than the nodes, in order.
+    pub at: Vec<String>,
+    /// The numbers of nodes that the line is fitted to.
+    pub over: Vec<String>,
+    /// The slope of the line, in the unit of the metric.
+    pub step: Estimate,
 }
 
 impl Growth {

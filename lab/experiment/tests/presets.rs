@@ -45,6 +45,24 @@ fn the_presets_of_papers_have_valid_cells_and_name_metrics_that_are_measured() {
 }
 
 #[test]
+fn each_preset_has_claims_about_its_own_labels_and_metrics() {
+    let further = [presets::CHAINS, presets::WITHHOLDING];
+    for preset in presets::ALL.into_iter().chain(presets::OF_ORDERING_ENGINES).chain(further) {
+        synod_engines::register_all();
+        let mut experiment = Experiment::parse(preset.text).expect(preset.name);
+        presets::add_protocols(&mut experiment);
+        presets::add_real_churn(&mut experiment);
+        experiment.check_claims().expect(preset.name);
+        let headline = &experiment.headline;
+        assert!(
+            experiment.claims.iter().any(|it| headline.contains(&it.metric)),
+            "{}",
+            preset.name
+        );
+    }
+}
+
+#[test]
 fn the_presets_of_real_networks_name_their_transport() {
     for preset in [presets::BITCOIN, presets::CHAINS] {
         for cell in chosen(preset, "").1 {

@@ -26,7 +26,7 @@ use synod_experiment::{Experiment, ExperimentError, diff, idle_fields, inputs, m
 use synod_localnet::LocalnetError;
 use synod_localnet::process::machines::Placement;
 use synod_machine::text::decode;
-use synod_report::{page, run_label, write_results};
+use synod_report::{page, run_label, write_results_about};
 use synod_scenario::input;
 use synod_subprocess::protocols;
 use synod_text::escape;
@@ -83,6 +83,11 @@ struct GridArgs {
     #[arg(long, value_name = "DIR", default_value = "runs")]
     #[arg(help_heading = "Output")]
     results: PathBuf,
+    /// The metrics of the first table and figure, such as client_latency_p99,stale_rate [default:
+    /// the experiment's]
+    #[arg(long, value_name = "METRICS", value_delimiter = ',')]
+    #[arg(help_heading = "Output")]
+    headline: Vec<String>,
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long, conflicts_with = "real")]
     #[arg(help_heading = "Output")]
@@ -157,7 +162,7 @@ pub(super) struct RunArgs {
     /// Continue an interrupted experiment, and repeat its failed runs
     #[arg(long, value_name = "DIR")]
     #[arg(conflicts_with_all = [
-        "file", "only", "repetitions", "precision", "print", "real", "results",
+        "file", "headline", "only", "repetitions", "precision", "print", "real", "results",
     ])]
     resume: Option<PathBuf>,
     /// Run only one part of the runs, such as 3/8, while other processes run the rest;
@@ -275,6 +280,7 @@ pub(super) struct CompareArgs {
 #[command(after_help = "\
 Example:
   synod report runs/consensus/latest
+  synod report runs/consensus/latest --headline client_latency_p99,stale_rate
   synod report runs/consensus/2026-01-31T12-00-00Z runs/consensus/latest --out both.html
 
 The tables, plots and web page in each folder are generated again from its records.")]
@@ -285,6 +291,10 @@ pub(super) struct ReportArgs {
     /// Also write one web page that shows all of them side by side
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
+    /// The metrics of the first table and figure, such as client_latency_p99,stale_rate [default:
+    /// the experiment's]
+    #[arg(long, value_name = "METRICS", value_delimiter = ',')]
+    headline: Vec<String>,
     /// Record the first run of each cell with up to 200 nodes as a page, to which the report links
     #[arg(long)]
     record_pages: bool,
@@ -380,6 +390,9 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
     }
     command.extend(args.grid.repetitions.map(|count| format!(" --repetitions {count}")));
     command.extend(args.grid.precision.map(|precision| format!(" --precision {}", precision.0)));
+    if !args.grid.headline.is_empty() {
+        command += &format!(" --headline {}", quote(args.grid.headline.join(",")));
+    }
     command += &protocols::options();
     let preset = PresetRun { command, small: if args.full { &[] } else { small } };
     start(context.shell, PathBuf::from(name), text.to_owned(), Some(preset), args.grid)
@@ -405,6 +418,8 @@ fn choose_grid(
             presets::shorten_for_real_nodes(experiment);
         }
         presets::add_protocols(experiment);
+    } else {
+        experiment.check_claims()?;
     }
     let (command, small) = preset.map(|preset| (preset.command, preset.small)).unwrap_or_default();
     let mut left_out = Vec::new();
@@ -437,12 +452,18 @@ fn choose_grid(
             left_out.extend(presets::thin_out_loads(experiment, has_default_sizes));
         }
     }
+    experiment.restrict_claims();
+    if !args.headline.is_empty() {
+        experiment.choose_headline(&args.headline);
+    }
+    let named = args.only.iter().filter_map(|only| experiment.axis_index(&only.axis));
+    let named = named.map(|index| experiment.axes[index].name.clone()).collect();
     experiment.repetitions = args.repetitions.unwrap_or(experiment.repetitions);
     experiment.precision = args.precision.or(experiment.precision);
     // Validate the changed experiment like one from a file. Errors omit the line, because this text
     // is in no file.
     *experiment = Experiment::parse(&experiment.to_toml()).map_err(ExperimentError::unplaced)?;
-    Ok(Origin { command, left_out, models: MODELS, ..Origin::default() })
+    Ok(Origin { command, left_out, named, models: MODELS, ..Origin::default() })
 }
 
 /// Refuses an `--only` whose axis an earlier one has set, perhaps by another name.
@@ -637,7 +658,11 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
             recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))
                 .map_err(to_error)?;
         }
-        let summary = write_results(&folder, &cells).map_err(to_error)?;
+        let asked = Experiment { headline: args.headline.clone(), ..experiment.clone() };
+        if !args.headline.is_empty() {
+            asked.check_metrics(&manifest.metrics).map_err(to_error)?;
+        }
+        let summary = write_results_about(&folder, &cells, &args.headline).map_err(to_error)?;
         warn_of_letters(&summary);
         summaries.push((run_label(&folder), summary.clone()));
         let planned = planned_runs(&experiment, &cells, &folder).map_err(to_error)?;

@@ -501,14 +501,14 @@ impl ChainMetric {
             },
             Self::ConsensusMessages => MetricSpec {
                 name: "consensus_messages",
-                title: "consensus messages",
+                title: "consensus messages per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "messages of the engine's protocol per committed transaction",
             },
             Self::ConsensusBytes => MetricSpec {
                 name: "consensus_bytes",
-                title: "consensus bytes",
+                title: "consensus bytes per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes of the engine's protocol per committed transaction",
@@ -524,35 +524,35 @@ impl ChainMetric {
             },
             Self::PaymentMessages => MetricSpec {
                 name: "payment_messages",
-                title: "transaction messages",
+                title: "messages of transactions per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "messages that carry transactions, per committed transaction",
             },
             Self::PaymentBytes => MetricSpec {
                 name: "payment_bytes",
-                title: "transaction bytes",
+                title: "bytes of transactions per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes that carry transactions, per committed transaction",
             },
             Self::BlockMessages => MetricSpec {
                 name: "block_messages",
-                title: "block messages",
+                title: "messages of blocks per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "messages that carry blocks, per committed transaction",
             },
             Self::BlockBytes => MetricSpec {
                 name: "block_bytes",
-                title: "block bytes",
+                title: "bytes of blocks per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes that carry blocks, per committed transaction",
             },
             Self::UpkeepMessages => MetricSpec {
                 name: "upkeep_messages",
-                title: "maintenance messages",
+                title: "maintenance messages per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "all other messages per committed transaction: tips, reminders, and the \
@@ -560,7 +560,7 @@ impl ChainMetric {
             },
             Self::UpkeepBytes => MetricSpec {
                 name: "upkeep_bytes",
-                title: "maintenance bytes",
+                title: "maintenance bytes per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes of all other messages per committed transaction",
@@ -620,7 +620,7 @@ impl ChainMetric {
             },
             Self::EndorsementMessages => MetricSpec {
                 name: "endorsement_messages",
-                title: "endorsement messages",
+                title: "endorsement messages per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
                 about: "messages that certify the blocks of an ordering protocol, per committed \
@@ -628,7 +628,7 @@ impl ChainMetric {
             },
             Self::EndorsementBytes => MetricSpec {
                 name: "endorsement_bytes",
-                title: "endorsement bytes",
+                title: "endorsement bytes per transaction",
                 unit: Unit::Bytes,
                 better: Better::Less,
                 about: "bytes that certify the blocks of an ordering protocol, per committed \

@@ -250,6 +250,22 @@ impl Figure {
         }
     }
 
+    /// The figure with each of its texts replaced.
+    #[must_use]
+    pub fn reworded(&self, reword: impl Fn(&str) -> String) -> Self {
+        let mut figure = self.clone();
+        let texts: Vec<&mut String> = match &mut figure {
+            Self::Plot(plot) => plot.texts().collect(),
+            Self::Rows(Rows { title, rows, .. }) => {
+                rows.iter_mut().map(|row| &mut row.name).chain([title]).collect()
+            }
+        };
+        for text in texts {
+            *text = reword(text);
+        }
+        figure
+    }
+
     /// Renders it as SVG.
     pub fn svg(&self) -> String {
         self.drawing().svg()

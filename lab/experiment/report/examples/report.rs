@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use synod_experiment::answer::Answer;
 use synod_experiment::summary::{
-    Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
+    Answer, Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
 };
 use synod_report::page;
 

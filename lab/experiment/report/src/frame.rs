@@ -35,7 +35,7 @@ pub fn page(question: &str, content: Markup, end: Markup) -> String {
 /// The sentences that answer the question, and the setting in which they hold.
 pub fn answer(sentences: &[String], setting: &[String]) -> Markup {
     html! {
-        p class="sentences" { (prose(&sentences.join(" "))) }
+        @if !sentences.is_empty() { p class="sentences" { (prose(&sentences.join(" "))) } }
         p class="setting" { (prose(&setting.join(" · "))) }
     }
 }

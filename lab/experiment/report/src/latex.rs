@@ -1,7 +1,8 @@
 //! A table of a report in LaTeX. It needs the package `booktabs`.
 
 use synod_experiment::Summary;
-use synod_experiment::answer::{ColumnKind, Entry, Row, Table};
+use synod_experiment::format::{heading_lines, paper_names};
+use synod_experiment::summary::{ColumnKind, Entry, Row, Table};
 use synod_text::capitalised;
 use synod_text::escape::{self, latex_letters};
 
@@ -25,63 +26,55 @@ pub fn tables_warning(summary: &Summary) -> Option<String> {
 /// The rows that fit on a page.
 const ROWS_MAX: usize = 48;
 
-/// One float, with the table's notes in its caption.
+/// One float, with the table's notes as comments.
 fn float(table: &Table) -> String {
     let family = table.has_families().then_some("Family");
     let alignment = |kind| if kind == ColumnKind::Figure { 'r' } else { 'l' };
     let alignments = table.columns.iter().map(|column| alignment(column.kind));
     let alignments: String = family.map(|_| 'l').into_iter().chain(alignments).collect();
     let titles = table.columns.iter().map(|column| heading(&column.title, alignment(column.kind)));
-    let mut caption = vec![format!("{}.", table.caption.trim_end_matches('.'))];
-    caption.extend_from_slice(&table.notes);
+    let caption = format!("{}.", table.caption.trim_end_matches('.'));
     let mut lines = vec![
         r"% Needs \usepackage{booktabs}.".to_owned(),
         r"\begin{table*}".to_owned(),
         r"\centering\footnotesize\setlength{\tabcolsep}{4pt}".to_owned(),
-        format!(r"\caption{{{}}}", escape::latex(&caption.join(" "))),
+        format!(r"\caption{{{}}}", escape::latex(&caption)),
         format!(r"\begin{{tabular}}{{{alignments}}}"),
         r"\toprule".to_owned(),
         line(family.map(str::to_owned).into_iter().chain(titles)),
     ];
-    let letters_max = |column: usize| {
-        table.rows.iter().map(|row| row.entries[column].letters.len()).max().unwrap_or(0)
-    };
     for (index, row) in table.rows.iter().enumerate() {
         let begins = table.family_beginning_at(index);
         if index == 0 || begins.is_some() {
             lines.push(r"\midrule".to_owned());
         }
         let family = family.map(|_| escape::latex(begins.unwrap_or_default()));
-        let entries = row.entries.iter().enumerate().map(|(at, it)| entry(it, letters_max(at)));
+        let entries =
+            table.columns.iter().zip(&row.entries).map(|(column, it)| entry(it, column.kind));
         lines.push(line(family.into_iter().chain(entries)));
     }
     lines.extend([r"\bottomrule", r"\end{tabular}", r"\end{table*}"].map(str::to_owned));
     if lines.iter().any(|line| line.contains(latex_letters::COMMAND)) {
         lines.insert(1, latex_letters::DEFINITION.to_owned());
     }
+    lines.extend(table.notes.iter().map(|note| format!("% {}", escape::line(note))));
     lines.join("\n") + "\n"
 }
 
 /// A heading, in several lines if it is long.
 fn heading(title: &str, alignment: char) -> String {
-    let lines = synod_experiment::format::heading_lines(&capitalised(title));
+    let lines = heading_lines(&capitalised(title));
     let lines = Vec::from_iter(lines.iter().map(|line| escape::latex(line)));
     format!(r"\shortstack[{alignment}]{{{}}}", lines.join(r"\\"))
 }
 
-/// An entry with room for `letters_max` letters, so that the numbers of a column stay aligned. A
-/// superscript after a unit would read as an exponent.
-fn entry(entry: &Entry, letters_max: usize) -> String {
+fn entry(entry: &Entry, kind: ColumnKind) -> String {
     let power = entry.text.split_once('e').filter(|_| entry.text.parse::<f64>().is_ok());
-    let text = match power.filter(|_| entry.mean.is_some()) {
+    match power.filter(|_| entry.mean.is_some()) {
         Some((factor, exponent)) => format!(r"${factor} \times 10^{{{exponent}}}$"),
+        None if kind == ColumnKind::Label => escape::latex(&paper_names(&entry.text)).to_string(),
         None => escape::latex(&entry.text).to_string(),
-    };
-    if letters_max == 0 {
-        return text;
     }
-    let letters = escape::latex(&entry.letters);
-    format!(r"{text}\enspace\makebox[{}em][l]{{\itshape {letters}}}", letters_max as f64 / 2.0)
 }
 
 fn line(cells: impl Iterator<Item = String>) -> String {

@@ -2,14 +2,16 @@
 
 use std::path::Path;
 
-use synod_experiment::answer::Table;
 use synod_experiment::folder::{
     EXPERIMENT_FILE, ExperimentFolder, MANIFEST_FILE, SUMMARY_FILE, to_json,
 };
+use synod_experiment::format::paper_names;
 use synod_experiment::grid::GridCell;
 use synod_experiment::inputs::INPUTS;
 use synod_experiment::recordings::recordable_runs;
-use synod_experiment::{ExperimentError, Summary, summarise};
+use synod_experiment::summary::Table;
+use synod_experiment::{ExperimentError, Summary, summarise_about};
+use synod_plots::Figure;
 
 use crate::figures::figures;
 use crate::notebook::render_notebook;
@@ -22,13 +24,22 @@ pub fn write_results(
     folder: &ExperimentFolder,
     cells: &[GridCell],
 ) -> Result<Summary, ExperimentError> {
+    write_results_about(folder, cells, &[])
+}
+
+/// Like [`write_results`], with an answer about other headline metrics, if any are given.
+pub fn write_results_about(
+    folder: &ExperimentFolder,
+    cells: &[GridCell],
+    headline: &[String],
+) -> Result<Summary, ExperimentError> {
     let results = folder.results(cells)?;
     if results.records.is_empty() && results.failures.is_empty() {
         return Err(ExperimentError::Empty(
             "there are no results yet, because no run has ended".to_owned(),
         ));
     }
-    let summary = summarise(&results, cells);
+    let summary = summarise_about(&results, cells, headline);
     folder.create_dir(PLOTS)?;
     folder.write("records.csv", table::records(&results).as_bytes())?;
     #[cfg(feature = "parquet")]
@@ -44,7 +55,7 @@ pub fn write_results(
     folder.write(SUMMARY_FILE, to_json(&summary).as_bytes())?;
     folder.write("summary.md", table::markdown(&summary, &results.experiment.show).as_bytes())?;
     folder.create_dir(TABLES)?;
-    for table in Table::all(&summary) {
+    for table in Table::of_report(&summary) {
         folder.write(&table_file(&table), crate::latex::table(&table).as_bytes())?;
     }
     let means = Table::of_means(&summary, &results.experiment.show);
@@ -64,18 +75,26 @@ pub fn write_results(
         folder.write(NOTEBOOK_FILE, render_notebook(&summary).as_bytes())?;
     }
     for (name, plot) in summary_plots::all(&summary, &results.experiment.show) {
-        folder.write(&format!("{PLOTS}/{name}.svg"), plot.svg().as_bytes())?;
-        folder.write(&format!("{PLOTS}/{name}.pdf"), &plot.pdf())?;
-        folder.write(&format!("{PLOTS}/{name}.csv"), plot.csv().as_bytes())?;
+        write_figure(folder, &Figure::Plot(plot), &|ending| format!("{PLOTS}/{name}.{ending}"))?;
     }
     let figures = figures(&summary);
     remove_figures_from(folder, figures.len());
     for (index, plot) in figures.iter().map(|it| &it.figure).enumerate() {
-        folder.write(&figure_file(index, "svg"), plot.svg().as_bytes())?;
-        folder.write(&figure_file(index, "pdf"), &plot.pdf())?;
-        folder.write(&figure_file(index, "csv"), plot.csv().as_bytes())?;
+        write_figure(folder, plot, &|ending| figure_file(index, ending))?;
     }
     Ok(summary)
+}
+
+/// Writes a figure with the names that papers use, and its numbers with the ids.
+fn write_figure(
+    folder: &ExperimentFolder,
+    figure: &Figure,
+    file: &dyn Fn(&str) -> String,
+) -> Result<(), ExperimentError> {
+    let named = figure.reworded(paper_names);
+    folder.write(&file("svg"), named.svg().as_bytes())?;
+    folder.write(&file("pdf"), &named.pdf())?;
+    folder.write(&file("csv"), figure.csv().as_bytes())
 }
 
 const NOTEBOOK_FILE: &str = "notebook.ipynb";

@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
-use synod_experiment::answer::{ColumnKind, Table, published_tables};
 use synod_experiment::config::AxisConfig;
 use synod_experiment::folder::Results;
 use synod_experiment::format::label_title;
-use synod_experiment::summary::{CellSummary, Estimate, Metric, Platform, Summary};
+use synod_experiment::summary::{
+    CellSummary, ColumnKind, Estimate, Metric, Platform, Summary, Table,
+};
+use synod_experiment::wording::published_tables;
 use synod_text::{csv, decimals_for_three_digits, escape, list};
 
 use crate::figures::figures;
@@ -241,7 +243,8 @@ fn figure(cell: &CellSummary, metric: &Metric) -> String {
 fn opening(summary: &Summary) -> Vec<String> {
     let opening = &summary.answer.opening;
     let texts = [opening.sentences.join(" "), opening.setting.join(" · ")];
-    let mut blocks = Vec::from_iter(texts.iter().map(|text| escape::markdown(text)));
+    let texts = texts.iter().filter(|text| !text.is_empty());
+    let mut blocks = Vec::from_iter(texts.map(|text| escape::markdown(text)));
     if let Some(main) = figures(summary).first() {
         let title = escape::markdown(main.figure.title());
         blocks.push(format!("![{title}]({})", figure_file(0, "svg")));

@@ -10,10 +10,10 @@ use synod_text::escape;
 use toml::{Table, Value};
 
 use super::size::{CELLS_MAX, check_count};
-use super::{Experiment, Section, check_path, invalid};
+use super::{Experiment, Section, invalid};
 use crate::ExperimentError;
 use crate::format::label_title;
-use crate::overrides::{TAGS, get, put, tagged_table};
+use crate::overrides::{TAGS, check_path, get, put, tagged_table};
 use crate::summary::number_with_unit;
 
 /// An axis of the grid: a factor that is varied.

@@ -6,7 +6,6 @@ use toml::Value;
 
 use super::{AxisConfig, Experiment, invalid};
 use crate::ExperimentError;
-use crate::overrides::check_path;
 
 impl Experiment {
     pub(super) fn check_size(&self) -> Result<(), ExperimentError> {

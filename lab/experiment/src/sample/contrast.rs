@@ -110,36 +110,6 @@ impl Contrast {
             .collect()
     }
 
-    /// The runs of each sample with which a test at this level would probably be significant, if
-    /// the difference and the variation are what these runs show. It is more than the samples have.
-    /// `None` for fewer than two runs, and if there is no difference that more runs could show.
-    pub(crate) fn runs_needed(&self, significance: f64) -> Option<u64> {
-        if self.runs() < 2 || self.is_repeated() || is_same(self.one.mean(), self.other.mean()) {
-            return None;
-        }
-        if self.has_steps() {
-            return self.beyond_steps()?.runs_needed(significance);
-        }
-        let (gap, variance) = match self.within_pairs() {
-            Some(contrasts) => stats::moments(&contrasts),
-            None => {
-                let [one, other] = [&self.one, &self.other].map(|it| stats::moments(&it.values()));
-                (one.0 - other.0, one.1 + other.1)
-            }
-        };
-        let mut runs = stats::runs_to_detect(gap / variance.sqrt(), significance);
-        if let Some((one, other)) = self.counts() {
-            let gap = (one.share() - other.share()).abs();
-            let share = [one, other].into_iter().sum::<Counts>().share();
-            let per_trial = self.one.len() as f64 / one.trials() as f64
-                + self.other.len() as f64 / other.trials() as f64;
-            let deviation = (share * (1.0 - share) * per_trial).sqrt();
-            // The second term corrects for continuity (Fleiss, Tytun and Ury 1980).
-            runs = runs.max(stats::runs_to_detect(gap / deviation, significance) + per_trial / gap);
-        }
-        runs.is_finite().then(|| (runs.ceil() as u64).max(self.runs() as u64 + 1))
-    }
-
     fn has_steps(&self) -> bool {
         self.one.step() > 0.0 || self.other.step() > 0.0
     }

@@ -62,9 +62,6 @@ fn alike_runs_prove_a_difference_of_shares_only_with_enough_trials() {
     let few = paired("success", &[1.0; 3], &[0.9; 3], 10);
     assert!(few.p_value() > Some(0.2), "30 of 30 against 27 of 30");
     assert!(few.difference(0.05).low < 0.0);
-    let runs = few.runs_needed(0.05).expect("the shares differ") as usize;
-    assert!((6..=15).contains(&runs), "{runs}");
-    assert!(paired("success", &vec![1.0; runs], &vec![0.9; runs], 10).p_value() < Some(0.05));
     let many = paired("success", &[1.0; 3], &[0.9; 3], 1_000);
     assert!(many.p_value() < Some(1e-9) && many.difference(0.05).low > 0.08);
 }
@@ -76,7 +73,6 @@ fn constants_differ_unless_only_rounding_parts_them() {
     assert_eq!(Contrast::unpaired(&eight, &nine).p_value(), Some(0.0));
     let rounded = paired("time", &[0.1 + 0.2; 3], &[0.3; 3], 0);
     assert_eq!((rounded.p_value(), rounded.is_tie()), (Some(1.0), true));
-    assert_eq!(rounded.runs_needed(0.05), None);
     assert_eq!(paired("time", &[1.0], &[2.0], 0).p_value(), None);
     assert_eq!(estimate(&[0.1; 3], 0.05), Estimate { mean: 0.1, low: 0.1, high: 0.1, runs: 3 });
 }
@@ -97,7 +93,7 @@ fn capacities_differ_only_beyond_the_steps_of_their_searches() {
     assert_eq!(base.estimate(0.05), Estimate { mean: 96.0, low: 96.0, high: 120.0, runs: 3 });
     let against = |knee| Contrast::paired(&base, &capacity(knee, 0.1), Scale::Ratio);
     for close in [90.0, 96.0, 100.0, 120.0].map(against) {
-        assert_eq!((close.p_value(), close.runs_needed(0.05)), (Some(1.0), None));
+        assert_eq!(close.p_value(), Some(1.0));
         let Estimate { low, high, .. } = close.difference(0.05);
         assert!(low <= 0.0 && high >= 0.0, "{low} to {high}");
     }
@@ -115,20 +111,6 @@ fn seeds_that_give_the_same_run_count_as_one() {
     }
     let [one, five] = [&same[..1], &same[..]].map(|it| Sample::of(it, "stale_rate").estimate(0.05));
     assert_eq!(one, five);
-}
-
-#[test]
-fn the_estimated_runs_find_a_real_difference_in_four_of_five_experiments() {
-    // These differences have a mean of 0.5 and a standard deviation of 1.
-    let pilot = paired("time", &[-0.5, 0.5, 1.5], &[0.0; 3], 0);
-    let runs = pilot.runs_needed(0.05).expect("the means differ") as usize;
-    let mut rng = Rng::new(SEED, 0, "power");
-    let finds = |_: &u32| {
-        let values: Vec<f64> = (0..runs).map(|_| 0.5 + normal(&mut rng)).collect();
-        paired("time", &values, &vec![0.0; runs], 0).p_value() < Some(0.05)
-    };
-    let found = (0..500).filter(finds).count();
-    assert!((370..440).contains(&found), "{found} of 500 with {runs} runs and seed {SEED}");
 }
 
 /// A distribution of the values of runs.

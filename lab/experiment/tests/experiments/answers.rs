@@ -108,15 +108,15 @@ fn growth_is_not_fitted_where_the_gossip_mesh_links_all_peers() {
 }
 
 #[test]
-fn the_table_of_growth_names_the_engines_that_it_leaves_out() {
-    let notes = |sizes: &str| {
-        let text = SMALL.replace("[4, 8]", sizes);
-        let text = text.replace("[scenario]", "[scenario]\ngossip.kind = 'mesh'");
-        let tables = summary_of(&text, &Formula(|cell, _| 1.0 + cell.number as f64)).answer.tables;
-        tables.iter().find(|it| it.name == "growth").expect("a table of growth").notes.concat()
-    };
-    assert!(notes("[4, 8, 16]").starts_with("There is no fit for pow."));
-    assert_eq!(notes("[13, 16, 32]"), "");
+fn a_dht_grows_with_each_doubling_of_its_nodes_and_by_no_power() {
+    let text = "name = 'x'\nrepetitions = 2\nsearch.queries = 1\naxes = [\
+                { name = 'peers', fields = ['peers'], values = [8, 16, 32] },\
+                { name = 'mode', fields = ['mode'], values = ['chord', 'index'] }]";
+    let summary = summary_of(text, &Formula(|cell, _| 1.0 + (cell.number / 2) as f64 / 2.0));
+    let [doubling] = &summary.doublings[..] else { panic!("{:?}", summary.doublings) };
+    assert_eq!(doubling.at, ["chord"]);
+    assert!((doubling.step.mean - 0.5).abs() < 1e-9, "{doubling:?}");
+    assert!(summary.growths.iter().map(|growth| &growth.at[0]).eq(["index"]));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Fixed and marginal costs, from made-up traffic.
 
-use synod_experiment::answer::{Opening, Table};
 use synod_experiment::folder::Results;
+use synod_experiment::summary::{Opening, Table};
 use synod_experiment::{grid, summarise};
 
 use super::verdicts::made_up;
@@ -14,6 +14,7 @@ fn results(loads: &[f64], traffic: [fn(f64) -> f64; 2]) -> Results {
         duration = '10 s'
         fit-costs = true
         featured = ['a', 'b']
+        claims = [{{ text = 'B sends less above {{crossover of b, a}}.', metric = 'time' }}]
         scenario = {{ peers = 4, topology.kind = 'complete', links.delay = '1 ms', load.rate = 1 }}
         axes = [
             {{ name = 'load', fields = ['load.rate'], values = {loads:?} }},
@@ -52,13 +53,7 @@ fn votes(load: f64) -> f64 {
 #[test]
 fn the_opening_has_both_parts_of_the_cost_and_the_load_at_which_the_order_changes() {
     let opening = opening(&results(&[1.0, 20.0, 100.0, 300.0, 900.0], [lottery, votes]));
-    let expected = [
-        "The time is 1 s with a and 2 s with b.",
-        "A node sends less with b than with a only above about 40 tx/s.",
-    ];
-    assert_eq!(opening.sentences, expected);
-    let notes = &opening.cost_tables()[0].notes;
-    assert!(notes.iter().any(|it| it.starts_with("A transaction itself has")), "{notes:?}");
+    assert_eq!(opening.sentences, ["B sends less above 40 tx/s."]);
     // The highest load was not carried.
     assert_eq!(row(&opening.cost_tables()[0], 1), "b | 1.7 kB/s | 10 B | 20 to 300 | by gossip");
 }
@@ -68,7 +63,7 @@ fn where_no_line_fits_the_loads_are_shown() {
     let opening = opening(&results(&[1.0, 5.0, 30.0], [lottery, votes]));
     assert_eq!(row(&opening.cost_tables()[0], 1), "b | – | – | no line fits | by gossip");
     assert_eq!(row(&opening.cost_tables()[1], 1), "b | 180 B/s | 900 B/s | 2 kB/s");
-    assert!(opening.cost_tables()[0].notes.concat().contains("Their order does not change"));
+    assert_eq!(opening.sentences, [""; 0]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Tests with small simulated networks and with a runner that makes up its measurements.
 
 mod answers;
+mod claims;
 mod clusters;
 mod costs;
 mod diffs;

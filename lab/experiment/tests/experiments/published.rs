@@ -3,10 +3,10 @@
 use std::fs;
 use std::sync::atomic::AtomicBool;
 
-use synod_experiment::answer::{PointVerdict, published_tables};
 use synod_experiment::grid::GridCell;
 use synod_experiment::record::{RunCost, RunRecord, Runner};
-use synod_experiment::summary::{Better, Metric, Platform};
+use synod_experiment::summary::{Better, Metric, Platform, PointVerdict};
+use synod_experiment::wording::published_tables;
 use synod_experiment::{Experiment, Summary};
 
 use super::runs::run;
@@ -89,10 +89,7 @@ fn a_point_is_met_within_its_tolerance_or_its_range_and_else_missed() {
         "20 | 120 | 0 s | 2 s | - | missed",
     ];
     assert_eq!(rows(&summary), expected);
-    assert_eq!(
-        summary.answer.opening.sentences[0],
-        "Checks against published figures: 2 met and 2 missed."
-    );
+    assert_eq!(summary.answer.verdict[0], "Checks against published figures: 2 met and 2 missed.");
     let derived = summary_of(&with_points(&format!("derived = true\n{LATENCIES}")));
     assert!(rows(&derived)[0].ends_with("met (derived)"));
     assert!(derived.answer.verdict[0].contains("2 met (2 derived, not measured) and"));

@@ -60,18 +60,17 @@ fn the_uplink_of_the_leader_sets_the_capacity_of_ten_and_twenty_validators() {
 }
 
 #[test]
-fn rivals_that_one_resource_limits_alike_get_an_interval_and_no_order() {
+fn a_capacity_is_an_interval_and_names_its_limit() {
     let coarse = UPLINK.replace("0.05, wait-max = \"10 s\"", "1.0, wait-max = \"2 s\"");
     let answer = summary_of(&format!(
         "headline = ['knee']\n{coarse}values = [4]\n[[axes]]\nname = 'first'\ncases = [\
          {{ name = 'a', set.load.rate = 110.0 }}, {{ name = 'b', set.load.rate = 270.0 }}]"
     ))
     .answer;
-    let finding = "is highest with a and b (125 to 250 tx/s), limited alike by uplinks.";
-    assert!(answer.opening.sentences[0].ends_with(finding), "{:?}", answer.opening);
-    assert!(!answer.opening.sentences[0].contains("a load of"), "{:?}", answer.opening);
-    let notes = answer.opening.table.expect("values compete").notes;
-    assert!(notes.iter().any(|it| it == "Limited by uplinks: a and b alike."), "{notes:?}");
+    let table = answer.opening.table.expect("values compete").in_short();
+    for row in table.rows {
+        assert_eq!([1, 2].map(|at| &*row.entries[at].text), ["125 to 250 tx/s", "uplinks"]);
+    }
 }
 
 #[test]
@@ -80,10 +79,10 @@ fn a_report_says_where_a_bound_of_ours_was_the_limit() {
     let text =
         text.replace("name = \"pow\"", "name = \"pow\"\nset = { limits = { payments = 3 } }");
     let answer = summary_of(&text).answer;
-    let caution = "The figures are not the protocol's with pow: full mempools refused transactions \
+    let caution = "The figures are not the protocol's with PoW: full mempools refused transactions \
                    (raise `limits.payments`).";
     assert!(answer.opening.cautions.iter().any(|it| it == caution), "{:?}", answer.notes);
-    for finding in ["with pow: a bound of synod", "with pbft: nothing"] {
+    for finding in ["with PoW: a bound of synod", "with pBFT: nothing"] {
         let note = format!("Saturated {finding}; no link or processor has a limit.");
         assert!(answer.details().contains(&note), "{:?}", answer.notes);
     }

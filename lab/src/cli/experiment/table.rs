@@ -2,8 +2,8 @@
 
 use comfy_table::Cell;
 use console::measure_text_width;
-use synod_experiment::answer::{ColumnKind, Entry, Table};
 use synod_experiment::format;
+use synod_experiment::summary::{ColumnKind, Entry, Table};
 
 use super::super::layout;
 use crate::shell::{Shell, render};
@@ -73,16 +73,7 @@ fn part(
         if let Some(family) = table.family_beginning_at(index).filter(|_| has_families) {
             rendered.add_row([format!("[{family}]")]);
         }
-        rendered.add_row(columns.iter().map(|at| {
-            let entry = &row.entries[*at];
-            // Padding the letters keeps the figures aligned.
-            match table.rows.iter().map(|row| row.entries[*at].letters.len()).max() {
-                Some(width @ 1..) => {
-                    Cell::new(format!("{} {:width$}", wording(entry), entry.letters))
-                }
-                Some(0) | None => Cell::new(wording(entry)),
-            }
-        }));
+        rendered.add_row(columns.iter().map(|at| Cell::new(wording(&row.entries[*at]))));
     }
     render(&rendered)
 }

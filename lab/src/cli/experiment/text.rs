@@ -5,8 +5,9 @@ use std::path::PathBuf;
 use comfy_table::Cell;
 use serde::Serialize;
 use synod_experiment::Summary;
-use synod_experiment::answer::{PublishedTable, Table, published_tables};
 use synod_experiment::diff::Comparison;
+use synod_experiment::summary::Table;
+use synod_experiment::wording::{PublishedTable, published_tables};
 use synod_report::table::format_number;
 use synod_report::{REPORT_FILE, figures_warning, tables_warning};
 use synod_subprocess::protocols;
@@ -65,35 +66,22 @@ pub(super) fn warn_of_letters(summary: &Summary) {
 fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let opening = &summary.answer.opening;
     let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
-    let heading = [&summary.answer.question, &opening.sentences.join(" ")].map(wrap).join("\n\n");
-    let mut blocks = vec![heading, wrap(&capitalised(&(opening.setting.join("; ") + ".")))];
+    let setting = capitalised(&(opening.setting.join("; ") + "."));
+    let heading = [&summary.answer.question, &opening.sentences.join(" "), &setting];
+    let mut blocks = Vec::from(heading.map(wrap));
     let table = Table::main(summary);
     let others = summary.cells.len().saturating_sub(table.rows.len());
-    let letters = (table.has_letters() && !has_details).then(|| Table::LETTERS.to_owned());
     blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
-    let warnings = letters.iter().chain(&opening.remark).chain(&opening.cautions);
+    let warnings = opening.remark.iter().chain(&opening.cautions);
     blocks.push(Vec::from_iter(warnings.map(wrap)).join("\n"));
     blocks.retain(|block| block.len() > 1);
     if has_details {
         blocks.extend(details(shell, summary));
     } else if others > 0 {
-        // A small grid is usually one whose values the user has named.
-        let cells =
-            format!("All cells:\n\n{}", table_text(shell, &Table::of_cells(summary).in_short()));
-        let lines: usize = blocks.iter().chain([&cells]).map(|it| it.lines().count() + 1).sum();
-        blocks.push(if summary.cells.len() <= SMALL_GRID_MAX && lines <= LINES_MAX {
-            cells
-        } else {
-            format!("`--details` also prints {}.", counted(others, "other cell"))
-        });
+        blocks.push(format!("`--details` also prints {}.", counted(others, "other cell")));
     }
     blocks.join("\n\n") + "\n"
 }
-
-/// A grid of so many cells is printed whole, if the answer then has at most [`LINES_MAX`] lines.
-const SMALL_GRID_MAX: usize = 9;
-/// With the report's path, these lines fill a terminal of 40.
-const LINES_MAX: usize = 39;
 
 /// The blocks of text that the page folds away.
 fn details(shell: Shell, summary: &Summary) -> Vec<String> {

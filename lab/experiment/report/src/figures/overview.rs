@@ -76,7 +76,7 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
         && values().fold(0.0, f64::max) > LOG_RATIO_MIN * values().fold(f64::INFINITY, f64::min);
     let has_second = dots.iter().flatten().any(|dot| dot.beside.is_some());
     Panel {
-        title: heading(metric, cells),
+        title: capitalised(&title(metric)),
         unit: unit.to_owned(),
         texts: cells.iter().map(text).collect(),
         marks: Marks::Dots {
@@ -89,28 +89,6 @@ fn panel(summary: &Summary, cells: &[&CellSummary], metric: &Metric) -> Panel {
 
 /// On a linear axis, values that differ by more would crowd its left end.
 const LOG_RATIO_MIN: f64 = 8.0;
-
-/// The question of a panel, where that is plainer than the name of its metric.
-fn heading(metric: &Metric, cells: &[&CellSummary]) -> String {
-    use MetricId::Chain;
-    let mines = |cell: &&CellSummary| {
-        cell.figure(ChainMetric::HashesPerPayment).is_some_and(|it| it.mean > 0.0)
-    };
-    match metric.id {
-        Some(Chain(ChainMetric::ClientLatencyMean)) => {
-            "How long does a client wait on average?".into()
-        }
-        Some(Chain(ChainMetric::CpuCoresPerPeer)) if !cells.iter().any(mines) => {
-            "What does a node compute?".into()
-        }
-        Some(Chain(ChainMetric::ClientLatencyP50)) => "How long does a client wait?".into(),
-        Some(Chain(ChainMetric::BytesPerPeerSecond)) => "What does a node send?".into(),
-        Some(Chain(ChainMetric::CpuCoresPerPeer)) => {
-            "What does a node compute, without mining?".into()
-        }
-        _ => capitalised(&title(metric)),
-    }
-}
 
 /// What the hollow markers of a panel are.
 #[derive(Clone, Copy)]

@@ -2,9 +2,8 @@
 //! the method, folded.
 
 use maud::{Markup, html};
-use synod_experiment::answer::Table;
-use synod_experiment::format::title;
-use synod_experiment::summary::Summary;
+use synod_experiment::format::{paper_names, title};
+use synod_experiment::summary::{Summary, Table};
 use synod_plots::Figure;
 use synod_text::capitalised;
 
@@ -30,7 +29,7 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
             div class="opening" {
                 (frame::answer(&opening.sentences, &opening.setting))
                 @for figure in main { (show(figure)) }
-                @if let Some(remark) = &opening.remark { p class="remark" { (remark) } }
+                @if let Some(remark) = &opening.remark { p class="remark" { (prose(remark)) } }
                 @for caution in &opening.cautions { p class="note" { (prose(caution)) } }
             }
             @if !table.columns.is_empty() {
@@ -70,7 +69,7 @@ fn figure(index: usize, figure: &Figure, has_files: bool) -> Markup {
             " " a href=(figure_file(index, "csv")) { "CSV" }
         }
     };
-    frame::figure(figure, caption)
+    frame::figure(&figure.reworded(paper_names), caption)
 }
 
 fn method(summary: &Summary) -> Markup {

@@ -1,8 +1,8 @@
 //! The tables that compare the results with published points.
 
 use maud::{Markup, html};
-use synod_experiment::answer::published_tables;
 use synod_experiment::summary::Summary;
+use synod_experiment::wording::published_tables;
 
 use super::table::headings;
 use crate::frame::{folded, prose};

@@ -1,8 +1,8 @@
 //! The parts that the report's tables share. The script sorts a column by its `data-value`.
 
 use maud::{Markup, Render, html};
-use synod_experiment::answer::{ColumnKind, Table};
-use synod_experiment::format::label_title;
+use synod_experiment::format::{label_title, paper_names};
+use synod_experiment::summary::{ColumnKind, Table};
 
 use super::grid::{CellKey, ReportGrid};
 use crate::frame::prose;
@@ -37,7 +37,7 @@ pub(super) fn answer_table(table: &Table) -> Markup {
                             @if let Some(family) = &row.family { td class="none" { (family) } }
                             @for (column, entry) in table.columns.iter().zip(&row.entries) {
                                 @if column.kind == ColumnKind::Label {
-                                    th scope="row" { (entry.text) }
+                                    th scope="row" { (paper_names(&entry.text)) }
                                 } @else {
                                     td class="left" data-value=[entry.mean] {
                                         (entry.text)

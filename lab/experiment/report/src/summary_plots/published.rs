@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_experiment::answer::{ComparedPoint, PointVerdict, Reproduction, with_label};
-use synod_experiment::summary::{Axis, CellSummary, Metric, Summary};
+use synod_experiment::summary::{
+    Axis, CellSummary, ComparedPoint, Metric, PointVerdict, Reproduction, Summary, with_label,
+};
 use synod_plots::{CURVES_MAX, Plot, Point, PublishedMarker};
 
 use super::{axis_index, by_axis, with_place};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_attack_search::{Attack, Diagnosis, Estimate, Findings, Goal, Rival, Violation};
 use synod_consensus::engine::{ValidatorId, params_of};
-use synod_experiment::answer::describe_network;
+use synod_experiment::wording::describe_network;
 use synod_scenario::{Scenario, ScenarioPlan};
 use synod_subprocess::protocols;
 use synod_text::{counted, escape};

@@ -12,28 +12,26 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_scenario::stats;
 
+use super::Lookup;
 use super::letters::letters;
-use super::{Difference, Lookup, with_label};
+use crate::estimates::Runs;
 use crate::sample::{Contrast, Sample, Scale};
-use crate::summarise::Runs;
-use crate::summary::{Better, Estimate, Metric, Summary};
+use crate::summary::{Better, Difference, Estimate, Metric, Ranking, Summary, with_label};
 
 /// The values of an axis, compared in each setting of the other axes. A setting is given by the
 /// labels of any of its cells.
 pub(super) struct Contest<'a> {
     summary: &'a Summary,
     lookup: Lookup<'a>,
-    pub(super) runs: &'a Runs<'a>,
+    runs: &'a Runs<'a>,
     /// The compared axis.
-    pub(super) axis: usize,
+    axis: usize,
     /// The metrics that are tested.
-    pub(super) metrics: Vec<&'a Metric>,
+    metrics: Vec<&'a Metric>,
     settings: BTreeSet<Vec<String>>,
     differences: BTreeMap<Pairing, Estimate>,
     /// The pairs that differ by more than chance explains.
     significant: BTreeSet<Pairing>,
-    /// The level below which one more test in the reference setting would be significant.
-    significance: f64,
 }
 
 /// A metric and the labels of two cells.
@@ -49,16 +47,16 @@ impl<'a> Contest<'a> {
     ) -> Self {
         let settings: BTreeSet<_> =
             summary.cells.iter().map(|cell| with_label(&cell.values, axis, "")).collect();
-        let rivals = &summary.axes[axis].values;
+        let cases = &summary.axes[axis].values;
         let mut contrasts = BTreeMap::new();
         let reference = with_label(reference, axis, "");
         let mut tests: BTreeMap<bool, Vec<(Pairing, f64)>> = BTreeMap::new();
         for (metric, setting) in
             metrics.iter().flat_map(|metric| settings.iter().map(move |it| (metric, it)))
         {
-            for (index, one) in rivals.iter().enumerate() {
-                for other in &rivals[..index] {
-                    let [one, other] = [one, other].map(|rival| with_label(setting, axis, rival));
+            for (index, one) in cases.iter().enumerate() {
+                for other in &cases[..index] {
+                    let [one, other] = [one, other].map(|case| with_label(setting, axis, case));
                     let contrast = contrast(runs, metric, &one, &other);
                     if contrast.is_repeated() {
                         continue;
@@ -72,23 +70,11 @@ impl<'a> Contest<'a> {
         }
         let level = summary.doubt / tests.len().max(1) as f64;
         let significant = BTreeSet::from_iter(tests.values().flat_map(|it| significant(it, level)));
-        let open = tests.get(&true).into_iter().flatten().filter(|it| !significant.contains(&it.0));
-        let significance = level / open.count().max(1) as f64;
         let doubt = summary.doubt / contrasts.len().max(1) as f64;
         let differences =
             contrasts.into_iter().map(|(it, contrast)| (it, contrast.difference(doubt))).collect();
         let lookup = Lookup::new(summary);
-        Self {
-            summary,
-            lookup,
-            runs,
-            axis,
-            metrics,
-            settings,
-            differences,
-            significant,
-            significance,
-        }
+        Self { summary, lookup, runs, axis, metrics, settings, differences, significant }
     }
 
     pub(super) fn into_differences(self) -> Vec<Difference> {
@@ -110,8 +96,8 @@ impl<'a> Contest<'a> {
                 let differ = |one: usize, other: usize| {
                     self.differ(metric, setting, ranking[one].0, ranking[other].0)
                 };
-                for ((rival, _), letters) in ranking.iter().zip(letters(ranking.len(), differ)) {
-                    let of_cell = by_cell.entry(self.cell(setting, rival)).or_default();
+                for ((case, _), letters) in ranking.iter().zip(letters(ranking.len(), differ)) {
+                    let of_cell = by_cell.entry(self.cell(setting, case)).or_default();
                     of_cell.insert(metric.name.clone(), letters);
                 }
             }
@@ -120,9 +106,33 @@ impl<'a> Contest<'a> {
         cells.map(|cell| by_cell.remove(&cell.values).unwrap_or_default()).collect()
     }
 
-    /// Whether two rivals would share a letter only for lack of runs: they have two runs, or all
+    /// The order of the cases in a setting, for each metric in which one can be better.
+    pub(super) fn rankings(&self, setting: &[String]) -> Vec<Ranking> {
+        let ranking = |metric: &&Metric| {
+            let ranked = self.ranking(metric, setting);
+            let is_beaten = |rank: &usize| {
+                ranked[..*rank].iter().any(|it| self.differ(metric, setting, it.0, ranked[*rank].0))
+            };
+            (metric.better != Better::Neither && ranked.len() > 1).then(|| Ranking {
+                metric: metric.name.clone(),
+                rivals: ranked.iter().map(|(label, figure)| ((*label).clone(), **figure)).collect(),
+                ahead: (0..ranked.len()).find(is_beaten).unwrap_or(0),
+            })
+        };
+        self.metrics.iter().filter_map(ranking).collect()
+    }
+
+    /// Whether two cells differ significantly. `None` if they were not tested.
+    pub(super) fn verdict(&self, metric: &str, one: &[String], other: &[String]) -> Option<bool> {
+        let pairings = [(one, other), (other, one)]
+            .map(|(one, other)| (metric.to_owned(), one.to_vec(), other.to_vec()));
+        let tested = pairings.iter().find(|pairing| self.differences.contains_key(pairing))?;
+        Some(self.significant.contains(tested))
+    }
+
+    /// Whether two cases would share a letter only for lack of runs: they have two runs, or all
     /// runs of one are far from all runs of the other.
-    pub(super) fn has_too_few_runs(&self, setting: &[String]) -> bool {
+    fn has_too_few_runs(&self, setting: &[String]) -> bool {
         let lacks_runs = |metric: &Metric, one: &str, other: &str| {
             let contrast = self.contrast(metric, setting, one, other);
             if contrast.is_repeated() || self.differ(metric, setting, one, other) {
@@ -134,16 +144,16 @@ impl<'a> Contest<'a> {
                 _ => is_far_below(&contrast.one, &contrast.other),
             }
         };
-        let rivals = &self.summary.axes[self.axis].values;
+        let cases = &self.summary.axes[self.axis].values;
         self.metrics.iter().any(|metric| {
-            rivals.iter().any(|one| rivals.iter().any(|other| lacks_runs(metric, one, other)))
+            cases.iter().any(|one| cases.iter().any(|other| lacks_runs(metric, one, other)))
         })
     }
 
-    /// The rivals that have the metric in a setting, the best first.
-    pub(super) fn ranking(&self, metric: &Metric, setting: &[String]) -> Vec<Ranked<'a>> {
-        let figure = |rival: &'a String| {
-            Some((rival, self.lookup.get(&self.cell(setting, rival), &metric.name)?))
+    /// The cases that have the metric in a setting, the best first.
+    fn ranking(&self, metric: &Metric, setting: &[String]) -> Vec<Ranked<'a>> {
+        let figure = |case: &'a String| {
+            Some((case, self.lookup.get(&self.cell(setting, case), &metric.name)?))
         };
         let mut ranking: Vec<_> =
             self.summary.axes[self.axis].values.iter().filter_map(figure).collect();
@@ -152,43 +162,25 @@ impl<'a> Contest<'a> {
         ranking
     }
 
-    /// Whether two rivals differ by more than chance explains.
-    pub(super) fn differ(
-        &self,
-        metric: &Metric,
-        setting: &[String],
-        one: &str,
-        other: &str,
-    ) -> bool {
+    /// Whether two cases differ by more than chance explains.
+    fn differ(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> bool {
         [(one, other), (other, one)].into_iter().any(|(one, other)| {
             let pairing = (metric.name.clone(), self.cell(setting, one), self.cell(setting, other));
             self.significant.contains(&pairing)
         })
     }
 
-    /// The runs of each cell that would decide between two rivals if their difference is real.
-    /// `None` if there is no estimate: for single runs, and for equal means.
-    pub(super) fn runs_needed(
-        &self,
-        metric: &Metric,
-        setting: &[String],
-        one: &str,
-        other: &str,
-    ) -> Option<u64> {
-        self.contrast(metric, setting, one, other).runs_needed(self.significance)
-    }
-
     fn contrast(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> Contrast {
         contrast(self.runs, metric, &self.cell(setting, one), &self.cell(setting, other))
     }
 
-    fn cell(&self, setting: &[String], rival: &str) -> Vec<String> {
-        with_label(setting, self.axis, rival)
+    fn cell(&self, setting: &[String], case: &str) -> Vec<String> {
+        with_label(setting, self.axis, case)
     }
 }
 
 /// A label of the compared axis, and its estimate.
-pub(super) type Ranked<'a> = (&'a String, &'a Estimate);
+type Ranked<'a> = (&'a String, &'a Estimate);
 
 fn is_far_below(one: &Sample, other: &Sample) -> bool {
     let highest = one.values().into_iter().fold(0.0, f64::max);
@@ -212,7 +204,12 @@ fn significant(tests: &[(Pairing, f64)], level: f64) -> Vec<Pairing> {
 }
 
 /// The runs of two cells, paired by seed.
-fn contrast(runs: &Runs<'_>, metric: &Metric, one: &[String], other: &[String]) -> Contrast {
+pub(super) fn contrast(
+    runs: &Runs<'_>,
+    metric: &Metric,
+    one: &[String],
+    other: &[String],
+) -> Contrast {
     let [one, other] = [one, other]
         .map(|labels| Sample::of(runs.get(labels).into_iter().flatten().copied(), &metric.name));
     Contrast::paired(&one, &other, Scale::Ratio)

@@ -4,13 +4,19 @@
 use synod_scenario::energy::{EnergyModel, Usage};
 use synod_scenario::metrics::ChainMetric;
 
-use super::lineup::{Lineup, Member};
-use super::table::{Column, Entry, Table};
-use crate::summary::{Metric, Platform};
+use crate::findings::lineup::{Lineup, Member};
+use crate::findings::{Evidence, Findings};
+use crate::summary::{Column, Entry, Metric, Platform, Table};
 
-/// What a transaction takes, and the energy that follows. `None` if no run has its energy.
-pub(super) fn table(lineup: &Lineup<'_>, model: &EnergyModel) -> Option<Table> {
-    let summary = lineup.summary;
+/// What a transaction takes, and the energy that follows. `None` unless the experiment shows it,
+/// and a run has it.
+pub(super) fn table(
+    Evidence { summary, experiment, .. }: Evidence<'_>,
+    findings: &Findings<'_>,
+) -> Option<Table> {
+    let (lineup, model) = (&findings.lineup, &experiment.energy);
+    let mut shown = findings.headline.iter().map(|metric| &metric.name).chain(&experiment.show);
+    shown.find(|name| *name == ChainMetric::JoulesPerPayment.spec().name)?;
     lineup.members.iter().find_map(|member| mean(lineup, member, ChainMetric::JoulesPerPayment))?;
     // Records without processor time are from a version without this model.
     if !summary.has(ChainMetric::CpuSecondsPerPayment) {
@@ -29,10 +35,7 @@ pub(super) fn table(lineup: &Lineup<'_>, model: &EnergyModel) -> Option<Table> {
     columns.push(Column::text("largest part"));
     let caption = format!("Energy at assumed prices{}", lineup.place(None));
     let mut table = lineup.table("energy", caption, columns, |member| {
-        let figure = |metric: &Metric| Entry {
-            letters: String::new(),
-            ..Entry::figure(summary, member.index, metric)
-        };
+        let figure = |metric: &Metric| Entry::figure(&summary.cells[member.index], metric, None);
         let part = largest_part(lineup, member, model).unwrap_or_default();
         metrics.iter().map(figure).chain([Entry::text(&part)]).collect()
     });

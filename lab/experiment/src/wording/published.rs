@@ -2,9 +2,11 @@
 
 use synod_text::{capitalised, list, number, percent};
 
-use super::{ComparedPoint, PointVerdict, Reproduction, SATURATION_FACTOR};
+use crate::findings::published::SATURATION_FACTOR;
 use crate::format::{self, title};
-use crate::summary::{Better, Metric, Platform, Summary};
+use crate::summary::{
+    Better, ComparedPoint, Metric, Platform, PointVerdict, Reproduction, Summary,
+};
 
 /// The points of one [`Reproduction`] as plain text.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +51,7 @@ pub fn published_tables(summary: &Summary) -> Vec<PublishedTable> {
 }
 
 /// A sentence on how many points are met, unless there are none.
-pub(in crate::answer) fn tally(groups: &[Reproduction]) -> Option<String> {
+pub(super) fn tally(groups: &[Reproduction]) -> Option<String> {
     let counts = |fitted: bool| {
         let groups = groups.iter().filter(|group| group.fitted == fitted);
         let points = Vec::from_iter(groups.clone().flat_map(|group| &group.points));

@@ -1,74 +1,10 @@
 //! Compares the results with the points that others have published.
 
-mod words;
-
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
-pub(super) use self::words::tally;
-pub use self::words::{PublishedTable, published_tables};
-use super::{ascending, with_label};
 use crate::Experiment;
 use crate::config::{Published, PublishedPoint};
-use crate::summary::{CellSummary, Summary};
-
-/// How the results compare with the points of one [`Published`].
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Reproduction {
-    /// See [`Published::source`].
-    pub source: String,
-    /// See [`Published::note`].
-    pub note: String,
-    /// See [`Published::metric`].
-    pub metric: String,
-    /// See [`Published::saturation`].
-    pub saturation: Option<String>,
-    /// See [`Published::tolerance`].
-    pub tolerance: f64,
-    /// See [`Published::fitted`].
-    pub fitted: bool,
-    /// See [`Published::derived`].
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub derived: bool,
-    /// Each point, once for each cell that it holds for.
-    pub points: Vec<ComparedPoint>,
-}
-
-/// A published point beside our result.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ComparedPoint {
-    /// The label of its cell on each axis. For a saturation, this is the first cell of the curve.
-    pub cell: Vec<String>,
-    /// The published value.
-    pub published: f64,
-    /// See [`PublishedPoint::range`].
-    pub range: Option<[f64; 2]>,
-    /// Our value: the mean of the cell's runs, or the saturation of its curve.
-    pub ours: Option<f64>,
-    /// For a saturation, the value of the axis that it lies above.
-    pub above: Option<f64>,
-    /// The next value of that axis, unless the curve ends before it saturates.
-    pub below: Option<f64>,
-    /// `ours / published - 1`.
-    pub difference: Option<f64>,
-    /// Whether our value is close enough.
-    pub verdict: PointVerdict,
-}
-
-/// Whether a result meets a published point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum PointVerdict {
-    /// It is within the tolerance, or within the published range.
-    Met,
-    /// It is within neither.
-    Missed,
-    /// No run has the metric.
-    NotMeasured,
-    /// The curve is too short or too coarse to locate its saturation.
-    Undecided,
-}
+use crate::summary::{CellSummary, ComparedPoint, PointVerdict, Reproduction, Summary, with_label};
 
 /// The published points of the summary's cells.
 pub(super) fn compare(summary: &Summary, experiment: &Experiment) -> Vec<Reproduction> {
@@ -154,7 +90,8 @@ impl Comparison<'_> {
             let y = cell.figures.get(&self.published.metric).map_or(f64::INFINITY, |it| it.mean);
             (cell.runs > 0).then_some((x, y))
         };
-        let curve = Vec::from_iter(ascending(self.summary, axis)?.into_iter().filter_map(measured));
+        let curve =
+            Vec::from_iter(self.summary.axes[axis].ascending()?.into_iter().filter_map(measured));
         let limit = SATURATION_FACTOR * first;
         let last = curve.iter().rposition(|(_, y)| *y <= limit)?;
         let (above, y) = curve[last];
@@ -198,4 +135,4 @@ struct Reading {
 
 /// A curve saturates where it has grown by this factor. Applied to the latencies that the authors
 /// of Bullshark and Jolteon have measured, it finds their three saturations within 4 %.
-const SATURATION_FACTOR: f64 = 1.5;
+pub(crate) const SATURATION_FACTOR: f64 = 1.5;

@@ -1,24 +1,9 @@
-//! Fits a line to a node's traffic against the load, and finds where two rivals change places.
+//! Fits a line to a node's traffic against the load, and finds where two cases change places.
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use crate::sample::estimate;
-use crate::summary::Estimate;
-
-/// The traffic of a node as a fixed part plus a part for each transaction.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct CostLine {
-    /// The bytes that a node sends each second, whatever the load.
-    pub fixed: Estimate,
-    /// The bytes that each further transaction adds to them.
-    pub marginal: Estimate,
-    /// The lowest load at which the line holds, in tx/s.
-    pub load_min: f64,
-    /// The highest such load.
-    pub load_max: f64,
-}
+use crate::summary::{CostLine, Estimate};
 
 /// The runs at one load.
 pub(super) struct Load {
@@ -124,8 +109,8 @@ fn bytes_at(loads: &[Load], rate: f64) -> Option<f64> {
 }
 
 /// Rivals whose traffic differs by at most this share have no order.
-pub(super) const MARGIN: f64 = 0.1;
+const MARGIN: f64 = 0.1;
 /// A line misses the traffic at a load by at most this share.
-pub(super) const TOLERANCE: f64 = 0.05;
+pub(crate) const TOLERANCE: f64 = 0.05;
 /// A third load tests a line only if it differs from both ends by this factor.
 const STEP_MIN: f64 = 1.25;

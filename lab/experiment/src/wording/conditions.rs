@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use synod_scenario::Scenario;
 use synod_sim::model::Distribution;
-use synod_text::{capitalised, list, number, percent};
+use synod_text::{capitalised, number, percent};
 
 use super::assumptions::{bandwidth, time};
 use crate::Experiment;
@@ -38,26 +38,7 @@ pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     })
 }
 
-/// The nodes, the load, and the labels on the varied axes, of cells that differ only on the axis
-/// `compared`. A capacity holds at no particular load, so its conditions have none.
-pub(super) fn in_short(
-    summary: &Summary,
-    experiment: &Experiment,
-    cells: &[&GridCell],
-    compared: usize,
-    is_capacity: bool,
-) -> String {
-    let mut axes = summary.varied_axes();
-    axes.retain(|axis| *axis != compared);
-    let mut parts = common(summary, experiment, cells, &axes);
-    if is_capacity {
-        let load = cells.first().and_then(|cell| load(experiment, cell.scenario()?));
-        parts.retain(|part| Some(part) != load.as_ref());
-    }
-    list(&parts, "and")
-}
-
-/// All that these cells have in common, and what sets the rivals on the axis `compared` apart.
+/// All that these cells have in common, and what sets the cases on the axis `compared` apart.
 pub(super) fn in_full(
     summary: &Summary,
     experiment: &Experiment,
@@ -69,7 +50,7 @@ pub(super) fn in_full(
     let held: Vec<usize> = (0..summary.axes.len()).filter(is_held).collect();
     let mut shared = common(summary, experiment, cells, &held);
     let mut holders: Vec<(String, Vec<&GridCell>)> = Vec::new();
-    // Only rivals are few enough to be named with their own facts.
+    // Only cases are few enough to be named with their own facts.
     let first_facts = facts(first);
     let is_told = |fact: &String| compared.is_some() || first_facts.contains(fact);
     for &cell in cells {
@@ -85,9 +66,11 @@ pub(super) fn in_full(
         if holders.len() == cells.len() {
             shared.extend((!shared.contains(&fact)).then_some(fact));
         } else if let Some(axis) = compared {
-            let rivals: Vec<&String> = holders.iter().map(|cell| &cell.values[axis]).collect();
-            sentences
-                .push(format!("For {}: {fact}.", format::rivals(&summary.axes[axis], &rivals)));
+            let labels: Vec<&String> = holders.iter().map(|cell| &cell.values[axis]).collect();
+            sentences.push(format!(
+                "For {}: {fact}.",
+                format::setting(&summary.axes[axis], &labels).replace(" or ", " and ")
+            ));
         }
     }
     let shared = (!shared.is_empty()).then(|| capitalised(&format!("{}.", shared.join("; "))));
@@ -147,7 +130,7 @@ fn load(experiment: &Experiment, scenario: &Scenario) -> Option<String> {
         (Some(knee), ..) => format!("a load of {} of the capacity", percent(knee.share)),
         (None, Some(clients), _) => format!("{} clients", clients.count),
         (None, None, _) if !load.changes.is_empty() => "a changing rate".to_owned(),
-        (None, None, None) => format!("the arrivals of `{}`", load.times.as_ref()?),
+        (None, None, None) => format!("the arcases of `{}`", load.times.as_ref()?),
         (None, None, Some(rate)) => format::payments_per_second(&number(rate)),
     })
 }

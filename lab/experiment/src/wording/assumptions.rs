@@ -18,7 +18,7 @@ use super::{conditions, engines, leaders};
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
 use crate::format::{self, Group, amount};
-use crate::grid::{GridCell, Window, Workload};
+use crate::grid::{GridCell, Window, Workload, payment_route};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
 
@@ -330,15 +330,6 @@ fn parameter_value(value: &Value) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// How transactions travel.
-pub(crate) fn payment_route(scenario: &Scenario) -> PaymentRoute {
-    // To build a chain derives a key for each stake, and only validators can have a leader.
-    let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
-    let chain = has_validators.then(|| scenario.chain().ok()).flatten();
-    let route = chain.map(|chain| chain.payment_route());
-    scenario.chain.payments.map(PaymentRoute::from).or(route).unwrap_or(PaymentRoute::Gossip)
-}
-
 /// How transactions travel, as the end of a sentence.
 fn route(scenario: &Scenario) -> &'static str {
     let is_derived = scenario.chain.engine.about().block_route() == BlockRoute::Derived;
@@ -492,7 +483,7 @@ fn transactions(load: &LoadConfig) -> String {
     format!("{size} each, which arrive and travel in bundles {bundles} (`load.bundle`)")
 }
 
-pub(super) fn transaction_size(load: &LoadConfig) -> String {
+fn transaction_size(load: &LoadConfig) -> String {
     if let Some(bytes) = load.transaction_bytes {
         return amount(bytes.into(), "B");
     }

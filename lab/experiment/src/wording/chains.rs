@@ -4,22 +4,23 @@ use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
 use synod_scenario::metrics::ChainMetric;
 use synod_scenario::theory::{rosenfeld, share_with_forks};
-use synod_text::{counted, list, number, percent};
+use synod_text::{counted, number, percent};
 
+use super::conditions;
 use super::engines::awaited;
-use super::published::tally;
-use super::{Column, Entry, PointVerdict, Row, Table, conditions};
 use crate::config::RealChain;
+use crate::findings::Evidence;
 use crate::grid::GridCell;
-use crate::summary::{CellSummary, Metric, Summary};
+use crate::summary::{
+    Answer, CellSummary, Column, Entry, Metric, PointVerdict, Reproduction, Row, Summary, Table,
+};
 use crate::{Experiment, format};
 
 /// Opens an answer with the experiment's real chains, if any of them has a result.
-pub(super) fn with_chains(
-    mut summary: Summary,
-    experiment: &Experiment,
-    cells: &[GridCell],
-) -> Summary {
+pub(super) fn open_with(
+    answer: &mut Answer,
+    Evidence { summary, experiment, cells, .. }: Evidence<'_>,
+) {
     let mut chains = Vec::new();
     for (cell, results) in cells.iter().zip(&summary.cells).filter(|(_, it)| it.runs > 0) {
         let real = experiment.chains.iter().find(|it| Some(&it.case) == cell.values.first());
@@ -28,28 +29,16 @@ pub(super) fn with_chains(
         }
     }
     if chains.is_empty() {
-        return summary;
+        return;
     }
-    let finding = finding(&summary, &chains);
-    let sentences = Vec::from_iter(finding.into_iter().chain(tally(&summary.answer.published)));
-    let table = overview(&summary, experiment, &chains);
-    let traffic = traffic(&summary, &chains);
-    let runs = conditions::runs(&summary, &Vec::from_iter(chains.iter().map(|it| it.cell)));
-    let labels = chains.iter().map(|chain| chain.real.case.clone()).collect();
-    let answer = &mut summary.answer;
-    answer.chains = labels;
-    answer.verdict.clone_from(&sentences);
+    let runs = conditions::runs(summary, &Vec::from_iter(chains.iter().map(|it| it.cell)));
+    answer.chains = chains.iter().map(|chain| chain.real.case.clone()).collect();
     answer.opening.setting = vec!["each chain with its own size, links and load".to_owned()];
-    answer.opening.remark = Some(RANKS_NONE.to_owned());
-    answer.opening.sentences = sentences;
-    answer.opening.table = Some(table);
+    answer.opening.table = Some(overview(summary, experiment, &chains, &answer.published));
     answer.opening.conditions = format!("{CONDITIONS} {}", runs.unwrap_or_default());
-    answer.tables.insert(0, traffic);
-    summary
+    answer.tables.insert(0, traffic(summary, &chains));
 }
 
-const RANKS_NONE: &str =
-    "These are our nodes, and not the real networks. The figures rank no protocols.";
 const CONDITIONS: &str = "Each chain has its own size, links and load, so the table ranks no \
                           protocols. Our figures hold for the nodes that ran, and none is scaled \
                           to the real size.";
@@ -64,18 +53,12 @@ struct SimulatedChain<'a> {
 
 const FINALITY: ChainMetric = ChainMetric::ClientLatencyMean;
 
-/// The sentence on finality, unless a further axis has changed the chains.
-fn finding(summary: &Summary, chains: &[SimulatedChain<'_>]) -> Option<String> {
-    let part = |chain: &SimulatedChain<'_>| {
-        let mean = chain.results.figure(FINALITY)?.mean;
-        Some(format!("{} for {}", format::quantity(&Metric::of(FINALITY), mean), chain.real.case))
-    };
-    let parts = Vec::from_iter(chains.iter().filter_map(part));
-    (!parts.is_empty() && summary.axes.len() == 1)
-        .then(|| format!("The mean time to finality is {}.", list(&parts, "and")))
-}
-
-fn overview(summary: &Summary, experiment: &Experiment, chains: &[SimulatedChain<'_>]) -> Table {
+fn overview(
+    summary: &Summary,
+    experiment: &Experiment,
+    chains: &[SimulatedChain<'_>],
+    published: &[Reproduction],
+) -> Table {
     let columns = [
         Column::figure("time to finality"),
         Column::essential_text("published"),
@@ -93,7 +76,7 @@ fn overview(summary: &Summary, experiment: &Experiment, chains: &[SimulatedChain
         let energy = chain.real.energy.as_ref().map(|it| energy(it.gwh_per_year));
         vec![
             chain.figure(FINALITY),
-            Entry::text(&chain.published_finality(summary).unwrap_or_default()),
+            Entry::text(&chain.published_finality(published).unwrap_or_default()),
             Entry::text(&awaited(chain.cell).unwrap_or_default()),
             chain.figure(ChainMetric::BytesPerPeerSecond),
             Entry::text(&load.unwrap_or_default()),
@@ -203,9 +186,9 @@ impl SimulatedChain<'_> {
     }
 
     /// The published time, and whether ours misses it. Without one, any other miss of the cell.
-    fn published_finality(&self, summary: &Summary) -> Option<String> {
+    fn published_finality(&self, published: &[Reproduction]) -> Option<String> {
         let mut other_miss = None;
-        for group in &summary.answer.published {
+        for group in published {
             for point in group.points.iter().filter(|point| point.cell == self.cell.values) {
                 let is_missed = point.verdict == PointVerdict::Missed;
                 if group.metric == FINALITY.spec().name && group.saturation.is_none() {

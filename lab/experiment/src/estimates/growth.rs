@@ -1,4 +1,5 @@
-//! Fits power laws to the metrics along numeric axes.
+//! Fits power laws to the metrics along numeric axes. A DHT grows with the logarithm of its nodes,
+//! so it gets a line against that instead.
 //!
 //! The runs of one seed can share random numbers, so each seed gets a fit of its own, and the
 //! interval is Student's over these exponents.
@@ -7,30 +8,31 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::BlockRoute;
+use synod_dht::OverlayKind;
 use synod_scenario::config::GossipConfig;
 use synod_scenario::metrics::{ChainMetric, MetricId};
 use synod_scenario::{Scenario, ScenarioPlan, stats};
 use synod_sim::model::Topology;
 
 use super::Runs;
-use crate::answer::payment_route;
-use crate::grid::{GridCell, Workload};
+use crate::grid::{GridCell, Workload, payment_route};
 use crate::sample::{Sample, estimate};
-use crate::summary::{Axis, Estimate, Growth, Metric};
+use crate::summary::{Axis, Doubling, Estimate, Growth, Metric};
 
 /// The growth of each metric along each numeric axis, for each combination of labels on the other
 /// axes.
-pub(super) fn growths(
+pub(super) fn fit(
     axes: &[Axis],
     metrics: &[Metric],
     cells: &[GridCell],
     runs: &Runs<'_>,
     doubt: f64,
-) -> Vec<Growth> {
+) -> (Vec<Growth>, Vec<Doubling>) {
     let is_unfilled = |cell: &&GridCell| cell.scenario().is_some_and(has_unfilled_mesh);
     let unfilled =
         cells.iter().filter(is_unfilled).map(|cell| cell.number).collect::<BTreeSet<_>>();
     let mut growths = Vec::new();
+    let mut doublings = Vec::new();
     for (index, axis) in axes.iter().enumerate() {
         let Some(numbers) = axis.numbers() else { continue };
         let x_of: BTreeMap<&String, f64> = axis.values.iter().zip(numbers).collect();
@@ -54,7 +56,21 @@ pub(super) fn growths(
                 continue;
             }
             let x = |cell: &GridCell| x_of[&cell.values[index]];
-            let Some(exponent) = exponent(&metric.name, line, runs, x, doubt) else { continue };
+            let over = line.iter().map(|cell| cell.values[index].clone()).collect();
+            if axis.name == "peers" && line.iter().all(|cell| searches_a_dht(cell)) {
+                let point = |cell: &GridCell, value| Some((x(cell).log2(), value));
+                if let Some(step) = slope(&metric.name, line, runs, point, doubt) {
+                    doublings.push(Doubling {
+                        metric: metric.name.clone(),
+                        at: at.clone(),
+                        over,
+                        step,
+                    });
+                }
+                continue;
+            }
+            let point = |cell: &GridCell, value| log_point(x(cell), value);
+            let Some(exponent) = slope(&metric.name, line, runs, point, doubt) else { continue };
             let is_capacity = metric.id == Some(ChainMetric::Knee.into());
             let margin = if is_capacity { margin_of_steps(line, runs, &x) } else { 0.0 };
             let expected = |cell: &&GridCell| log_point(x(cell), predicted(metric.id?, cell)?);
@@ -63,7 +79,7 @@ pub(super) fn growths(
                 metric: metric.name.clone(),
                 axis: axis.name.clone(),
                 at: at.clone(),
-                over: line.iter().map(|cell| cell.values[index].clone()).collect(),
+                over,
                 exponent: exponent.mean,
                 low: exponent.low - margin,
                 high: exponent.high + margin,
@@ -73,7 +89,22 @@ pub(super) fn growths(
             });
         }
     }
-    growths
+    (growths, doublings)
+}
+
+/// Whether the only work of a cell is to search an overlay with routes of O(log n) hops. Those of
+/// a plugin may grow in any way.
+fn searches_a_dht(cell: &GridCell) -> bool {
+    use OverlayKind::{Chord, KademliaLab, KademliaLibp2p};
+    let is_dht = |overlay| matches!(overlay, Some(Chord | KademliaLab | KademliaLibp2p));
+    match &cell.workload {
+        Workload::Attack(_) => false,
+        Workload::Chain(scenario) => {
+            let mut kinds = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
+            !scenario.chain.enabled && kinds.all(|name| is_dht(OverlayKind::in_scenarios(name)))
+        }
+        Workload::Search(search) => is_dht(search.overlay()),
+    }
 }
 
 /// The largest part of a line that can follow one law: cells with the same topology, and whose
@@ -122,13 +153,13 @@ fn has_unfilled_mesh(scenario: &Scenario) -> bool {
         || payment_route(scenario) == PaymentRoute::Gossip
 }
 
-/// The mean exponent of the seeds that have the metric in all cells of the line. `None` if there is
-/// none, or if a value has no logarithm: to leave out only the runs with a 0 would bias the fit.
-fn exponent(
+/// The mean slope of the seeds that have the metric in all cells of the line. `None` if there is
+/// none, or if a value has no point: to leave out only the runs with a 0 would bias the fit.
+fn slope(
     metric: &str,
     line: &[&GridCell],
     runs: &Runs<'_>,
-    x: impl Fn(&GridCell) -> f64,
+    point: impl Fn(&GridCell, f64) -> Option<(f64, f64)>,
     doubt: f64,
 ) -> Option<Estimate> {
     let mut by_seed: BTreeMap<u64, Vec<(f64, f64)>> = BTreeMap::new();
@@ -139,7 +170,7 @@ fn exponent(
         }
         for record in records {
             let Some(value) = record.figures.get(metric) else { continue };
-            by_seed.entry(record.seed).or_default().push(log_point(x(cell), *value)?);
+            by_seed.entry(record.seed).or_default().push(point(cell, *value)?);
         }
     }
     let complete = by_seed.values().filter(|points| points.len() == line.len());
