@@ -89,7 +89,7 @@ fn the_simulator_says_from_how_many_confirmations_an_amount_is_safe() {
     assert_eq!([0, 1].map(|cell| number(&report["cells"][cell]["give_up"])), [1, 2]);
     let table = fs::read_to_string(csv).expect("it was written");
     assert!(table.lines().count() == 5 && table.contains(",break_even_coins,"), "{table}");
-    assert!(fs::read_to_string(svg).expect("it was written").contains("20 % of the hash rate"));
+    assert!(fs::read_to_string(svg).expect("it was written").contains("Break even"));
 
     let refusal = net.refuse(&format!("{attack} --strategy race {files}"));
     assert!(refusal.contains("only for `--strategy majority`"), "{refusal}");

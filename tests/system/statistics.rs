@@ -70,3 +70,28 @@ fn a_simulated_attack_with_too_few_runs_confirms_no_theory() {
         assert!(end("low") >= Some(0.0) && end("high") <= Some(1.0), "{report}");
     }
 }
+
+#[test]
+fn the_page_of_a_simulated_attack_is_the_report_of_experiments() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    for (attack, metric, cells) in [
+        ("double-spend --share 0.2,0.3 -z 1,2 --runs 5 --runs-max 5", "attack_success", 4),
+        ("double-spend --share 0.2 -z 1,6 --amount 9 --runs 5 --runs-max 5", "break_even", 2),
+        ("double-spend --strategy partition --share 0.5 --span 2 --runs 5", "theory", 3),
+        ("selfish-mining --share 0.3 --gamma 0,1 --runs 2 --blocks 10", "revenue_share", 2),
+        ("grinding --share 0.3 --variants 1 --runs 2 --blocks 2", "revenue_theory", 2),
+        ("censor notes.txt --nodes 20 --searches 3", "found", 6),
+    ] {
+        let command = format!("attack {attack} --sim --html page.html");
+        assert_eq!(synod(folder.path(), &command).0, Some(0), "{command}");
+        let page = fs::read_to_string(folder.path().join("page.html")).expect("it was written");
+        assert!(page.contains("<svg") && page.contains("Every metric of every cell"), "{command}");
+        let (_, data) = page.split_once("id=\"data\">").expect("the page has its summary");
+        let (data, _) = data.split_once("</script>").expect("the script ends");
+        let data: Value = serde_json::from_str(data).expect("the summary is JSON");
+        let summary = &data[0][1];
+        assert_eq!(summary["cells"].as_array().map(Vec::len), Some(cells), "{command}");
+        let headline = summary["answer"]["headline"].as_array().expect("a list");
+        assert!(headline.contains(&Value::from(metric)), "{command}: {headline:?}");
+    }
+}

@@ -182,6 +182,9 @@ pub struct Metric {
     /// The metric of this name in the table, if there is one.
     #[serde(skip)]
     pub id: Option<MetricId>,
+    /// The name of the metric that plots draw as this one's line, in place of the usual one.
+    #[serde(skip)]
+    pub theory: Option<String>,
 }
 
 impl Metric {
@@ -193,6 +196,7 @@ impl Metric {
             about: about.to_owned(),
             better,
             id: MetricId::parse(name),
+            theory: None,
         }
     }
 
@@ -236,7 +240,7 @@ impl From<StoredMetric> for Metric {
 }
 
 /// The results of a cell.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct CellSummary {
     /// The label of the cell on each axis.
     pub values: Vec<String>,

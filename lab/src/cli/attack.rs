@@ -13,6 +13,7 @@ mod search;
 mod selfish;
 mod simulation;
 mod story;
+mod study;
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -32,6 +32,7 @@ use synod_subprocess::protocols;
 use synod_text::escape;
 
 use self::execution::{Execution, program_digest, run_all, run_part};
+pub(super) use self::text::answer_text;
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;

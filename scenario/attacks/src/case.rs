@@ -122,27 +122,15 @@ pub struct Parameter {
     pub name: &'static str,
     /// Reads it.
     pub value: fn(&Case) -> Value,
-    /// Which axis is logarithmic in a plot over it, if one is.
-    pub log_axis: Option<PlotAxis>,
     pub(crate) range: RangeInclusive<f64>,
-}
-
-/// An axis of a plot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlotAxis {
-    /// The parameter's.
-    X,
-    /// The measure's.
-    Y,
 }
 
 impl Parameter {
     pub(crate) const ALPHA: Self = Self::new("alpha", |it| Value::Number(it.share));
     pub(crate) const BLOCKS: Self = Self::new("blocks", |it| Value::Count(it.blocks));
     pub(crate) const BRANCHES: Self = Self::new("branches", |it| Value::Name(it.branches.name()));
-    /// Each confirmation divides the chance.
     pub(crate) const CONFIRMATIONS: Self =
-        Self::new("confirmations", |it| Value::Count(it.confirmations)).with_log(PlotAxis::Y);
+        Self::new("confirmations", |it| Value::Count(it.confirmations));
     pub(crate) const DELAY: Self = Self::new("delay", |it| Value::Number(it.delay));
     pub(crate) const GAMMA: Self = Self::new("gamma", |it| Value::Number(it.gamma));
     pub(crate) const GIVE_UP: Self = Self::new("give_up", |it| Value::Count(it.give_up));
@@ -158,9 +146,7 @@ impl Parameter {
     pub(crate) const SHARE: Self =
         Self::new("share", |it| Value::Number(it.share)).within(0.0, 0.999_999);
     pub(crate) const SLASHER: Self = Self::new("slasher", |it| Value::Flag(it.slasher));
-    /// Durations are tried in doubling steps.
-    pub(crate) const SPAN: Self =
-        Self::new("span", |it| Value::Number(it.span)).with_log(PlotAxis::X);
+    pub(crate) const SPAN: Self = Self::new("span", |it| Value::Number(it.span));
     pub(crate) const TRUSTED_BLOCK: Self =
         Self::new("has_trusted_block", |it| Value::Flag(it.has_trusted_block));
     pub(crate) const VALIDATORS: Self = Self::new("validators", |it| Value::Count(it.validators));
@@ -172,11 +158,7 @@ impl Parameter {
 
     /// A parameter from 0 to 1.
     const fn new(name: &'static str, value: fn(&Case) -> Value) -> Self {
-        Self { name, value, log_axis: None, range: 0.0..=1.0 }
-    }
-
-    const fn with_log(self, axis: PlotAxis) -> Self {
-        Self { log_axis: Some(axis), ..self }
+        Self { name, value, range: 0.0..=1.0 }
     }
 
     pub(crate) const fn within(self, min: f64, max: f64) -> Self {

@@ -49,7 +49,7 @@ mod validators;
 use serde::Serialize;
 
 pub use self::balance::{Balance, BreakEven, Prices};
-pub use self::case::{Case, Parameter, PlotAxis, Value};
+pub use self::case::{Case, Parameter, Value};
 pub use self::findings::{Finding, Findings};
 pub use self::grid::{Axis, Grid};
 pub use self::model::{Measure, Model};

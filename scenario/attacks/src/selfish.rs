@@ -40,8 +40,8 @@ use crate::direct_replica::{DirectReplica, chain};
 pub(crate) static MODEL: Model = Model {
     name: "eyal-sirer",
     about: "The pool follows Algorithm 1 of Eyal and Sirer 2014, and THEORY is their equation 8. \
-            In a tie, the share GAMMA of the honest miners joins it. It earns more than its share \
-            ALPHA of the hash rate from the THRESHOLD on.",
+            In a tie, the share GAMMA of the honest miners joins it. It earns more than its SHARE \
+            of the hash rate from the THRESHOLD on.",
     makers: Makers::Miners,
     measure: Measure::Revenue,
     parameters: &[

@@ -17,3 +17,4 @@ pub use figures::{ReportFigure, figures, figures_warning};
 pub use latex::tables_warning;
 pub use outputs::{REPORT_FILE, is_part_of_results, run_label, write_results, write_results_about};
 pub use page::page;
+pub use summary_plots::plot;

@@ -99,9 +99,9 @@ impl Page<'_> {
             p {
                 "A cell is a combination of values, one from each axis. A value is the mean of a "
                 "cell's runs. The brackets contain the confidence interval of the mean at " (level)
-                ", by Student's t-distribution. It covers the random variation between runs, but "
-                "no error that all runs share. A value without an interval is from a single run, "
-                "or the same in all runs. A dash means that no run has the value."
+                ". It covers the random variation between runs, but no error that all runs share. "
+                "A value without an interval is from a single run, the same in all runs, or a "
+                "further figure of a simulated attack. A dash means that no run has the value."
             }
             noscript {
                 p class="note" {

@@ -10,6 +10,11 @@ use synod_records::engine_styles;
 use synod_scenario::metrics::{AttackMetric, ChainMetric, MetricId, SearchMetric};
 use synod_text::capitalised;
 
+/// The report's plot of a metric along an axis, if the summary has both.
+pub fn plot(summary: &Summary, metric: &str, along: &str) -> Option<Plot> {
+    Some(at_reference(summary, summary.metric(metric)?, axis_index(summary, along)?))
+}
+
 /// The file stem and the plot of each metric along each numeric axis, with a line for each
 /// combination of labels on the other axes. If these lines would hide each other, the other axes
 /// are held at the reference instead. `show` names the metrics to plot; if it is empty, all are
@@ -46,9 +51,13 @@ pub(crate) fn compared_axis(summary: &Summary) -> Option<usize> {
 }
 
 /// A metric along an axis, with a line for each rival, and the other axes at the reference.
+/// Without a reference, each combination of labels on the other axes has a line.
 pub(crate) fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
     let mut fixed = summary.varied_axes();
     fixed.retain(|axis| *axis != along);
+    if summary.answer.reference.is_empty() {
+        return by_axis(summary, metric, along, &cells_at_reference(summary, &[]), &fixed);
+    }
     let lines = compared_axis(summary).filter(|axis| *axis != along).or(fixed.first().copied());
     fixed.retain(|axis| Some(*axis) != lines);
     let cells = cells_at_reference(summary, &fixed);
@@ -127,8 +136,9 @@ fn by_axis(
     let (factor, unit) = scale_of(metric);
     // Published points are compared with the curve, so the line is the curve's.
     let is_published = summary.answer.published.iter().any(|it| it.metric == metric.name);
-    let theory = metric.id.and_then(theory_of).filter(|_| !is_published);
-    let theory = theory.filter(|theory| numbers.is_some() && summary.has(*theory));
+    let usual = metric.id.and_then(theory_of).map(|theory| theory.spec().name);
+    let theory = metric.theory.as_deref().or(usual).filter(|_| !is_published);
+    let theory = theory.filter(|theory| numbers.is_some() && summary.metric(theory).is_some());
     let mut series: Vec<Series> = Vec::new();
     let mut first_cells = Vec::new();
     let mut overlay = published::Overlay::new(summary, metric, axis);
@@ -148,7 +158,7 @@ fn by_axis(
         series[index].points.push(point(x, figure, factor));
         series[index]
             .line
-            .extend(theory.and_then(|theory| Some((x, cell.figure(theory)?.mean * factor))));
+            .extend(theory.and_then(|theory| Some((x, cell.figures.get(theory)?.mean * factor))));
     }
     if theory.is_some() {
         series
@@ -271,9 +281,14 @@ fn latency_by_carried_rate(cell: &CellSummary) -> Vec<(f64, f64)> {
 }
 
 pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
-    let name = |&axis: &usize| match summary.axes[axis].numbers() {
-        Some(_) => format::setting(&summary.axes[axis], &[&cell.values[axis]]),
-        None => format::label_title(&summary.axes[axis].name, &cell.values[axis]).to_owned(),
+    let name = |&index: &usize| {
+        let (axis, label) = (&summary.axes[index], cell.values[index].as_str());
+        // Such labels say nothing without their axis.
+        if axis.numbers().is_some() || matches!(label, "no" | "yes") {
+            format::setting(axis, &[label])
+        } else {
+            format::label_title(&axis.name, label).to_owned()
+        }
     };
     axes.iter().map(name).collect::<Vec<_>>().join(", ")
 }

@@ -28,7 +28,8 @@ pub struct Answer {
     /// The axes on which the rows of the first table differ.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub rows: Vec<String>,
-    /// The cell at whose labels sentences and plots hold the axes that they are not about.
+    /// The cell at whose labels sentences and plots hold the axes that they are not about. If it
+    /// is empty, plots show all cells.
     pub reference: Vec<String>,
     /// The claims, and a sentence on each threshold and on the published points.
     pub verdict: Vec<String>,

@@ -106,10 +106,19 @@ pub(super) async fn run(context: &Context, args: CensorArgs) -> Result<Exit, Com
         true => format!("\n{conclusion}"),
         false => format!("\n{}\n\n{conclusion}", render(&table)),
     });
-    let found =
-        |it: &CensoredOverlay| found(it.overlay.node_name(), it.found as f64, it.searches as f64);
-    let values = report.overlays.iter().map(found).collect();
-    page.write(&page_of(options.item.as_str(), conclusion, values, table), &output)?;
+    let found = |row: &CensoredOverlay| {
+        let share = row.found as f64 / (row.searches as f64).max(1.0);
+        Shown::new(row.overlay.node_name(), 100.0 * share)
+    };
+    let shown = Page {
+        question: QUESTION.to_owned(),
+        conclusion,
+        setting: vec![format!("the item is {}", options.item.as_str())],
+        measured: ("Searches that found the item", "%"),
+        values: report.overlays.iter().map(found).collect(),
+        table: Some(table),
+    };
+    page.write(&shown, &output)?;
     Ok(exit(report.is_complete))
 }
 
@@ -135,20 +144,7 @@ fn table(shell: Shell, overlays: &[CensoredOverlay]) -> Table {
     table
 }
 
-fn page_of(item: &str, conclusion: String, values: Vec<Shown>, table: Table) -> Page {
-    Page {
-        question: "Can Sybils hide an item?".to_owned(),
-        conclusion,
-        setting: vec![format!("the item is {item}")],
-        measured: ("Searches that found the item", "%"),
-        values,
-        table: Some(table),
-    }
-}
-
-fn found(overlay: &str, found: f64, searches: f64) -> Shown {
-    Shown::new(overlay, 100.0 * found / searches.max(1.0))
-}
+const QUESTION: &str = "Can Sybils hide an item?";
 
 fn conclusion(report: &CensorReport, id_work: Duration) -> String {
     let hidden = report.overlays.iter().filter(|row| row.found == 0);

@@ -162,7 +162,7 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(value_parser = units::non_negative_number)]
     joules_per_hash: f64,
     /// Also write the report to this HTML file
-    #[arg(long, conflicts_with = "sim", value_name = "FILE")]
+    #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     #[command(flatten)]
     simulation: SimulationArgs,

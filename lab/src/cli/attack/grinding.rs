@@ -69,6 +69,7 @@ pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, C
                 Choice::list("--blocks", Axis::Blocks, args.blocks.as_slice()),
             ],
             runs: args.runs,
+            html: args.page.html.as_deref(),
             ..Choices::default()
         };
         return args.common.run(context.shell, Strategy::GRINDING, Model::GRINDING, choices);

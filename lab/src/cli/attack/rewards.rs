@@ -8,7 +8,6 @@ use synod_localnet::attack::{
 use synod_text::counted;
 
 use super::page::{Page, Shown};
-use super::simulation::show_interval;
 use super::story::Story;
 use super::{PageArg, exit, marked};
 use crate::cli::context::program;
@@ -78,7 +77,8 @@ fn conclusion(report: &RewardsReport) -> String {
     let attacker = report.staker.as_ref().map_or("The pool", |staker| staker.peer.as_str());
     let share = report.measured.map_or_else(String::new, |share| format!(" with {}", share.text()));
     let interval = report.interval.map_or_else(String::new, |interval| {
-        format!(" (95 % confidence interval {})", show_interval(&interval))
+        let [low, high] = [interval.low, interval.high].map(format_number);
+        format!(" (95 % confidence interval {low} to {high})")
     });
     let sentences = format!(
         "{attacker} is paid for {} of {} main chain blocks: a revenue share of \

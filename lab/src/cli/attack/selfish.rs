@@ -104,6 +104,7 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
                 Choice::list("--blocks", Axis::Blocks, args.blocks.as_slice()),
             ],
             runs: args.runs,
+            html: args.page.html.as_deref(),
             ..Choices::default()
         };
         let model = args.strategy.model(Makers::Miners).expect("selfish mining has models");

@@ -1,28 +1,25 @@
 //! Runs a study of a simulated attack, and prints its findings. All attacks share these options.
 
-mod balances;
-mod depths;
-mod findings;
 mod spreadsheet;
+mod summary;
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use serde::Serialize;
+use serde_json::{Value, json};
 use synod_attacks::script::Strategy;
-use synod_attacks::{Axis, Case, Grid, GridProgress, Model};
+use synod_attacks::{Axis, Case, Finding, Findings, Grid, GridProgress, Model, Prices};
+use synod_experiment::Summary;
 use synod_localnet::folder::files;
-use synod_plots::Plot;
 use synod_scenario::Watch;
-use synod_scenario::stats::Interval;
 
-pub(super) use self::balances::{NO_BREAK_EVEN, Pricing};
+use super::study::{text, write_page};
 use crate::cli::signals::workers;
 use crate::cli::view::check_writable;
 use crate::cli::{COMMIT, limits};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, format_number};
+use crate::shell::Shell;
 
 /// The options that all simulated attacks share.
 #[derive(Clone, Debug, Args)]
@@ -50,8 +47,21 @@ pub(super) struct Choices<'a> {
     pub(super) runs: Option<u64>,
     pub(super) runs_max: Option<u64>,
     pub(super) depth_svg: Option<&'a Path>,
+    pub(super) html: Option<&'a Path>,
     pub(super) pricing: Option<Pricing<'a>>,
 }
+
+/// What a command asks about coins.
+pub(super) struct Pricing<'a> {
+    pub(super) prices: Prices,
+    /// Whether each case gets the give-up with the lowest break-even amount.
+    pub(super) chooses_give_up: bool,
+    /// The file for the plot of the safe amounts.
+    pub(super) svg: Option<&'a Path>,
+}
+
+pub(super) const NO_BREAK_EVEN: &str =
+    "synod has a break-even amount only for `--strategy majority` under proof of work";
 
 /// An option with the values of an axis.
 pub(super) struct Choice {
@@ -86,7 +96,8 @@ impl SimulationArgs {
         let pricing = choices.pricing.as_ref();
         study.check().map_err(CommandError::usage)?;
         let amount_svg = pricing.and_then(|pricing| pricing.svg);
-        let outputs = [self.csv.as_deref(), self.svg.as_deref(), choices.depth_svg, amount_svg];
+        let outputs =
+            [self.csv.as_deref(), self.svg.as_deref(), choices.depth_svg, amount_svg, choices.html];
         outputs.into_iter().flatten().try_for_each(check_writable)?;
         if pricing.is_some_and(|pricing| pricing.chooses_give_up) {
             study.cases = study.cases.into_iter().map(Case::with_best_give_up).collect();
@@ -96,30 +107,22 @@ impl SimulationArgs {
         let found = workers::compute(move || study.run(jobs, &mut progress_callback(shell)))?;
         let found = found.map_err(CommandError::usage)?;
 
-        let attack = strategy.family.name();
-        write_plot(choices.depth_svg, || depths::plot(&found))?;
         let prices = pricing.map(|pricing| pricing.prices);
         if let Some(path) = &self.csv {
             files::write(path, spreadsheet::csv(&found, prices).as_bytes())?;
         }
-        let report = match pricing {
-            Some(pricing) => {
-                write_plot(pricing.svg, || balances::plot(&found, pricing))?;
-                balances::report(&found, pricing.prices)
-            }
-            None => serde_json::json!(found),
-        };
-        let output = Output { attack, commit: COMMIT, report };
-        if model.tests_depths {
-            write_plot(self.svg.as_deref(), || depths::plot(&found))?;
-            shell.result(&output, || depths::text(shell, &found, prices));
-        } else {
-            write_plot(self.svg.as_deref(), || findings::plot(attack, &found))?;
-            shell.result(&output, || match pricing {
-                Some(pricing) => balances::text(shell, &found, pricing),
-                None => findings::text(shell, &found),
-            });
+        if choices.depth_svg.is_some() {
+            write_plot(choices.depth_svg, &summary::of_depths(&found, pricing), None)?;
         }
+        let summary = if model.tests_depths {
+            summary::of_depths(&found, pricing)
+        } else {
+            summary::of_cases(&found, pricing)
+        };
+        write_plot(self.svg.as_deref(), &summary, None)?;
+        write_plot(amount_svg, &summary, Some(summary::BREAK_EVEN))?;
+        write_page(choices.html, &summary)?;
+        shell.result(&report(strategy, &found, prices), || text(shell, &summary));
         // The tests against theory are made for the planned number of runs.
         Ok(match (found.is_complete, found.is_refuted()) {
             (false, _) => Exit::Interrupted,
@@ -157,13 +160,37 @@ pub(super) fn without_effect(option: &str, strategy: &Strategy) -> CommandError 
     CommandError::usage(format!("`{option}` has no effect on a simulated `--strategy {name}`"))
 }
 
-/// A report with the attack's name and the program's commit.
-#[derive(Serialize)]
-struct Output {
-    attack: &'static str,
-    commit: &'static str,
-    #[serde(flatten)]
-    report: serde_json::Value,
+/// The findings as JSON. With prices, each cell has a balance, and each share has its safe
+/// confirmations.
+fn report(strategy: &Strategy, found: &Findings, prices: Option<Prices>) -> Value {
+    let mut report = json!(found);
+    report["attack"] = json!(strategy.family.name());
+    report["commit"] = json!(COMMIT);
+    let Some(prices) = prices else { return report };
+    for (index, balance) in found.balances(prices).iter().enumerate() {
+        report["cells"][index]["balance"] = json!(balance);
+    }
+    let safe = |case: &Case| {
+        let confirmations = prices.safe_confirmations(case);
+        json!({ "share": case.share, "confirmations": confirmations })
+    };
+    report["prices"] = json!(prices);
+    report["safe_confirmations"] = attackers(found).iter().map(safe).collect();
+    report
+}
+
+/// One case for each share for which theory gives safe confirmations.
+fn attackers(found: &Findings) -> Vec<Case> {
+    let mut cases: Vec<Case> = Vec::new();
+    if !found.study.model.has_break_even() {
+        return cases;
+    }
+    for Finding { case, .. } in &found.cells {
+        if case.delay == 0.0 && cases.iter().all(|known| known.share != case.share) {
+            cases.push(*case);
+        }
+    }
+    cases
 }
 
 /// Returns a callback that shows a progress bar and stops the runs after a signal.
@@ -180,21 +207,15 @@ fn progress_callback(shell: Shell) -> impl FnMut(GridProgress) -> Watch {
     }
 }
 
-fn write_plot(path: Option<&Path>, plot: impl FnOnce() -> Plot) -> Result<(), CommandError> {
-    if let Some(path) = path {
-        files::write(path, &plot().for_file(path))?;
-    }
-    Ok(())
-}
-
-pub(super) fn show_interval(interval: &Interval) -> String {
-    format!("{} to {}", format_number(interval.low), format_number(interval.high))
-}
-
-const fn verdict(is_untested: bool, is_as_expected: bool) -> &'static str {
-    match (is_untested, is_as_expected) {
-        (true, _) => "untested",
-        (false, true) => "as expected",
-        (false, false) => "NOT AS EXPECTED",
-    }
+/// Writes the report's plot of a metric, by default of the first. Without runs, the plot is empty.
+fn write_plot(
+    path: Option<&Path>,
+    summary: &Summary,
+    metric: Option<&str>,
+) -> Result<(), CommandError> {
+    let Some(path) = path else { return Ok(()) };
+    let mut plots = summary.answer.plots.iter();
+    let chosen = plots.find(|(name, _)| metric.is_none_or(|metric| metric == name.as_str()));
+    let plot = chosen.and_then(|(name, along)| synod_report::plot(summary, name, along));
+    Ok(files::write(path, &plot.unwrap_or_default().for_file(path))?)
 }

@@ -33,7 +33,7 @@ pub(super) struct ExperimentResults {
 pub(super) fn results_text(shell: Shell, results: &ExperimentResults, has_details: bool) -> String {
     let mut lines = Vec::new();
     if let Some(summary) = &results.summary {
-        lines.push(answer(shell, summary, has_details));
+        lines.push(answer_text(shell, summary, has_details));
         for failure in &summary.failures {
             let cell = failure.cell.join(" ");
             let line = format!("FAILED {cell}, seed {}: {}", failure.seed, failure.reason);
@@ -63,7 +63,7 @@ pub(super) fn warn_of_letters(summary: &Summary) {
 }
 
 /// Formats the question, its answer and one table, and the rest if that is asked for.
-fn answer(shell: Shell, summary: &Summary, has_details: bool) -> String {
+pub(in crate::cli) fn answer_text(shell: Shell, summary: &Summary, has_details: bool) -> String {
     let opening = &summary.answer.opening;
     let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
     let setting = capitalised(&(opening.setting.join("; ") + "."));

@@ -1,21 +1,22 @@
 //! `synod attack censor --sim`: one simulated network for each overlay and defence.
 
-use comfy_table::Table;
 use serde::Serialize;
 use synod_dht::OverlayKind;
+use synod_experiment::summary::{Answer, Summary};
 use synod_parallel::ParallelMap;
 use synod_scenario::Watch;
 use synod_scenario::log::searches::SearchResults;
 use synod_scenario::overlay::censorship::CensorshipConfig;
 use synod_text::counted;
 
+use super::super::study::{self, Cell, Value};
 use super::super::{exit, marked};
-use super::{CensorArgs, Defence, Output, WITHOUT_KEYS, found, page_of, with_proof_of_work};
+use super::{CensorArgs, Defence, Output, QUESTION, WITHOUT_KEYS, with_proof_of_work};
 use crate::cli::COMMIT;
 use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, render};
+use crate::shell::Shell;
 
 /// The overlays, and the defences that each run has.
 const RUNS: [(OverlayKind, &[Defence]); 6] = [
@@ -97,13 +98,10 @@ pub(super) fn run(shell: Shell, args: &CensorArgs) -> Result<Exit, CommandError>
         return Err(CommandError::usage(error.to_string()));
     }
     report.is_complete = report.overlays.len() == RUNS.len();
-    let conclusion = conclusion(&report, args);
+    let summary = summary(&report, args);
     let output = Output { report: &report, id_work_ms: args.id_work.as_millis() };
-    let table = table(shell, &report.overlays);
-    shell.result(&output, || format!("{}\n\n{conclusion}", render(&table)));
-    let found = |it: &Row| found(&it.name(), it.found as f64, it.searches as f64);
-    let values = report.overlays.iter().map(found).collect();
-    args.page.write(&page_of(&report.item, conclusion, values, table), &output)?;
+    shell.result(&output, || study::text(shell, &summary));
+    study::write_page(args.page.html.as_deref(), &summary)?;
     Ok(exit(report.is_complete))
 }
 
@@ -136,45 +134,39 @@ impl Row {
         }
     }
 
-    fn name(&self) -> String {
-        let overlay = OverlayKind::label_of(self.overlay);
-        match self.defences {
-            [] => overlay.to_owned(),
-            _ => format!("{overlay} with {}", self.defence_names()),
+    fn cell(&self) -> Cell {
+        let mut label = OverlayKind::label_of(self.overlay).to_owned();
+        for defence in self.defences {
+            label += &format!(" with {}", defence.name());
         }
-    }
-
-    fn defence_names(&self) -> String {
-        Vec::from_iter(self.defences.iter().map(|defence| defence.name())).join(", ")
+        let alarms = (self.inspected > 0).then_some(self.alarms as f64);
+        let tries = (self.tries > 0).then_some(self.tries as f64);
+        let values = vec![
+            Value::new("searches", "", "the searches for the item", Some(self.searches as f64)),
+            Value::new(FOUND, "", "the searches that found the item", Some(self.found as f64)),
+            Value::new("alarms", "", "the searches that raised an alarm", alarms),
+            Value::new("messages_per_search", "", "the cost of a search", Some(self.messages)),
+            Value::new("tries_for_ids", "", "the keys that the attacker drew", tries),
+        ];
+        Cell { labels: vec![label], runs: 1, values }
     }
 }
 
-fn table(shell: Shell, rows: &[Row]) -> Table {
-    let mut table = shell.table(&[
-        "OVERLAY",
-        "DEFENCE",
-        "#SEARCHES",
-        "#FOUND",
-        "#ALARMS",
-        "#MESSAGES PER SEARCH",
-        "#TRIES FOR IDS",
-    ]);
-    let unless = |is_missing, text: String| if is_missing { "-".to_owned() } else { text };
-    for row in rows {
-        table.add_row([
-            OverlayKind::label_of(row.overlay).to_owned(),
-            unless(row.defences.is_empty(), row.defence_names()),
-            row.searches.to_string(),
-            row.found.to_string(),
-            unless(row.inspected == 0, row.alarms.to_string()),
-            format!("{:.0}", row.messages),
-            unless(row.tries == 0, row.tries.to_string()),
-        ]);
-    }
-    table
+/// The name of the metric that the figure shows.
+const FOUND: &str = "found";
+
+fn summary(report: &Report, args: &CensorArgs) -> Summary {
+    let mut answer = Answer { question: QUESTION.to_owned(), ..Answer::default() };
+    answer.verdict = conclusion(report, args);
+    answer.opening.sentences = answer.verdict[..1].to_vec();
+    answer.opening.setting = vec![format!("the item is {}", report.item)];
+    answer.panels = vec![FOUND.to_owned()];
+    let cells = Vec::from_iter(report.overlays.iter().map(Row::cell));
+    study::summary(report.attack, &["overlay"], &cells, answer)
 }
 
-fn conclusion(report: &Report, args: &CensorArgs) -> String {
+/// The outcome, and then the sentences that explain it.
+fn conclusion(report: &Report, args: &CensorArgs) -> Vec<String> {
     let rows = &report.overlays;
     let hidden = rows.iter().filter(|row| row.defences.is_empty() && row.found == 0);
     let hidden = Vec::from_iter(hidden.map(|row| OverlayKind::label_of(row.overlay)));
@@ -215,5 +207,5 @@ fn conclusion(report: &Report, args: &CensorArgs) -> String {
         lines.push(format!("The ids for kademlia-lab cost {} tries.", row.tries));
         lines.push(with_proof_of_work(row.tries, args.id_work));
     }
-    lines.join("\n")
+    lines
 }

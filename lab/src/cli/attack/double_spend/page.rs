@@ -61,7 +61,7 @@ fn params_table(report: &DoubleSpendReport) -> Markup {
     };
     html! {
         table {
-            tr { th { "network" } td { (network) } }
+            @if !report.dir.is_empty() { tr { th { "network" } td { (network) } } }
             tr { th { "what it takes" } td { (prose(&report.needs)) } }
             tr { th { "nodes of the attacker" } td { (corrupted_peers) } }
             tr { th { "the merchant's loss" } td { (report.lost) " coins" } }

@@ -56,6 +56,7 @@ pub(super) fn run(shell: Shell, args: &DoubleSpendArgs) -> Result<Exit, CommandE
         runs: args.runs,
         runs_max: args.runs_max,
         depth_svg: args.depth_svg.as_deref(),
+        html: args.html.as_deref(),
         pricing: pricing(args, model)?,
     };
     args.simulation.run(shell, strategy, model, choices)
