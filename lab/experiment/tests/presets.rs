@@ -100,6 +100,24 @@ fn each_seed_has_its_own_leaders_and_crashes_and_would_silence_the_same_validato
 }
 
 #[test]
+fn the_comparison_of_throughput_sets_batches_and_timeouts_only_where_engines_have_them() {
+    // Its full grid is valid.
+    chosen(presets::THROUGHPUT, "");
+    for (only, batch_bytes, timeout_ms) in [
+        ("engine=hotstuff crashed=0", Some(500_000), Some(5_000)),
+        ("engine=hotstuff crashed=3", Some(500_000), Some(1_000)),
+        ("engine=tendermint crashed=0", None, Some(5_000)),
+        ("engine=pbft crashed=3", None, None),
+    ] {
+        let (_, cells) = chosen(presets::THROUGHPUT, &format!("peers=10 silent=0 {only}"));
+        let scenario = cells[0].scenario().expect("the cell has a scenario");
+        let engine = serde_json::to_value(&scenario.chain.engine).expect("an engine is JSON");
+        assert_eq!(engine["batch-bytes"].as_u64(), batch_bytes, "{only}");
+        assert_eq!(engine["timeout-ms"].as_u64(), timeout_ms, "{only}");
+    }
+}
+
+#[test]
 fn every_engine_takes_the_loads_and_faults_of_the_comparison_of_throughput() {
     let (_, cells) = chosen(presets::THROUGHPUT, "peers=10 crashed=0 silent=0,1");
     // Proof of work and proof of stake have no validators that could be silent.

@@ -127,7 +127,8 @@ impl Saturation {
         }
         let reason = |bound: &Bound| match bound {
             Bound::Batches => {
-                "validators had too many batches open (use `load.bundle`, or raise `batch_bytes`)"
+                "validators had too many batches open (use `load.bundle`, or raise `batch_bytes` \
+                 and `timeout_ms`)"
             }
             Bound::Coins => "the users ran out of coins (raise `chain.coins`)",
             Bound::Mempool => "full mempools refused transactions (raise `limits.payments`)",

@@ -247,7 +247,7 @@ fn the_words_of_one_comparison_work_in_the_others() {
 fn regions_and_a_delay_replace_each_other() {
     let links = |text, field, value| chosen(text, field, value).expect("valid links").links;
     assert_eq!(links(SMALL, "links.regions", "aws").delay, None);
-    assert_eq!(links(presets::THROUGHPUT.text, "links.delay", "9 ms").regions, None);
+    assert_eq!(links(presets::THROUGHPUT_REAL.text, "links.delay", "9 ms").regions, None);
 }
 
 #[test]
@@ -284,7 +284,8 @@ fn every_preset_has_a_valid_full_and_reduced_grid() {
     let count = |experiment: &Experiment| {
         grid::cells(experiment, &experiment.to_toml()).expect("the cells are valid").len()
     };
-    for preset in presets::ALL {
+    // This one sets parameters of added engines, so `tests/presets.rs` checks it.
+    for preset in presets::ALL.into_iter().filter(|it| it.text != presets::THROUGHPUT.text) {
         let mut experiment = Experiment::parse(preset.text).expect(preset.name);
         let full_count = count(&experiment);
         assert_eq!(experiment.name, preset.name);
