@@ -130,8 +130,16 @@ fn check_counters(mode: &str, result: &Value, before: &Tables, after: &Tables) {
     let total = |tables: &Tables| -> u64 {
         tables.values().filter_map(|it| it.search_traffic.get(mode)).map(|it| it.messages).sum()
     };
-    assert_eq!(messages.len() as u64, total(after) - total(before), "{result:#}");
-    assert_eq!(result["messages"], messages.len(), "{result:#}");
+    let is_cache_write = |it: &&Value| it["kind"] == "kad_store" || it["kind"] == "kad_stored";
+    let cache_writes = messages.iter().filter(is_cache_write).count();
+    let of_search = messages.len() - cache_writes;
+    assert_eq!(of_search as u64, total(after) - total(before), "{result:#}");
+    assert_eq!(result["messages"], of_search, "{result:#}");
+    let cached = |tables: &Tables| -> u64 {
+        let counts = tables.values().filter_map(|it| it.cache_traffic.get("kademlia-lab"));
+        counts.map(|it| it.messages).sum()
+    };
+    assert_eq!(cache_writes as u64, cached(after) - cached(before), "{result:#}");
     // Only searches send these kinds, so each node's counter of each must agree.
     let kinds = "chord_fetch chord_fetched kad_find_value kad_values flood_query flood_hit \
                  super_query super_hit index_ask index_answer content_ask content_have";

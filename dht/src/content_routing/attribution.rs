@@ -3,6 +3,10 @@
 //! In floods, at superpeers and at an index, the kind of a message says what it is for. A DHT
 //! sends the same kinds for everything, and all overlays ask holders in the same way. There, a
 //! request belongs to its sender's open search for the same key, and an answer to its request.
+//!
+//! A search that stores records only leaves copies for later searches: Kademlia caches them on the
+//! search's path, and both DHTs repair replicas that lack them. These cache writes are counted
+//! apart, because no search waits for them.
 
 use synod_machine::{Bytes, Wire};
 
@@ -15,10 +19,12 @@ use crate::{Id, chord, content, kademlia};
 pub enum Role {
     /// It answers the receiver's request with this number.
     Answer(u32),
-    /// It is a request for this key, with a number.
+    /// It is a request for this key that stores nothing, with a number.
     Request(Id, u32),
     /// Only searches send its kind.
     Search,
+    /// It is a request to store records under this key, with a number.
+    Store(Id, u32),
     /// No search sends its kind.
     Upkeep,
 }
@@ -66,8 +72,8 @@ const fn role_in_chord<N>(message: &chord::Message<N>) -> Role {
     match message {
         M::Fetch { number, key }
         | M::FetchAfter { number, key, .. }
-        | M::Step { number, key, .. }
-        | M::Store { number, key, .. } => Role::Request(*key, *number),
+        | M::Step { number, key, .. } => Role::Request(*key, *number),
+        M::Store { number, key, .. } => Role::Store(*key, *number),
         M::Fetched { number, .. }
         | M::Helpless { number }
         | M::Next { number, .. }
@@ -93,8 +99,8 @@ const fn role_in_kademlia<N>(message: &kademlia::Message<N>) -> Role {
     match message {
         M::FindNode { request, target: key, .. }
         | M::FindValue { request, key, .. }
-        | M::FindValueAfter { request, key, .. }
-        | M::Store { request, key, .. } => Role::Request(*key, *request),
+        | M::FindValueAfter { request, key, .. } => Role::Request(*key, *request),
+        M::Store { request, key, .. } => Role::Store(*key, *request),
         M::Nodes { request, .. } | M::Stored { request, .. } | M::Values { request, .. } => {
             Role::Answer(*request)
         }

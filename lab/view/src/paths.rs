@@ -28,6 +28,7 @@ pub(crate) struct Path {
     /// The number of records that Kademlia's reader has cached, and that are not confirmed yet.
     cached: usize,
     pub(crate) hops: Vec<Hop>,
+    /// The number of the search's messages. Cache writes are among the hops, but do not count.
     pub(crate) messages: u64,
 }
 
@@ -78,7 +79,8 @@ impl Path {
             }
             kind => search_message_kinds(self.mode).contains(&kind),
         };
-        self.messages += u64::from(belongs);
+        let is_cache_write = matches!(&*message.kind, "kad_store" | "kad_stored");
+        self.messages += u64::from(belongs && !is_cache_write);
         if belongs && self.hops.len() < HOPS_MAX {
             self.hops.push(Hop(from, to, message.kind.to_string(), time_ms));
         }

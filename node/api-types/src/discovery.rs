@@ -216,9 +216,13 @@ pub struct OverlaysInfo {
     #[serde(default)]
     pub chord_search_steps: TrafficInfo,
     /// This node's part of the messages of searches and lookups, for each mode but libp2p's
-    /// Kademlia. The sum over all nodes has each message once.
+    /// Kademlia. The sum over all nodes has each message once. Cache writes are left out.
     #[serde(default)]
     pub search_traffic: BTreeMap<String, TrafficInfo>,
+    /// The messages with which this node's searches have stored copies of records, and their
+    /// answers, by mode: Kademlia's caching, and read repair.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub cache_traffic: BTreeMap<String, TrafficInfo>,
     /// The names of the added overlays that it takes part in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub added: Vec<String>,

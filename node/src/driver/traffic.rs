@@ -17,10 +17,12 @@ use synod_machine::{MessageCount, Wire};
 pub struct OverlayTraffic {
     /// The messages that this node has sent, by kind.
     pub sent: BTreeMap<&'static str, MessageCount>,
-    /// This node's part of the messages of all searches and lookups.
+    /// This node's part of the messages of all searches and lookups, without cache writes.
     pub searches: BTreeMap<OverlayKind, MessageCount>,
     /// Among these, the steps in Chord of this node's searches, and their answers.
     pub chord_search_steps: MessageCount,
+    /// The cache writes of this node's searches, and their answers.
+    pub cache_writes: BTreeMap<OverlayKind, MessageCount>,
     /// The overlays end each of them, and refuse too many at once.
     open: BTreeMap<QueryId, OpenSearch>,
     /// The latest first.
@@ -42,6 +44,7 @@ struct Request {
     number: u32,
     mode: OverlayKind,
     is_search_step: bool,
+    is_cache_write: bool,
 }
 
 /// The maximum number of requests whose answers are expected: four for each search that may be
@@ -80,14 +83,17 @@ impl OverlayTraffic {
         let all_bytes = (receivers * bytes) as u64;
         self.sent.entry(message.kind()).or_default().add(receivers as u64, all_bytes);
         let part = OverlayKind::of_message(message);
-        match (Role::of(message), part) {
-            (Role::Request(key, number), _) => {
+        let role = Role::of(message);
+        match (role, part) {
+            (Role::Request(key, number) | Role::Store(key, number), _) => {
                 let Some(search) = self.open.values().rfind(|it| it.asks(part, key)) else {
                     return;
                 };
                 let is_step = matches!(message, Message::Chord(chord::Message::Step { .. }));
                 let is_search_step = is_step && !search.is_lookup;
-                let request = Request { part, number, mode: search.mode, is_search_step };
+                let is_cache_write = matches!(role, Role::Store(..));
+                let request =
+                    Request { part, number, mode: search.mode, is_search_step, is_cache_write };
                 for _ in 0..receivers {
                     self.count(request, bytes);
                     self.unanswered.push_front(request);
@@ -112,7 +118,9 @@ impl OverlayTraffic {
 
     /// Counts a request or its answer.
     fn count(&mut self, request: Request, bytes: usize) {
-        self.searches.entry(request.mode).or_default().add(1, bytes as u64);
+        let counts =
+            if request.is_cache_write { &mut self.cache_writes } else { &mut self.searches };
+        counts.entry(request.mode).or_default().add(1, bytes as u64);
         if request.is_search_step {
             self.chord_search_steps.add(1, bytes as u64);
         }
@@ -166,6 +174,25 @@ mod tests {
         assert_eq!(traffic.sent["chord_step"], MessageCount { messages: 3, bytes: 120 });
         assert_eq!(traffic.chord_search_steps, MessageCount { messages: 2, bytes: 44 });
         assert_eq!(traffic.searches[&OverlayKind::Chord], MessageCount { messages: 2, bytes: 44 });
+    }
+
+    #[test]
+    fn the_stores_of_a_search_and_their_answers_count_as_cache_writes() {
+        let mut traffic = OverlayTraffic::default();
+        let question = Question::Hash(Bytes([7; 32]));
+        let key = search_key(&question);
+        let mode = SearchMode::Table(Dht::Chord, QUORUM);
+        traffic.on_command(&Command::Find { query: QueryId(1), mode, question, wanted: 1 });
+        let store: Message =
+            Message::Chord(chord::Message::Store { number: 2, key, entries: Vec::new() });
+        let stored: Message = Message::Chord(chord::Message::Stored { number: 2, kept: true });
+        traffic.on_sent(&step(1, key), 1, 40);
+        traffic.on_received(&answer(1), 4);
+        traffic.on_sent(&store, 1, 200);
+        traffic.on_received(&stored, 3);
+        let chord = OverlayKind::Chord;
+        assert_eq!(traffic.searches[&chord], MessageCount { messages: 2, bytes: 44 });
+        assert_eq!(traffic.cache_writes[&chord], MessageCount { messages: 2, bytes: 203 });
     }
 
     #[test]

@@ -59,6 +59,7 @@ fn figure(metric: SearchMetric, Comparison { figures, searches, .. }: &Compariso
             figures.publish_messages_per_copy.ok_or("no publishing of a record was counted")
         }
         M::BusiestPerQuestion => per_search(searches.busiest),
+        M::CacheMessagesPerQuestion => per_search(searches.cache_messages),
         M::MessagesPerQuestionTheory => Ok(theory?.messages),
         M::HopsTheory => Ok(theory?.hops),
         M::BusiestPerQuestionTheory => Ok(theory?.busiest),
@@ -100,6 +101,10 @@ mod tests {
     use crate::{Scenario, ScenarioPlan, Watch};
 
     fn measure(plan: ScenarioPlan) -> Figures {
+        measurement(plan).figures
+    }
+
+    fn measurement(plan: ScenarioPlan) -> Measurement {
         let params = MeasureParams {
             from: Time::ZERO,
             until: plan.stop.time,
@@ -109,7 +114,7 @@ mod tests {
         };
         let run =
             Measurement::of_window(plan, &params, &EnergyModel::default(), &mut |_| Watch::GoOn);
-        run.expect("no invariant is violated").expect("it is not stopped").0.figures
+        run.expect("no invariant is violated").expect("it is not stopped").0
     }
 
     #[test]
@@ -123,6 +128,33 @@ mod tests {
         }
         assert_eq!(figures.get(SearchMetric::Success), Ok(1.0));
         assert!(figures.get(ChainMetric::PaymentsPerSecond).is_err());
+    }
+
+    #[test]
+    fn a_search_in_kademlia_is_not_charged_for_its_cache_writes() {
+        let scenario = Scenario::parse(
+            "name = 'caching'
+            peers = 400
+            topology = { kind = 'random-regular', degree = 4 }
+            links.delay = '50 ms'
+            chain.enabled = false
+            overlays = { kinds = ['kademlia'], replicas = 3, doubling = '10 s' }
+            searches = { count = 500, from = '5 min', shared = '3 min' }
+            stop.time = '6 min'",
+        );
+        let plan = scenario.expect("it is valid").draw_in(1, ".".as_ref()).expect("it is valid");
+        let run = measurement(plan);
+        let figure = |metric: SearchMetric| run.figures.get(metric).expect("it is measured");
+        let total = |metric| (figure(metric) * figure(SearchMetric::Asked)).round() as u64;
+        // Only searches send these kinds.
+        let kinds = ["kad_find_value", "kad_values", "content_ask", "content_have"];
+        let sent: u64 = kinds.iter().map(|kind| run.sent[*kind].messages).sum();
+        assert_eq!(total(SearchMetric::MessagesPerQuestion), sent);
+        // About four requests to nodes, three to holders, and their answers.
+        let messages = figure(SearchMetric::MessagesPerQuestion);
+        assert!((13.0..15.0).contains(&messages), "{messages}");
+        let cache_messages = figure(SearchMetric::CacheMessagesPerQuestion);
+        assert!((11.0..15.0).contains(&cache_messages), "{cache_messages}");
     }
 
     #[test]

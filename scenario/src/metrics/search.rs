@@ -37,6 +37,7 @@ pub enum SearchMetric {
     FalseAlarms,
     SybilTries,
     SizeEstimate,
+    CacheMessagesPerQuestion,
     MessagesPerQuestionSimulated,
     HopsSimulated,
     SuccessSimulated,
@@ -134,14 +135,15 @@ impl SearchMetric {
                 title: "messages per search",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "messages per search, including the answers and the queries to holders",
+                about: "messages per search, including the answers and the queries to holders, \
+                        but no cache writes",
             },
             Self::BytesPerQuestion => MetricSpec {
                 name: "bytes_per_question",
                 title: "bytes per search",
                 unit: Unit::Bytes,
                 better: Better::Less,
-                about: "bytes per search, including the answers",
+                about: "bytes per search, including the answers, but no cache writes",
             },
             Self::LoadMean => MetricSpec {
                 name: "load_mean",
@@ -293,6 +295,14 @@ impl SearchMetric {
                 better: Better::Neither,
                 about: "the mean of the honest nodes' estimates of the network's size, in a \
                         scenario with a censorship",
+            },
+            Self::CacheMessagesPerQuestion => MetricSpec {
+                name: "cache_messages_per_question",
+                title: "cache messages per search",
+                unit: Unit::Number,
+                better: Better::Neither,
+                about: "messages per search that store copies of the found records, including the \
+                        answers: Kademlia's caching, and read repair",
             },
             Self::MessagesPerQuestionSimulated => MetricSpec {
                 name: "messages_per_question_simulated",

@@ -16,7 +16,7 @@ const EXCEPTIONS: [(OverlayKind, &str, &str); 2] = [
     (
         OverlayKind::KademliaLab,
         "busiest",
-        "the copies of a popular key's records all go to the same nodes",
+        "caches spread the reads of a popular key, which the formula sends to its replicas",
     ),
 ];
 

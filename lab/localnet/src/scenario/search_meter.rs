@@ -34,6 +34,8 @@ pub struct MeasuredSearches {
     pub messages: f64,
     /// The mean number of bytes per search.
     pub bytes: f64,
+    /// The mean number of messages per search for cache writes, which `messages` leaves out.
+    pub cache_messages: f64,
     /// The superpeers at the end, if this overlay has them.
     pub superpeers: Option<Superpeers>,
 }
@@ -49,6 +51,7 @@ impl From<SearchResults> for MeasuredSearches {
             latency,
             messages,
             bytes,
+            cache_messages: results.cache_messages,
             superpeers: results.superpeers,
         }
     }
@@ -74,9 +77,11 @@ impl RealSearches {
         counts.leaves = online.iter().filter_map(|index| *meter.leaves.get(index)?).collect();
         counts.degree = ends as f64 / f64::from(peers);
         for &mode in modes {
-            let readings = meter.by_process.values();
-            let parts = readings.filter_map(|it| it.searches.get(mode.node_name()));
-            counts.add_searches(mode, sum(parts));
+            let readings = || meter.by_process.values();
+            let searches = readings().filter_map(|it| it.searches.get(mode.node_name()));
+            counts.add_searches(mode, sum(searches));
+            let writes = readings().filter_map(|it| it.cache_writes.get(mode.node_name()));
+            counts.add_cache_writes(mode, sum(writes));
         }
         let after = meter.totals(searcher);
         let before = meter.before.as_ref().unwrap_or(&after);
@@ -129,6 +134,8 @@ struct Reading {
     sent: BTreeMap<String, TrafficInfo>,
     /// The messages of searches, by mode.
     searches: BTreeMap<String, TrafficInfo>,
+    /// The cache writes of searches, by mode.
+    cache_writes: BTreeMap<String, TrafficInfo>,
     /// The number of all received messages, by kind.
     received: BTreeMap<String, u64>,
 }
@@ -137,6 +144,7 @@ struct Reading {
 #[derive(Debug)]
 struct Totals {
     sent: MessageCount,
+    /// The messages of searches, with their cache writes.
     searches: MessageCount,
     /// The number of messages that each node has received.
     received: BTreeMap<NodeId, u64>,
@@ -167,6 +175,7 @@ impl SearchMeter {
         let reading = Reading {
             sent: overlays.traffic,
             searches: overlays.search_traffic,
+            cache_writes: overlays.cache_traffic,
             received: metrics_page::received(page),
         };
         self.by_process.insert((index, pid), reading);
@@ -182,7 +191,9 @@ impl SearchMeter {
         }
         Totals {
             sent: sum(readings().flat_map(|reading| reading.sent.values())),
-            searches: sum(readings().flat_map(|reading| reading.searches.values())),
+            searches: sum(
+                readings().flat_map(|it| it.searches.values().chain(it.cache_writes.values()))
+            ),
             received,
             online_time: searcher.online_time(),
         }

@@ -32,8 +32,9 @@ pub struct SearchResult {
     pub alarm: Option<bool>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
     pub hops: Option<u32>,
-    /// The number of messages that all nodes sent for the search, requests and answers alike. If
-    /// [`search`] was not given all nodes, only the messages that the searching node knows of.
+    /// The number of messages that all nodes sent for the search, requests and answers alike, but
+    /// no cache writes. If [`search`] was not given all nodes, only the messages that the searching
+    /// node knows of.
     pub messages: u64,
     /// The total size of the counted messages; `None` for libp2p's Kademlia, and if [`search`] was
     /// not given all nodes.

@@ -14,11 +14,11 @@ use futures::StreamExt as _;
 use futures::future::join_all;
 use futures::stream::{self, BoxStream, SelectAll};
 use serde::Serialize;
-use synod_dht::Id;
 use synod_dht::content_routing::search_key;
 use synod_dht::search::{Name, Question};
+use synod_dht::{Id, OverlayKind};
 use synod_node::api::client::ClientError;
-use synod_node::api::types::{FindQuestion, FindRequest};
+use synod_node::api::types::{FindQuestion, FindRequest, OverlaysInfo};
 use synod_peer::detail::Detailed;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -59,6 +59,7 @@ pub async fn trace(
 ) -> Result<(SearchResult, Trace), LocalnetError> {
     let own = peer.client.overlays().await.map_err(|error| peer.error(error))?;
     let searcher_id = own.own.id.into();
+    let cache_messages_before = traced_cache_messages(request.mode, &own);
     let others = Vec::from_iter(all.iter().filter(|it| it.status.peer_id != peer.status.peer_id));
     let mut watch = Watch::begin(peer, &others).await?;
     let tables = join_all(others.iter().map(|peer| peer.client.overlays())).await;
@@ -92,9 +93,12 @@ pub async fn trace(
             (message.sent_ms.is_some() || !watched.contains(&message.from))
                 && (message.arrived_ms.is_some() || !watched.contains(&message.to))
         };
-        let is_complete = !all.is_empty()
-            && before.messages + messages.len() as u64 >= after.messages
-            && messages.iter().all(is_whole);
+        let own = peer.client.overlays().await;
+        let cache_messages = own.map_or(0, |own| traced_cache_messages(request.mode, &own));
+        let counted = after.messages.saturating_sub(before.messages)
+            + cache_messages.saturating_sub(cache_messages_before);
+        let is_complete =
+            !all.is_empty() && messages.len() as u64 >= counted && messages.iter().all(is_whole);
         if is_complete || changed_at.elapsed() > LOST_AFTER || ended_at.elapsed() > WAIT_MAX {
             let receivers = BTreeSet::from_iter(messages.iter().map(|it| it.to.clone()));
             let unobserved = &receivers - &watched;
@@ -102,6 +106,14 @@ pub async fn trace(
             return Ok((result, Trace { searcher, searcher_id, key, hops, messages, unobserved }));
         }
     }
+}
+
+/// The messages of a node's cache writes so far, if a trace shows them. It shows only Kademlia's.
+fn traced_cache_messages(mode: OverlayKind, overlays: &OverlaysInfo) -> u64 {
+    if mode != OverlayKind::KademliaLab {
+        return 0;
+    }
+    overlays.cache_traffic.get(mode.node_name()).map_or(0, |sent| sent.messages)
 }
 
 /// The interval between checks whether a trace is complete. Nodes batch their observations for

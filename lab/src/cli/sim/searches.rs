@@ -37,6 +37,12 @@ pub(super) fn table<'a>(
             beside(Some(results.busiest), theory.map(|it| it.busiest), 2),
         ];
         table.add_row(row.into_iter().skip(first_column));
+        if !has_seeds && results.cache_messages > 0.0 {
+            notes.push(format!(
+                "In {overlay}, cache writes take {:.1} more messages per search.",
+                results.cache_messages
+            ));
+        }
         notes.extend(results.superpeers.filter(|_| !has_seeds).map(|superpeers| {
             format!(
                 "{} superpeers at the end, with {:.1} leaves on average and {} at most; {:.1} \

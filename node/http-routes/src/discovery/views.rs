@@ -35,6 +35,9 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
                 (mode.node_name().to_owned(), traffic(count))
             })
             .collect(),
+        cache_traffic: (overlays.traffic.cache_writes.iter())
+            .map(|(mode, count)| (mode.node_name().to_owned(), traffic(*count)))
+            .collect(),
         added: machine.added().map(str::to_owned).collect(),
         added_tables: (machine.added_searches().iter())
             .map(|added| {

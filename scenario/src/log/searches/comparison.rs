@@ -27,15 +27,16 @@ pub struct ComparisonFigures {
     pub hops: Option<f64>,
     /// The time from a query until a holder has answered.
     pub latency: Option<Latency>,
-    /// The number of messages per query, including responses and the questions to holders. In
-    /// Kademlia, the copies that a reader stores on the path count, too.
+    /// The number of messages per query, including responses and the questions to holders, but
+    /// not the [cache writes](SearchResults::cache_messages).
     pub messages_per_question: f64,
     /// The encoded bytes of these messages per query, without framing.
     pub bytes_per_question: f64,
     /// The distribution of received messages over the peers.
     pub load: MessageLoad,
-    /// All other messages sent from the first search on, per online peer and second: maintenance of
-    /// tables, catalogues and views, including repairs and republication.
+    /// The messages sent from the first search on that are neither of searches nor of their cache
+    /// writes, per online peer and second: maintenance of tables, catalogues and views, including
+    /// repairs and republication.
     pub upkeep_messages_per_peer_s: f64,
     /// The encoded bytes of this maintenance traffic, per online peer and second.
     pub upkeep_bytes_per_peer_s: f64,
@@ -81,8 +82,11 @@ impl Comparison {
             messages_per_question: searches.messages,
             bytes_per_question: searches.bytes,
             load: MessageLoad::of(received),
-            upkeep_messages_per_peer_s: upkeep(sent.messages, searches.messages),
-            upkeep_bytes_per_peer_s: upkeep(sent.bytes, searches.bytes),
+            upkeep_messages_per_peer_s: upkeep(
+                sent.messages,
+                searches.messages + searches.cache_messages,
+            ),
+            upkeep_bytes_per_peer_s: upkeep(sent.bytes, searches.bytes + searches.cache_bytes),
             publish_messages_per_copy: searches.publishing,
             digest: 0,
         };

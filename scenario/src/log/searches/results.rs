@@ -25,12 +25,18 @@ pub struct SearchResults {
     pub hops: Option<f64>,
     /// The time from a search to its success.
     pub latency: Option<Latency>,
-    /// The messages of a search, including the answers and the questions to holders.
+    /// The messages of a search, including the answers and the questions to holders, but not
+    /// its cache writes.
     pub messages: f64,
     /// Their bytes, without framing.
     pub bytes: f64,
     /// How many of them go to the peer that gets the most, for each search.
     pub busiest: f64,
+    /// The messages with which a search stores copies of the records that it has found, including
+    /// the answers: Kademlia's caching, and read repair in both DHTs.
+    pub cache_messages: f64,
+    /// Their bytes, without framing.
+    pub cache_bytes: f64,
     /// The messages that it took to publish a provider record before the searches. Only tables have
     /// records.
     pub publishing: Option<f64>,
@@ -75,6 +81,11 @@ impl OverlayCounts {
     pub fn add_searches(&mut self, overlay: OverlayKind, searches: MessageCount) {
         self.tallies.push((overlay, Tally { searches, ..Tally::default() }));
     }
+
+    /// Adds the cache writes of an overlay's searches.
+    pub fn add_cache_writes(&mut self, overlay: OverlayKind, cache_writes: MessageCount) {
+        self.tallies.push((overlay, Tally { cache_writes, ..Tally::default() }));
+    }
 }
 
 impl SearchLog {
@@ -110,6 +121,8 @@ impl SearchLog {
             messages: per_search(tallies().map(|it| it.searches.messages).sum()),
             bytes: per_search(tallies().map(|it| it.searches.bytes).sum()),
             busiest: per_search((0..peers).map(load_of).max().unwrap_or(0)),
+            cache_messages: per_search(tallies().map(|it| it.cache_writes.messages).sum()),
+            cache_bytes: per_search(tallies().map(|it| it.cache_writes.bytes).sum()),
             publishing: (records > 0 && modes.iter().any(|mode| mode.table().is_some()))
                 .then(|| publishing as f64 / records as f64),
             superpeers: modes
@@ -161,8 +174,10 @@ impl Latency {
 /// The messages of an overlay so far.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tally {
-    /// Those of searches.
+    /// Those of searches, without their cache writes.
     pub(crate) searches: MessageCount,
+    /// The cache writes of searches, and their answers.
+    pub(crate) cache_writes: MessageCount,
     /// By peer: the messages of searches that were sent to it.
     pub(crate) load: Vec<u32>,
     /// The number of those that published records before the first search.

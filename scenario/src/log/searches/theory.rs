@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use synod_dht::OverlayKind;
 use synod_dht::content_routing::Wiring;
-use synod_dht::overlay::ENTRIES_MAX;
 use synod_dht::search::flood::Strategy;
 
 use super::Search;
@@ -96,13 +95,12 @@ impl SearchTheory {
                 let k = f64::from(wiring.k);
                 let hops = (libm::log2(peers) / (libm::log2(k) + 1.0)).max(1.0);
                 let parallel = f64::from(wiring.alpha) * hops;
-                // A lookup then asks all of the k closest. A read ends at the first records, and
-                // stores each at a node on its path, if it had more than one hop (Maymounkov and
-                // Mazières 2002, section 2.3).
+                // A lookup then asks all of the k closest. A read ends at the first records
+                // (Maymounkov and Mazières 2002, section 2.3). Its cache writes are counted apart.
                 let requests = if holders == 0.0 {
                     (parallel + k - f64::from(wiring.alpha)).min(peers - 1.0)
                 } else {
-                    parallel + (hops - 1.0).min(1.0) * holders.min(ENTRIES_MAX as f64)
+                    parallel
                 };
                 spread_evenly(2.0 * requests + asking, hops, peers)
             }

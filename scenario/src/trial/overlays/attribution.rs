@@ -31,8 +31,16 @@ struct Request {
     key: Id,
     purpose: Purpose,
     is_open: bool,
-    /// The messages that have no answer yet. `None` stands for the exchange of content.
-    unanswered: Vec<(Option<OverlayKind>, u32)>,
+    unanswered: Vec<Sent>,
+}
+
+/// A message that expects an answer.
+#[derive(Clone, Copy)]
+struct Sent {
+    /// The overlay that has numbered it, or `None` for the exchange of content.
+    part: Option<OverlayKind>,
+    number: u32,
+    is_store: bool,
 }
 
 impl Attribution {
@@ -72,41 +80,45 @@ impl Attribution {
             return;
         }
         let part = OverlayKind::of_message(message);
-        let purpose = match Role::of(message) {
+        let role = Role::of(message);
+        let attributed = match role {
             Role::Answer(number) => to.first().and_then(|to| self.on_answer(*to, part, number)),
-            Role::Request(key, number) => self.on_request(from, part, key, number, to.len()),
-            Role::Search => part.map(Purpose::Search),
+            Role::Request(key, number) | Role::Store(key, number) => {
+                let is_store = matches!(role, Role::Store(..));
+                let purpose = self.on_request(from, key, Sent { part, number, is_store }, to.len());
+                purpose.map(|purpose| (purpose, is_store))
+            }
+            Role::Search => part.map(|mode| (Purpose::Search(mode), false)),
             Role::Upkeep => None,
         };
+        let Some((purpose, is_store)) = attributed else { return };
         let mode = match purpose {
-            Some(Purpose::Record) => part,
-            Some(Purpose::Search(mode)) => Some(mode),
-            None => return,
+            Purpose::Record => part,
+            Purpose::Search(mode) => Some(mode),
         };
         let Some((_, tally)) = self.tallies.iter_mut().find(|(of, _)| Some(*of) == mode) else {
             return;
         };
         let count = to.len() as u64;
-        if purpose == Some(Purpose::Record) {
+        if purpose == Purpose::Record {
             tally.publishing += count;
             return;
         }
         // One more byte says that the message is one of an overlay.
-        tally.searches.add(count, count * (1 + message.encoded_len() as u64));
+        let bytes = count * (1 + message.encoded_len() as u64);
+        if is_store {
+            tally.cache_writes.add(count, bytes);
+            return;
+        }
+        tally.searches.add(count, bytes);
         tally.load.resize(self.peers, 0);
         for peer in to {
             tally.load.get_mut(peer.0 as usize).into_iter().for_each(|load| *load += 1);
         }
     }
 
-    fn on_request(
-        &mut self,
-        from: PeerId,
-        part: Option<OverlayKind>,
-        key: Id,
-        number: u32,
-        copies: usize,
-    ) -> Option<Purpose> {
+    fn on_request(&mut self, from: PeerId, key: Id, sent: Sent, copies: usize) -> Option<Purpose> {
+        let part = sent.part;
         let fits = |purpose| match (purpose, part) {
             (Purpose::Record, part) => part.is_some(),
             (Purpose::Search(mode), Some(table)) => mode == table,
@@ -116,19 +128,26 @@ impl Attribution {
         let is_for = |own: Id| own == key || (has_regions && explores(key, own));
         let mut requests = self.open[from.0 as usize].iter_mut().rev();
         let request = requests.find(|it| it.is_open && is_for(it.key) && fits(it.purpose))?;
-        request.unanswered.extend(std::iter::repeat_n((part, number), copies));
+        request.unanswered.extend(std::iter::repeat_n(sent, copies));
         Some(request.purpose)
     }
 
-    fn on_answer(&mut self, to: PeerId, part: Option<OverlayKind>, number: u32) -> Option<Purpose> {
+    /// Returns the purpose of the answered message, and whether that message stores records.
+    fn on_answer(
+        &mut self,
+        to: PeerId,
+        part: Option<OverlayKind>,
+        number: u32,
+    ) -> Option<(Purpose, bool)> {
         let requests = self.open.get_mut(to.0 as usize)?;
-        let purpose = requests.iter_mut().find_map(|request| {
-            let index = request.unanswered.iter().position(|it| *it == (part, number))?;
-            request.unanswered.swap_remove(index);
-            Some(request.purpose)
+        let attributed = requests.iter_mut().find_map(|request| {
+            let is_answered = |sent: &Sent| sent.part == part && sent.number == number;
+            let index = request.unanswered.iter().position(is_answered)?;
+            let sent = request.unanswered.swap_remove(index);
+            Some((request.purpose, sent.is_store))
         })?;
         drop_finished(requests);
-        Some(purpose)
+        Some(attributed)
     }
 }
 

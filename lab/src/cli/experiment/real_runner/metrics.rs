@@ -25,8 +25,11 @@ pub(super) fn of_searches() -> impl Iterator<Item = MetricId> {
     use SearchMetric::{LoadMaxOverMean, LoadMean, LoadTopShare, PublishMessagesPerCopy};
     let last = [LoadMean, LoadMaxOverMean, LoadTopShare, PublishMessagesPerCopy];
     let all = || SearchMetric::ALL.iter().copied();
-    let first = all().filter(move |it| it.is_of_comparisons() && !last.contains(it));
-    let last = last.into_iter().chain(all().filter(|it| it.simulation_of().is_some()));
+    let cache = SearchMetric::CacheMessagesPerQuestion;
+    let first =
+        all().filter(move |it| it.is_of_comparisons() && !last.contains(it) && *it != cache);
+    let simulated = all().filter(|it| it.simulation_of().is_some());
+    let last = last.into_iter().chain(simulated).chain([cache]);
     let processes = OF_PROCESSES.map(MetricId::Chain);
     first.map(MetricId::Search).chain(processes).chain(last.map(MetricId::Search))
 }
