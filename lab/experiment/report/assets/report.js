@@ -92,6 +92,8 @@
         heading.setAttribute("aria-sort", isUp ? "ascending" : "descending");
         const rows = [...table.tBodies[0].rows].map((row) => ({ row, key: key(row.cells[column]) }));
         rows.sort((one, other) => compare(one.key, other.key, isUp ? 1 : -1));
+        // The rules between families belong to the first order.
+        for (const { row } of rows) row.classList.remove("first");
         table.tBodies[0].append(...rows.map(({ row }) => row));
       });
     });
@@ -124,8 +126,8 @@
     return String(one).localeCompare(String(other), undefined, { numeric: true }) * direction;
   }
 
-  // Keeps the columns of the axes in place when a wide table is scrolled sideways, unless they take up half of its width. Their positions are
-  // only known after the layout.
+  // Keeps the columns of the axes in place when a wide table is scrolled sideways, unless they take up half of its width. Then only the first
+  // stays, by the style sheet. Their positions are only known after the layout.
   function pinAxes() {
     const table = document.getElementById("means");
     if (!table) return;
@@ -194,7 +196,7 @@
     const alongs = axes.map(({ name }, number) => [number, name]);
     if (runs.length > 1 || axes.length === 0) alongs.push([RUN, "run"]);
     const along = chooser(form, "Horizontal axis", alongs);
-    along.value = String(Math.max(axes.findIndex((axis) => axis.isNumeric), axes.length > 0 ? 0 : RUN));
+    along.value = String(firstAlong(metrics[metric.value]));
     const logX = switcher(form, "logarithmic horizontal axis", false);
     const firstMeans = points.map((point) => point.figures[metrics[metric.value].name]?.mean).filter((mean) => mean != null);
     const [least, most] = [Math.min, Math.max].map((pick) => firstMeans.reduce((one, other) => pick(one, other), firstMeans[0]));
@@ -242,6 +244,17 @@
       drawn = drawLines(canvas, { ...lines, all: lines.all.slice(0, LINES_MAX) }, how);
     }
     return { draw };
+  }
+
+  // The horizontal axis with which the plot begins: one on which the metric has several values. A numeric axis comes first, then the
+  // compared one, then any other, and then the runs.
+  function firstAlong(metric) {
+    const measured = points.filter((point) => point.figures[metric.name]?.mean != null);
+    const varies = (number) => new Set(measured.map((point) => point.place[number]).filter((value) => value >= 0)).size > 1;
+    const varying = [...axes.keys()].filter(varies);
+    const numeric = varying.find((number) => axes[number].isNumeric);
+    const compared = varying.find((number) => axes[number].name === runs[0].summary.answer.compared);
+    return numeric ?? compared ?? varying[0] ?? (runs.length > 1 || axes.length === 0 ? RUN : 0);
   }
 
   function switcher(form, name, isOn) {

@@ -2,7 +2,8 @@
 exception, console error and request, can click like a user, and needs only Python's standard library. It also breaks a report in several
 ways, and fails if it does not find a fault then.
 
-`page.py --labels CHROMIUM REPORT...` checks only the first screen, the layout and the labels of any reports."""
+`page.py --labels CHROMIUM REPORT...` checks only what holds for any report: the first screen, the layout, the labels, the downloads,
+the order of families and the first axis of the plot."""
 
 import base64
 import fcntl
@@ -21,6 +22,8 @@ WAIT_S_MAX = 60
 CELLS = 30
 # The browser rounds the height of a line of text to whole pixels.
 ROUNDING_PX = 1
+# How the files of a figure begin.
+FILE_STARTS = {".svg": rb"<svg [^>]*xmlns=", ".pdf": rb"%PDF-", ".csv": rb"(series|case),"}
 
 
 class Chromium:
@@ -127,6 +130,22 @@ class Chromium:
             for kind in ["mousePressed", "mouseReleased"]:
                 self.call("Input.dispatchMouseEvent", type=kind, button="left", clickCount=1, **place)
 
+    def download(self, selector):
+        """Clicks a link, and returns the name and the content of the file that the browser saves."""
+        with tempfile.TemporaryDirectory() as folder:
+            session, self.session = self.session, None
+            self.call("Browser.setDownloadBehavior", behavior="allow", downloadPath=folder)
+            self.session = session
+            self.mouse(selector)
+            end = time.monotonic() + WAIT_S_MAX
+            while time.monotonic() < end:
+                # An unfinished download has another ending, or is still empty.
+                for path in pathlib.Path(folder).iterdir():
+                    if path.suffix in FILE_STARTS and (content := path.read_bytes()):
+                        return path.name, content
+                time.sleep(0.05)
+        raise RuntimeError(f"a click on {selector} saves no file")
+
     def picture(self, path):
         self.value("window.scrollTo(0, 0)")
         data = self.call("Page.captureScreenshot", format="png", captureBeyondViewport=True)["data"]
@@ -144,7 +163,7 @@ class Chromium:
                     yield f"console: {params['args']}"
                 case "Log.entryAdded", params if params["entry"]["level"] in ["error", "warning"]:
                     yield f"log: {params['entry']['text']}"
-                case "Network.requestWillBeSent", params if params["request"]["url"] != address:
+                case "Network.requestWillBeSent", params if params["request"]["url"] != address and not params["request"]["url"].startswith("data:"):
                     yield f"request: {params['request']['url']}"
                 case "Page.javascriptDialogOpening", _:
                     yield "a dialogue opened"
@@ -199,6 +218,61 @@ def look_at_layout(browser):
     if markdown:
         yield f"raw Markdown shows: {markdown.group()[:200]}"
     yield from look_at_labels(browser)
+
+
+def look_at_first_columns(browser):
+    """Yields the tables of the open and unfolded report whose rows lose their names on a narrow screen."""
+    browser.resize(400, 800)
+    yield from browser.value(
+        "return [...document.querySelectorAll('.wide:not(.readout)')].filter((wide) => wide.checkVisibility()).flatMap((wide) => {"
+        " const table = wide.querySelector('table'); const column = table.classList.contains('families') ? 1 : 0;"
+        " wide.scrollLeft = wide.scrollWidth; const frame = wide.getBoundingClientRect();"
+        " const cells = [table.rows[0], ...table.tBodies[0].rows].map((row) => row.cells[column]);"
+        f" const isLost = cells.some((cell) => cell.getBoundingClientRect().left < frame.left - {ROUNDING_PX}); wide.scrollLeft = 0;"
+        " return isLost ? [`the column ${cells[0].textContent} scrolls out of view at 400 pixels`] : []; });"
+    )
+    browser.resize(1280, 1000)
+
+
+def look_at_downloads(browser):
+    """Yields what is wrong with the downloads of the open report's figures."""
+    links = browser.value("return [...document.querySelectorAll('figure')].map((it) => it.querySelectorAll('a[download][href^=\"data:\"]').length);")
+    if set(links) != {len(FILE_STARTS)}:
+        yield "a figure does not have its files within the page"
+        return
+    for ending, start in FILE_STARTS.items():
+        name, content = browser.download(f"figure a[download$='{ending}']")
+        if name != f"figure-1{ending}" or not re.match(start, content):
+            yield f"the first figure downloads as {name}, which begins with {content[:40]}"
+
+
+def look_at_families(browser):
+    """Yields what is wrong with the order of families, if the open report has them."""
+    families = "return [...document.querySelector('.families')?.querySelectorAll('.family') ?? []].map((cell) => cell.textContent.toLowerCase());"
+    if not browser.value(families):
+        return
+    for is_descending in [False, True]:
+        browser.mouse(".families thead th button")
+        names = browser.value(families)
+        if names != sorted(names, reverse=is_descending):
+            yield f"a click on the heading does not sort the families: {names}"
+
+
+def look_at_first_axis(browser):
+    """Yields a fault if the plot of the open report begins on an axis with one value, although another has several."""
+    axis = browser.value("return document.querySelectorAll('#plot select')[1]?.selectedOptions[0].textContent;")
+    # Each filter has the option "all" beside the values of its axis. The first filter is that of metrics.
+    counts = browser.value(
+        "return [...document.querySelectorAll('#filters label')].slice(1).map((label) => [label.firstChild.textContent, label.lastChild.length - 1]);"
+    )
+    if dict(counts).get(axis) == 1 and any(count > 1 for _, count in counts):
+        yield f"the plot begins on the axis {axis}, which has one value"
+
+
+def look_at_any(browser):
+    """Yields the faults that any open report can have."""
+    for check in [look_at_layout, look_at_first_columns, look_at_downloads, look_at_families, look_at_first_axis]:
+        yield from check(browser)
 
 
 def look(browser):
@@ -301,7 +375,7 @@ def faults(browser, path, scheme="light"):
     browser.open(path, scheme)
     found = []
     try:
-        found.extend(look_at_layout(browser))
+        found.extend(look_at_any(browser))
         found.extend(look(browser))
     except RuntimeError as error:
         found.append(str(error))
@@ -317,6 +391,8 @@ def broken(text):
     yield "a label beyond the edge", text.replace(label, re.sub(r' x="\d+"', ' x="-40"', label), 1)
     yield "a figure below the first screen", text.replace("<main>", '<main><div style="height: 900px"></div>', 1)
     yield "a clipped table", text.replace("<table", '<table style="min-width: 1300px"', 1)
+    yield "a first column that scrolls away", text.replace("position: sticky; left: 0;", "", 1)
+    yield "a figure that needs a file beside the page", text.replace('href="data:', 'href="plots/', 1)
     yield "raw Markdown", text.replace("<main>", "<main>`synod`", 1)
     yield "no uPlot", text.replace(plot, "")
     yield "a console error", text.replace('"use strict";\n(() => {', '"use strict";\nconsole.error("broken");\n(() => {', 1)
@@ -358,7 +434,7 @@ def check_layout(program, *reports):
     try:
         for path in reports:
             browser.open(path, "light")
-            found = [*look_at_layout(browser), *browser.complaints(path)]
+            found = [*look_at_any(browser), *browser.complaints(path)]
             print(f"{path}: {'; '.join(found) or 'no faults'}")
             wrong += len(found)
     finally:

@@ -1,6 +1,8 @@
 //! The report of one execution: its answer, the main figure, one table, further figures, and then
 //! the method, folded.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use maud::{Markup, html};
 use synod_experiment::format::{paper_names, title};
 use synod_experiment::summary::{Summary, Table};
@@ -11,18 +13,17 @@ use super::published::published;
 use super::table::{answer_table, table_notes, with_notes};
 use crate::figures::{ReportFigure, figures};
 use crate::frame::{self, folded, prose};
-use crate::outputs::figure_file;
 use crate::summary_plots;
 
 /// The report of an execution, under its label if it has one. `has_files` says whether the files of
-/// its figures and tables lie beside the page.
+/// its tables lie beside the page.
 pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -> Markup {
     let opening = &summary.answer.opening;
     let figures = figures(summary);
     let numbered = Vec::from_iter(figures.iter().enumerate());
     let (main, further) = numbered.split_at(numbered.len().min(1));
     let table = Table::main(summary);
-    let show = |(index, it): &(usize, &ReportFigure)| figure(*index, &it.figure, has_files);
+    let show = |(index, it): &(usize, &ReportFigure)| figure(*index, &it.figure);
     html! {
         section {
             @if let Some(label) = label { h2 { "Result of " (label) } }
@@ -60,16 +61,25 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
 
 const PAIRED: &str = "Runs are compared seed by seed, so close values can differ.";
 
-fn figure(index: usize, figure: &Figure, has_files: bool) -> Markup {
+/// A figure with links that download it. The links contain the files, so that they work wherever
+/// the page is. As in the folder, the drawings have the names that papers use, and the CSV the ids.
+fn figure(index: usize, figure: &Figure) -> Markup {
+    let number = index + 1;
+    let named = figure.reworded(paper_names);
+    let files = [
+        ("svg", "image/svg+xml", named.svg().into_bytes()),
+        ("pdf", "application/pdf", named.pdf()),
+        ("csv", "text/csv", figure.csv().into_bytes()),
+    ];
     let caption = html! {
-        "Figure " (index + 1) "."
-        @if has_files {
-            " " a href=(figure_file(index, "svg")) { "SVG" }
-            " " a href=(figure_file(index, "pdf")) { "PDF" }
-            " " a href=(figure_file(index, "csv")) { "CSV" }
+        "Figure " (number) "."
+        @for (extension, media_type, bytes) in &files {
+            @let name = format!("figure-{number}.{extension}");
+            @let address = format!("data:{media_type};base64,{}", STANDARD.encode(bytes));
+            " " a download=(name) href=(address) { (extension.to_uppercase()) }
         }
     };
-    frame::figure(&figure.reworded(paper_names), caption)
+    frame::figure(&named, caption)
 }
 
 fn method(summary: &Summary) -> Markup {

@@ -24,7 +24,7 @@ pub(super) fn table_notes(table: &Table, has_files: bool) -> Markup {
 pub(super) fn answer_table(table: &Table) -> Markup {
     html! {
         div class="wide answer" tabindex="0" {
-            table {
+            table class=[table.has_families().then_some("families")] {
                 thead {
                     tr {
                         (headings(table.has_families().then_some("family")))
@@ -34,7 +34,11 @@ pub(super) fn answer_table(table: &Table) -> Markup {
                 tbody {
                     @for (index, row) in table.rows.iter().enumerate() {
                         tr class=[table.family_beginning_at(index).map(|_| "first")] {
-                            @if let Some(family) = &row.family { td class="none" { (family) } }
+                            @if let Some(family) = &row.family {
+                                td class="family" { (family) }
+                            } @else if table.has_families() {
+                                (dashes(1))
+                            }
                             @for (column, entry) in table.columns.iter().zip(&row.entries) {
                                 @if column.kind == ColumnKind::Label {
                                     th scope="row" { (paper_names(&entry.text)) }

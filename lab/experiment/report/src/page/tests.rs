@@ -237,6 +237,8 @@ fn the_page_loads_nothing() {
         assert!(!style.contains("@import"));
     }
     let markup = html.replace(super::PLOT_SCRIPT, "").replace(super::SCRIPT, "");
+    // The downloads of figures are part of the page.
+    let markup = markup.replace("href=\"data:", "");
     for address in ["src=", "href=", "http://", "https://", "<link", "<iframe"] {
         assert!(!markup.contains(address), "the page must not contain {address}");
     }
