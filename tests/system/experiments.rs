@@ -468,7 +468,7 @@ fn a_comparison_with_a_plugin_says_that_it_has_no_replicas() {
     assert!(is_warned(&answer("chord,pastry")));
     assert!(!is_warned(&answer("chord")));
     let alone = answer("pastry");
-    assert!(!is_warned(&alone) && !alone["assumptions"].to_string().contains("3 replicas"));
+    assert!(!is_warned(&alone) && !alone["assumptions"].to_string().contains("replicas = 3"));
 }
 
 #[test]

@@ -6,11 +6,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_dht::OverlayKind;
-use synod_scenario::Scenario;
 use synod_scenario::metrics::Figures;
 use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
 use synod_sim::model::{Churn, ModelError, Span};
-use synod_text::list;
 
 /// The section `[search]`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -95,6 +93,25 @@ impl SearchConfig {
         settings
     }
 
+    /// The fields that have an effect, with their defaults.
+    pub(crate) fn fields_in_effect(&self) -> toml::Table {
+        let settings = self.settings();
+        let complete = Self {
+            timeout: Some(Span::from_nanos(settings.timeout.as_nanos() as u64)),
+            replicas: Some(settings.replicas).filter(|_| !self.is_plugin()),
+            redundancy: settings.redundancy.or(Some(settings.replicas)),
+            leaves: Some(settings.leaves),
+            superpeer_degree: Some(settings.superpeer_degree),
+            ttl: Some(settings.ttl),
+            replace_neighbours: Some(settings.replace_neighbours),
+            stable_servers: Some(settings.stable_servers),
+            ..self.clone()
+        };
+        let mut fields = toml::Table::try_from(complete).unwrap_or_default();
+        fields.retain(|field, _| self.uses(field));
+        fields
+    }
+
     /// The overlay that `mode` names, if this program has it.
     pub(crate) fn overlay(&self) -> Option<OverlayKind> {
         OverlayKind::in_scenarios(&self.mode)
@@ -119,7 +136,7 @@ impl SearchConfig {
     }
 
     /// The largest number of nodes that a flood can reach over the four links that each node has.
-    pub(crate) fn flood_reach(&self) -> f64 {
+    fn flood_reach(&self) -> f64 {
         2.0 * (3_f64.powi(self.settings().ttl.into()) - 1.0)
     }
 
@@ -137,25 +154,6 @@ impl SearchConfig {
         let comparison = compare::run(&config, settings, &|| stop.load(Ordering::Relaxed));
         Ok(comparison.as_ref().map(Figures::of_searches))
     }
-}
-
-/// The searches of a scenario in words, if it has any.
-pub(crate) fn describe(scenario: &Scenario) -> Option<String> {
-    let searches = scenario.searches.as_ref()?;
-    let kinds = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
-    let overlays = match &Vec::from_iter(kinds.map(|name| OverlayKind::label_of(name)))[..] {
-        [] => String::new(),
-        [only] => format!(" in {only}"),
-        several => format!(" in {} by turns, measured together", list(several, "and")),
-    };
-    let item = match &searches.censorship {
-        Some(_) => " for one item, whose Sybils have joined before it is published",
-        None => "",
-    };
-    Some(format!(
-        "{} searches{overlays}{item}, from {} on; all of them count",
-        searches.count, searches.from
-    ))
 }
 
 const fn default_popularity() -> f64 {

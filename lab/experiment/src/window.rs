@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use serde::Serialize;
 use synod_consensus::engine::{Makers, params_of};
 use synod_dht::OverlayKind;
 use synod_scenario::Scenario;
@@ -133,7 +134,8 @@ const MAINTENANCE: [MetricId; 3] = [
 const BLOCKS_MIN: u32 = 30;
 
 /// The times of a scenario's run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct Window {
     /// The time before the measurement.
     pub warm_up: Span,

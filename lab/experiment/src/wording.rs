@@ -13,9 +13,8 @@ mod published;
 mod tables;
 mod thresholds;
 
-use self::assumptions::Topic;
 pub use self::conditions::describe_network;
-pub use self::published::{PublishedTable, published_tables};
+pub use self::published::published_tables;
 use crate::attack::{AttackKind, confirmations_needed};
 use crate::findings::claims::{HeldClaim, Piece};
 use crate::findings::{Evidence, Findings};
@@ -29,7 +28,7 @@ pub(crate) fn answer(evidence: Evidence<'_>, findings: Findings<'_>) -> Answer {
     let sentences = Vec::from_iter(findings.claims.iter().map(|it| claim(it, &findings)));
     let (cautions, mut notes) = cautions::sentences(evidence, &findings);
     // Without faults, it is enough that the assumptions have these settings.
-    if cells.iter().filter_map(GridCell::scenario).any(|it| assumptions::faults(it).is_some()) {
+    if cells.iter().filter_map(GridCell::scenario).any(assumptions::has_faults) {
         notes.extend(leaders::sentences(summary, cells));
     }
     let mut verdict = sentences.clone();
@@ -75,7 +74,7 @@ pub(crate) fn answer(evidence: Evidence<'_>, findings: Findings<'_>) -> Answer {
         published: findings.published,
         panels: findings.panels,
         plots: findings.plots,
-        assumptions: assumed(evidence),
+        assumptions: assumptions::of(evidence),
         left_out: manifest.origin.left_out.clone(),
         command: command.unwrap_or_else(|| format!("synod run experiment.toml{real}")),
     };
@@ -100,16 +99,6 @@ fn claim(claim: &HeldClaim<'_>, findings: &Findings<'_>) -> String {
     }
     let place = format::place(&findings.rows.summary.axes, &findings.reference, &axes);
     format!("With {place}: {sentence}")
-}
-
-fn assumed(
-    Evidence { summary, experiment, manifest, cells, .. }: Evidence<'_>,
-) -> Vec<(String, String)> {
-    let mut assumptions = assumptions::of(summary, experiment, cells);
-    if manifest.origin.models == 0 {
-        assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
-    }
-    assumptions.into_iter().map(|(topic, text)| (topic.to_string(), text)).collect()
 }
 
 /// The confirmations that a merchant needs against each share of the hash rate in the grid, at each

@@ -192,7 +192,7 @@ fn real_nodes_run_the_engines_and_links_of_the_simulated_comparison() {
 #[test]
 fn a_report_takes_the_route_of_blocks_from_the_engine() {
     let blocks = |engine: &str| {
-        assumed("Blocks", presets::CONSENSUS, &format!("peers=4 network=wan engine={engine}"))
+        assumed("Routes", presets::CONSENSUS, &format!("peers=4 network=wan engine={engine}"))
     };
     assert!(blocks("pbft").contains("sent by the leader"));
     assert!(blocks("bullshark").contains("derived by each validator"));
@@ -242,9 +242,9 @@ fn a_report_states_the_settings_of_leaders_whether_they_are_set_or_not() {
 #[test]
 fn a_report_states_the_defaults_of_engines_and_the_bundles() {
     let only = "peers=10 crashed=0 silent=0 engine=slots,snowman";
-    let text = assumed("Consensus", presets::THROUGHPUT, only)
-        + &assumed("Transactions", presets::THROUGHPUT, only);
-    for part in ["epoch slots: 8", "alpha: 15", "512 B each", "`load.bundle`"] {
+    let text =
+        assumed("Engine", presets::THROUGHPUT, only) + &assumed("Load", presets::THROUGHPUT, only);
+    for part in ["epoch_slots = 8", "alpha = 15", "transaction-bytes = 512", "bundle = "] {
         assert!(text.contains(part), "{text}");
     }
 }

@@ -36,16 +36,6 @@ pub(super) fn table(
     table_within(shell, TerminalSize::of(shell).map(|size| size.columns), header, rows, optional)
 }
 
-/// Like [`table`], but at most [`TEXT_COLUMNS`] wide, also in a file.
-pub(super) fn narrow_table(
-    shell: Shell,
-    header: &[&str],
-    rows: &[Vec<Cell>],
-    optional: &[&str],
-) -> String {
-    table_within(shell, Some(text_columns(shell)), header, rows, optional)
-}
-
 /// Breaks a paragraph into lines that fit the terminal and are at most [`TEXT_COLUMNS`] long.
 pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
     let text = escape::line(paragraph);

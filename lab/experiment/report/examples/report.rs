@@ -101,6 +101,7 @@ fn summary(place: Platform, suffix: &str) -> Summary {
         ],
         metrics: metrics(&name),
         growths: growths(&name),
+        doublings: Vec::new(),
         failures: failures(place, &name),
         cells,
     }

@@ -6,7 +6,6 @@ mod answer;
 mod grid;
 mod growths;
 mod means;
-mod published;
 mod table;
 mod text;
 

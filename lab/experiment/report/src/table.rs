@@ -284,12 +284,9 @@ fn answer_table(table: &Table) -> Vec<String> {
 fn published(summary: &Summary) -> Vec<String> {
     let tables = published_tables(summary);
     let mut blocks = Vec::from_iter((!tables.is_empty()).then(|| "## Published points".to_owned()));
-    let line = |texts: &[String]| row(texts.iter().map(|text| escape::markdown(text)).collect());
-    for table in tables {
-        let header = [&table.axes[..], &table.columns.map(str::to_owned)].concat();
-        let mut lines = vec![line(&header), row(vec!["---".to_owned(); header.len()])];
-        lines.extend(table.rows.iter().map(|texts| line(texts)));
-        blocks.extend([escape::markdown(&table.caption), lines.join("\n")]);
+    for table in &tables {
+        blocks.push(escape::markdown(&table.caption));
+        blocks.extend(answer_table(table));
     }
     blocks
 }

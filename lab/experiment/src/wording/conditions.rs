@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use synod_scenario::Scenario;
-use synod_sim::model::Distribution;
+use synod_sim::model::{Distribution, Rate, Span};
 use synod_text::{capitalised, number, percent};
 
-use super::assumptions::{bandwidth, time};
+use super::engines;
 use crate::Experiment;
 use crate::format::{self, amount};
 use crate::grid::{GridCell, Workload};
@@ -25,7 +25,7 @@ pub fn describe_network(scenario: &Scenario) -> Vec<String> {
 }
 
 /// The number of nodes: `16 simulated peers`. `None` for attacks, which have no such number.
-pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
+fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     let counts = || cells.iter().filter_map(|cell| cell_peers(cell));
     let (least, most) = (counts().min()?, counts().max()?);
     let place = match summary.place {
@@ -130,7 +130,7 @@ fn load(experiment: &Experiment, scenario: &Scenario) -> Option<String> {
         (Some(knee), ..) => format!("a load of {} of the capacity", percent(knee.share)),
         (None, Some(clients), _) => format!("{} clients", clients.count),
         (None, None, _) if !load.changes.is_empty() => "a changing rate".to_owned(),
-        (None, None, None) => format!("the arcases of `{}`", load.times.as_ref()?),
+        (None, None, None) => format!("the arrivals of `{}`", load.times.as_ref()?),
         (None, None, Some(rate)) => format::payments_per_second(&number(rate)),
     })
 }
@@ -156,10 +156,10 @@ fn facts(cell: &GridCell) -> Vec<String> {
 }
 
 fn chain_facts(scenario: &Scenario) -> Vec<String> {
-    let is_faultless = super::assumptions::faults(scenario).is_none();
+    let is_faultless = !super::assumptions::has_faults(scenario);
     let facts = [
         is_faultless.then(|| "no faults".to_owned()),
-        scenario.chain.enabled.then(|| super::assumptions::when_payments_count(scenario)),
+        scenario.chain.enabled.then(|| when_payments_count(scenario)),
         scenario.searches.as_ref().map(|it| format!("{} searches in each run", it.count)),
     ];
     link_facts(scenario).into_iter().chain(facts.into_iter().flatten()).collect()
@@ -202,4 +202,25 @@ fn run_counts(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
     let counts: Vec<u32> = summaries.map(|cell| cell.runs).filter(|runs| *runs > 0).collect();
     let (least, most) = (counts.iter().min()?, counts.iter().max()?);
     Some(if least == most { least.to_string() } else { format!("{least} to {most}") })
+}
+
+/// When blocks come, and when their transactions count.
+fn when_payments_count(scenario: &Scenario) -> String {
+    if scenario.chain.engine.about().is_final() {
+        return "a transaction counts once it is committed".to_owned();
+    }
+    let interval = time(scenario.chain.block_time);
+    if engines::has_delayed_finality(scenario) {
+        return format!("a block every {interval}, and a transaction counts when it is final");
+    }
+    let depth = scenario.confirmations;
+    format!("a block every {interval}, and a transaction counts when it is {depth} deep")
+}
+
+pub(super) fn time(span: Span) -> String {
+    amount(span.secs(), "s")
+}
+
+fn bandwidth(rate: Rate) -> String {
+    amount(rate.bytes_per_sec() as f64 * 8.0, "bit/s")
 }

@@ -4,7 +4,7 @@ use synod_consensus::engine::{About, Faults, Makers};
 use synod_scenario::Scenario;
 use synod_text::counted;
 
-use super::assumptions::time;
+use super::conditions::time;
 use crate::findings::lineup::Member;
 use crate::grid::GridCell;
 use crate::presets::probe;

@@ -9,16 +9,6 @@ use crate::format::{self, Group};
 use crate::grid::GridCell;
 use crate::summary::Summary;
 
-/// The parameters that [`sentences`] tells.
-pub(super) const PARAMETERS: [&str; 6] = [
-    "dissemination",
-    "leader_rounds",
-    "leader_seed",
-    "leaders",
-    "timeouts_grow",
-    "wait_for_disconnected",
-];
-
 /// A sentence for each group of cells with the same settings.
 pub(super) fn sentences(summary: &Summary, cells: &[GridCell]) -> Vec<String> {
     let texts = cells.iter().map(|cell| (&cell.values[..], cell.scenario().and_then(settings)));

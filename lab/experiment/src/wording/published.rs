@@ -5,46 +5,38 @@ use synod_text::{capitalised, list, number, percent};
 use crate::findings::published::SATURATION_FACTOR;
 use crate::format::{self, title};
 use crate::summary::{
-    Better, ComparedPoint, Metric, Platform, PointVerdict, Reproduction, Summary,
+    Better, Column, ComparedPoint, Entry, Metric, Platform, PointVerdict, Reproduction, Row,
+    Summary, Table,
 };
 
-/// The points of one [`Reproduction`] as plain text.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PublishedTable {
-    /// What is compared, by which rule, and with whose figures.
-    pub caption: String,
-    /// The names of the axes that the rows begin with.
-    pub axes: Vec<String>,
-    /// The names of the columns after these: both values, their difference, and the verdict.
-    pub columns: [&'static str; 4],
-    /// A row for each point.
-    pub rows: Vec<Vec<String>>,
-}
-
 /// A table for each group of published points.
-pub fn published_tables(summary: &Summary) -> Vec<PublishedTable> {
+pub fn published_tables(summary: &Summary) -> Vec<Table> {
     let ours = match summary.place {
         Platform::Real => "real",
         Platform::Simulated => "simulated",
     };
     let mut tables = Vec::new();
     let mut last_source = None;
-    for group in &summary.answer.published {
+    for (group, number) in summary.answer.published.iter().zip(1..) {
         let unmeasured = || Metric::new(&group.metric, "", "", Better::Neither);
         let metric = summary.metric(&group.metric).cloned().unwrap_or_else(unmeasured);
         let mut axes = summary.varied_axes();
         axes.retain(|axis| Some(&summary.axes[*axis].name) != group.saturation.as_ref());
         let row = |point: &ComparedPoint| {
             let labels = axes.iter().map(|axis| point.cell[*axis].clone());
-            labels.chain(columns(group, &metric, point)).collect()
+            let texts = labels.chain(columns(group, &metric, point));
+            Row { family: None, entries: texts.map(|text| Entry::text(&text)).collect() }
         };
         let is_same_source = last_source.replace(&group.source) == Some(&group.source);
         let source = if is_same_source { "as above" } else { group.source.trim_end_matches('.') };
-        tables.push(PublishedTable {
+        let labels = axes.iter().map(|axis| Column::label(&summary.axes[*axis].name));
+        let figures = ["published", ours, "difference"].map(Column::figure);
+        tables.push(Table {
+            name: format!("published-{number}"),
             caption: format!("{} Source: {source}.", explanation(group, &metric)),
-            axes: axes.iter().map(|axis| summary.axes[*axis].name.clone()).collect(),
-            columns: ["published", ours, "difference", "verdict"],
+            columns: labels.chain(figures).chain([Column::text("verdict")]).collect(),
             rows: group.points.iter().map(row).collect(),
+            notes: Vec::new(),
         });
     }
     tables

@@ -254,20 +254,7 @@ impl Table {
         tables.extend_from_slice(answer.opening.cost_tables());
         tables.extend_from_slice(&answer.tables);
         tables.push(Self::of_cells(summary));
-        for (published, number) in published_tables(summary).into_iter().zip(1..) {
-            let labels = published.axes.iter().map(|name| Column::label(name));
-            let row = |texts: &Vec<String>| Row {
-                family: None,
-                entries: texts.iter().map(|text| Entry::text(text)).collect(),
-            };
-            tables.push(Self {
-                name: format!("published-{number}"),
-                columns: labels.chain(published.columns.map(Column::text)).collect(),
-                rows: published.rows.iter().map(row).collect(),
-                caption: published.caption,
-                notes: Vec::new(),
-            });
-        }
+        tables.extend(published_tables(summary));
         tables.retain(|table| !table.columns.is_empty());
         tables
     }

@@ -94,7 +94,7 @@ fn absent_peers_count_as_faults() {
     let text = SMALL.replace("[4, 8]", "[4]").replace("[scenario]", "[scenario]\nabsent = [1]");
     let (folder, ..) = run(runs.path(), &text, &SimulationRunner);
     let report = fs::read_to_string(folder.path().join("summary.md")).expect("it is written");
-    assert!(report.contains("down from the start") && !report.contains("no faults"), "{report}");
+    assert!(report.contains("absent") && !report.contains("no faults"), "{report}");
 }
 
 #[test]

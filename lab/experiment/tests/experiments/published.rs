@@ -5,7 +5,7 @@ use std::sync::atomic::AtomicBool;
 
 use synod_experiment::grid::GridCell;
 use synod_experiment::record::{RunCost, RunRecord, Runner};
-use synod_experiment::summary::{Better, Metric, Platform, PointVerdict};
+use synod_experiment::summary::{Better, Metric, Platform, PointVerdict, Row};
 use synod_experiment::wording::published_tables;
 use synod_experiment::{Experiment, Summary};
 
@@ -61,7 +61,8 @@ fn summary_of(text: &str) -> Summary {
 }
 
 fn rows(summary: &Summary) -> Vec<String> {
-    published_tables(summary).iter().flat_map(|it| &it.rows).map(|row| row.join(" | ")).collect()
+    let line = |row: &Row| Vec::from_iter(row.entries.iter().map(|it| &*it.text)).join(" | ");
+    published_tables(summary).iter().flat_map(|it| &it.rows).map(line).collect()
 }
 
 fn restricted(text: &str, axis: &str, labels: &[&str]) -> Summary {

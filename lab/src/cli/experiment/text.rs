@@ -2,12 +2,11 @@
 
 use std::path::PathBuf;
 
-use comfy_table::Cell;
 use serde::Serialize;
 use synod_experiment::Summary;
 use synod_experiment::diff::Comparison;
 use synod_experiment::summary::Table;
-use synod_experiment::wording::{PublishedTable, published_tables};
+use synod_experiment::wording::published_tables;
 use synod_report::table::format_number;
 use synod_report::{REPORT_FILE, figures_warning, tables_warning};
 use synod_subprocess::protocols;
@@ -91,7 +90,7 @@ fn details(shell: Shell, summary: &Summary) -> Vec<String> {
     let published = published_tables(summary);
     blocks.extend((!published.is_empty()).then(|| "PUBLISHED POINTS".to_owned()));
     for table in &published {
-        blocks.extend([wrap(&table.caption), published_table(shell, table)]);
+        blocks.extend([wrap(&table.caption), table_text(shell, table)]);
     }
     blocks.push("DETAILS".to_owned());
     let cells = Table::of_cells(summary);
@@ -107,16 +106,6 @@ fn details(shell: Shell, summary: &Summary) -> Vec<String> {
         blocks.push(lines.join("\n"));
     }
     blocks
-}
-
-/// Formats published points beside our results.
-fn published_table(shell: Shell, table: &PublishedTable) -> String {
-    let [published, ours, difference, verdict] = table.columns;
-    let figures = [published, ours, difference].map(|name| format!("#{name}"));
-    let names = table.axes.iter().chain(&figures).map(String::as_str).chain([verdict]);
-    let header = Vec::from_iter(names.map(str::to_uppercase));
-    let rows = Vec::from_iter(table.rows.iter().map(|row| row.iter().map(Cell::new).collect()));
-    layout::narrow_table(shell, &Vec::from_iter(header.iter().map(String::as_str)), &rows, &[])
 }
 
 /// Formats the significant differences between the results in two folders.

@@ -6,10 +6,10 @@ use base64::engine::general_purpose::STANDARD;
 use maud::{Markup, html};
 use synod_experiment::format::{paper_names, title};
 use synod_experiment::summary::{Summary, Table};
+use synod_experiment::wording::published_tables;
 use synod_plots::Figure;
 use synod_text::capitalised;
 
-use super::published::published;
 use super::table::{answer_table, table_notes, with_notes};
 use crate::figures::{ReportFigure, figures};
 use crate::frame::{self, folded, prose};
@@ -105,6 +105,13 @@ fn assumptions(summary: &Summary) -> Markup {
             dd { code { (answer.command) } }
         }
     }
+}
+
+fn published(summary: &Summary) -> Markup {
+    let tables = published_tables(summary);
+    let content =
+        html! { @for table in &tables { p { (prose(&table.caption)) } (answer_table(table)) } };
+    if tables.is_empty() { Markup::default() } else { folded("Published points", content) }
 }
 
 fn further_tables(summary: &Summary, has_files: bool) -> Markup {

@@ -87,6 +87,7 @@ fn with_suffix(suffix: &str) -> Summary {
         ],
         cells,
         growths: vec![growth(0.75, "mesh", Some(0.5)), growth(0.25, "flood", None)],
+        doublings: Vec::new(),
         failures: vec![RunFailure {
             cell: vec!["1000".into(), name("flood")],
             seed: u64::MAX,
