@@ -41,6 +41,8 @@ mod chains;
 mod changes;
 #[path = "system/chaos.rs"]
 mod chaos;
+#[path = "system/claims.rs"]
+mod claims;
 #[path = "system/classics.rs"]
 mod classics;
 #[path = "system/clocks.rs"]

@@ -437,6 +437,7 @@ fn every_long_test_exists_and_belongs_to_a_part() {
         sections,
         [
             "[samples]",
+            "[claims]",
             "[twins]",
             "[published]",
             "[networks]",

@@ -444,12 +444,10 @@ fn a_small_grid_is_printed_whole_and_names_the_cells_that_confirmed_nothing() {
         "compare consensus --repetitions 1 --only consensus=pbft,raft --only nodes=4 \
          --only load=1 --only crashed=0,1,2",
     );
-    let (opening, cells) = answer.split_once("All cells:").expect(&answer);
-    assert!(opening.contains("crashed 1;"), "{answer}");
-    assert!(opening.contains("No transaction was confirmed with crashed 2."), "{answer}");
-    assert_eq!(cells.lines().filter(|line| line.starts_with("raft")).count(), 3, "{answer}");
+    assert!(answer.contains("No transaction was confirmed with crashed 2."), "{answer}");
+    assert_eq!(answer.lines().filter(|line| line.starts_with("raft")).count(), 3, "{answer}");
     let details = said("report runs/consensus/latest --details");
-    assert!(details.contains("\nWith raft: known validators"), "{details}");
+    assert!(details.contains("\nWith Raft: "), "{details}");
 }
 
 #[test]

@@ -338,12 +338,15 @@ impl Experiment {
         let plotted = self.plots.iter().filter_map(|plot| plot.split(" by ").next());
         let plotted =
             plotted.flat_map(|plot| plot.splitn(2, " against ")).map(|name| ("plots", name));
+        let claims = self.parsed_claims();
+        let claimed = claims.iter().flat_map(claims::ParsedClaim::values);
         let headline = self.headline.iter().map(|name| ("headline", name.as_str()));
         let mut named = headline
             .chain(self.panels.iter().map(|name| ("panels", name.as_str())))
             .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))
             .chain(self.published.iter().map(|it| ("published", it.metric.as_str())))
             .chain(self.claims.iter().map(|claim| ("claims", claim.metric.as_str())))
+            .chain(claimed.map(|value| ("claims", value.metric.as_str())))
             .chain(plotted);
         match named.find(|(_, name)| !names.contains(name)) {
             Some((field, name)) => {

@@ -77,7 +77,8 @@ impl<'a> Findings<'a> {
         let featured = setting::featured(summary, experiment, compared);
         let lineup_along = |axes| Lineup::new(evidence, axes, &reference, &featured);
         let lineup = lineup_along(Vec::from_iter(compared));
-        let rows = lineup_along(setting::row_axes(summary, compared, &manifest.origin.named));
+        let rows =
+            lineup_along(setting::row_axes(summary, experiment, compared, &manifest.origin.named));
 
         let mut tested = headline.clone();
         tested.retain(|metric| format::assumption(metric).is_none());
@@ -87,6 +88,7 @@ impl<'a> Findings<'a> {
         let judge = claims::Judge {
             evidence,
             reference: &reference,
+            compared,
             contest: contest.as_ref(),
             crossovers: traffic.as_ref().map_or(&[], |traffic| &traffic.crossovers),
             published: &published,

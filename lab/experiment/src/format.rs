@@ -58,7 +58,8 @@ pub(crate) fn is_capacity(metric: &Metric) -> bool {
 /// An estimate in few words: its mean, or both ends of a capacity's interval.
 pub fn in_short(metric: &Metric, estimate: &Estimate) -> String {
     if is_capacity(metric) && estimate.low < estimate.high {
-        return format!("{} to {}", number(estimate.low), quantity(metric, estimate.high));
+        let [low, high] = [estimate.low, estimate.high].map(|end| rounded(end, 3));
+        return format!("{} to {}", number(low), quantity(metric, high));
     }
     quantity(metric, estimate.mean)
 }
@@ -159,6 +160,7 @@ pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
 /// the ids.
 pub fn paper_names(text: &str) -> String {
     let is_part = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let text = text.replace(OverlayKind::label_of("kademlia"), "kademlia");
     let mut named = String::new();
     for piece in text.split_inclusive(|letter| !is_part(letter)) {
         let word = piece.trim_end_matches(|letter| !is_part(letter));
@@ -324,8 +326,12 @@ fn product(axes: &[Axis], all: &[&[String]], members: &[&[String]]) -> Option<St
 
 /// An estimated or interpolated number. Near 1 it has three digits.
 pub(crate) fn two_digits(value: f64) -> String {
-    let digits = if (0.8..1.25).contains(&value) { 2 } else { 1 };
-    number(format!("{value:.digits$e}").parse().unwrap_or(value))
+    number(rounded(value, if (0.8..1.25).contains(&value) { 3 } else { 2 }))
+}
+
+/// A number with so many significant digits.
+fn rounded(value: f64, digits: usize) -> f64 {
+    format!("{value:.*e}", digits - 1).parse().unwrap_or(value)
 }
 
 #[cfg(test)]

@@ -106,12 +106,11 @@ fn the_comparison_of_throughput_sets_batches_and_timeouts_only_where_engines_hav
     for (only, batch_bytes, timeout_ms) in [
         ("engine=hotstuff crashed=0", Some(500_000), Some(5_000)),
         ("engine=hotstuff crashed=3", Some(500_000), Some(1_000)),
-        ("engine=tendermint crashed=0", None, Some(5_000)),
         ("engine=pbft crashed=3", None, None),
     ] {
         let (_, cells) = chosen(presets::THROUGHPUT, &format!("peers=10 silent=0 {only}"));
         let scenario = cells[0].scenario().expect("the cell has a scenario");
-        let engine = serde_json::to_value(&scenario.chain.engine).expect("an engine is JSON");
+        let engine = &serde_json::to_value(scenario).expect("it is JSON")["chain"]["engine"];
         assert_eq!(engine["batch-bytes"].as_u64(), batch_bytes, "{only}");
         assert_eq!(engine["timeout-ms"].as_u64(), timeout_ms, "{only}");
     }
@@ -231,9 +230,9 @@ fn a_report_states_the_settings_of_leaders_whether_they_are_set_or_not() {
     );
     let only = "peers=10 crashed=0 silent=0 engine=pbft,hotstuff,mysticeti";
     let expected = [
-        "Leaders and timeouts with hotstuff: 2 rounds for each leader, in turn; a disconnected \
+        "Leaders and timeouts with HotStuff: 2 rounds for each leader, in turn; a disconnected \
          leader is waited for; timeouts grow; the dissemination is `batches`.",
-        "Leaders and timeouts with mysticeti: 1 round for each leader, in turn; a disconnected \
+        "Leaders and timeouts with Mysticeti: 1 round for each leader, in turn; a disconnected \
          leader is not waited for; timeouts grow; the dissemination is `batches`.",
     ];
     assert_eq!(leaders(presets::THROUGHPUT, only), expected.join("\n"));

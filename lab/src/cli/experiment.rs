@@ -261,7 +261,7 @@ Example:
   synod compare jolteon-aws --only nodes=20 --only crashed=3 --only rate=10000
   synod compare search --real --only churn=2-min
 
-By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
+By default a small grid runs. In that of `load` and `search`, only the built-in
 protocols take part; --only or --full adds the others. From its first runs, the command
 estimates the time of the rest. Simulations are deterministic: the same command produces the
 same records, byte for byte.")]

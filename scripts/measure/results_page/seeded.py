@@ -118,11 +118,8 @@ def real_chains(summary: Json) -> list[str]:
 
 
 def report_table(source: Json) -> list[str]:
-    def text(entry: Json) -> str:
-        return f"{entry['text']} ({entry['letters']})" if "letters" in entry else entry["text"]
-
     header = [capitalised(column["title"]) for column in source["columns"]]
-    rows = [[text(entry) for entry in row["entries"]] for row in source["rows"]]
+    rows = [[entry["text"] for entry in row["entries"]] for row in source["rows"]]
     if any("family" in row for row in source["rows"]):
         header.insert(1, "Family")
         for entries, row in zip(rows, source["rows"], strict=True):

@@ -217,7 +217,8 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     }
     add("\n## Assumptions\n");
     for (topic, text) in &summary.answer.assumptions {
-        add(&format!("- **{}**: {}", escape::markdown(topic), escape::markdown(text)));
+        let lines = Vec::from_iter(text.lines().map(escape::markdown)).join("\n  - ");
+        add(&format!("- **{}**: {lines}", escape::markdown(topic)));
     }
     if !summary.failures.is_empty() {
         add("\n## Failed runs\n");

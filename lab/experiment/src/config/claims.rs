@@ -33,6 +33,8 @@ pub struct Claim {
 pub(crate) struct ParsedClaim {
     pub(crate) parts: Vec<Part>,
     pub(crate) conditions: Vec<Condition>,
+    /// Its label on each axis that `at` names.
+    pub(crate) at: Vec<Option<String>>,
 }
 
 /// A part of a claim's sentence.
@@ -92,7 +94,8 @@ impl Claim {
             parts.extend([parser.part(placeholder.trim())?, Part::Text(text.to_owned())]);
         }
         let conditions = self.when.iter().map(|text| parser.condition(text));
-        Ok(ParsedClaim { parts, conditions: conditions.collect::<Result<_, _>>()? })
+        let conditions = conditions.collect::<Result<_, _>>()?;
+        Ok(ParsedClaim { parts, conditions, at: parser.at })
     }
 }
 
@@ -184,6 +187,10 @@ impl Parser<'_> {
             Some((name, label)) => (Some(name.trim()), label.trim().to_owned()),
             None => (None, text.trim().to_owned()),
         };
+        // `--only` may give the same number to another axis.
+        if name.is_none() && label.parse::<f64>().is_ok() {
+            return Err(ClaimError::Form("AXIS=LABEL for a number", label));
+        }
         let has_label = |axis: &AxisConfig| {
             name.is_none_or(|name| axis.is_named(name)) && axis.labels().contains(&label)
         };
@@ -210,6 +217,11 @@ impl Experiment {
             return super::invalid(format!("claims[{index}]"), expected, format!("`{got}`"));
         }
         Ok(())
+    }
+
+    /// The claims whose labels the axes have.
+    pub(crate) fn parsed_claims(&self) -> Vec<ParsedClaim> {
+        self.claims.iter().filter_map(|claim| claim.parse(&self.axes).ok()).collect()
     }
 
     /// Drops the claims about labels that the axes do not have.
@@ -265,6 +277,7 @@ mod tests {
         for (text, when, expected) in [
             ("{chrod}", "chord < 1", "chrod"),
             ("{8}", "chord < 1", "8"),
+            ("{16}", "chord < 1", "16"),
             ("{chord", "chord < 1", "{chord"),
             ("", "chord = flood", "chord = flood"),
             ("", "1 < 2", "1 < 2"),

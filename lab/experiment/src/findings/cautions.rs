@@ -74,7 +74,7 @@ pub(crate) enum Kind<'a> {
     /// The throughput is far from a load that was confirmed in the end.
     ThroughputOfWindow,
     Unmeasured {
-        metric: &'a Metric,
+        metrics: Vec<&'a Metric>,
         reason: &'a str,
     },
     UntimedSignatures,
@@ -228,18 +228,24 @@ impl<'a> Cell<'a, '_> {
     }
 
     fn of_metrics(&self) -> Vec<Kind<'a>> {
-        let summary = self.evidence.summary;
-        let results = &summary.cells[self.index];
-        let unmeasured = |&metric: &&'a Metric| {
+        let results = &self.evidence.summary.cells[self.index];
+        let mut by_reason: BTreeMap<(bool, &str), Vec<&Metric>> = BTreeMap::new();
+        for &metric in self.shown {
+            let is_headline = self.headline.contains(&metric);
             // The runs of early releases give no reasons.
-            let is_unexplained = results.runs > 0
-                && self.headline.contains(&metric)
-                && !results.figures.contains_key(&metric.name);
+            let is_unexplained =
+                results.runs > 0 && is_headline && !results.figures.contains_key(&metric.name);
             let reason = results.unmeasured.get(&metric.name).map(String::as_str);
-            let reason = reason.or(is_unexplained.then_some("the runs have not recorded it"))?;
-            Some(Kind::Unmeasured { metric, reason })
-        };
-        self.shown.iter().filter_map(unmeasured).collect()
+            let reason = reason.or(is_unexplained.then_some("the runs have not recorded it"));
+            // `NeverSafe` has a sentence of its own.
+            if let Some(reason) = reason.filter(|reason| *reason != NEVER_SAFE) {
+                by_reason.entry((is_headline, reason)).or_default().push(metric);
+            }
+        }
+        by_reason
+            .into_iter()
+            .map(|((_, reason), metrics)| Kind::Unmeasured { metrics, reason })
+            .collect()
     }
 
     /// What limited most runs, or their capacities.

@@ -28,6 +28,7 @@ pub(crate) enum Piece<'a> {
 pub(super) struct Judge<'a, 'b> {
     pub(super) evidence: Evidence<'a>,
     pub(super) reference: &'b [String],
+    pub(super) compared: Option<usize>,
     pub(super) contest: Option<&'b Contest<'b>>,
     pub(super) crossovers: &'b [Crossover],
     pub(super) published: &'b [Reproduction],
@@ -43,8 +44,7 @@ struct Found<'a> {
 impl<'a> Judge<'a, '_> {
     pub(super) fn held_claims(&self) -> Vec<HeldClaim<'a>> {
         let experiment = self.evidence.experiment;
-        let parsed = experiment.claims.iter().filter_map(|it| it.parse(&experiment.axes).ok());
-        let claims = Vec::from_iter(parsed);
+        let claims = experiment.parsed_claims();
         let conditions: usize = claims.iter().map(|claim| claim.conditions.len()).sum();
         let level = experiment.doubt / conditions.max(1) as f64;
         claims.iter().filter_map(|claim| self.held(claim, level)).collect()
@@ -56,8 +56,18 @@ impl<'a> Judge<'a, '_> {
                 return None;
             }
         }
+        // Crossovers are found only in the setting of the reference.
+        let has_crossover = claim.parts.iter().any(|part| matches!(part, Part::Crossover(_)));
+        let mut labels = claim.at.iter().zip(self.reference);
+        if has_crossover && labels.any(|(at, held)| at.as_ref().is_some_and(|at| at != held)) {
+            return None;
+        }
         let pieces = claim.parts.iter().map(|part| self.piece(part)).collect::<Option<_>>()?;
-        let is_held = |axis: &usize| claim.values().any(|value| value.labels[*axis].is_none());
+        let along = [self.compared, self.evidence.experiment.cost_axis()];
+        let is_held = |axis: &usize| {
+            claim.values().any(|value| value.labels[*axis].is_none())
+                || has_crossover && !along.contains(&Some(*axis))
+        };
         Some(HeldClaim { pieces, held_axes: (0..self.reference.len()).filter(is_held).collect() })
     }
 

@@ -40,7 +40,11 @@ impl<'a> Lineup<'a> {
         }
         members.sort_by_key(|member| {
             let rank = featured.iter().position(|label| member.cell.values.contains(label));
-            (rank.unwrap_or(usize::MAX), member.engine.map(|about| about.profile().family))
+            let family = member.engine.map(|about| about.profile().family);
+            let place = axes.first().and_then(|&axis| {
+                summary.axes[axis].values.iter().position(|it| *it == member.cell.values[axis])
+            });
+            (rank.unwrap_or(usize::MAX), family, place)
         });
         Self { summary, axes, members }
     }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Experiment;
+use crate::config::claims::ParsedClaim;
 use crate::summary::{Summary, with_label};
 
 /// The experiment's featured labels, if the compared axis has them all.
@@ -31,8 +32,9 @@ pub(super) fn compared_axis(summary: &Summary, experiment: &Experiment) -> Optio
 const COMPARED_MAX: usize = 26;
 
 /// A cell in whose setting as many values compete as in any, in as many headline metrics. Among
-/// these, it has the most nodes, a number from the middle of other numeric axes, and else the first
-/// label. Where costs are fitted, it has the load of the scenario.
+/// these, it has the labels of the first claim's `at`. On other axes, it has the most nodes, a
+/// number from the middle, and else the first label. Where costs are fitted, it has the scenario's
+/// load.
 pub(super) fn reference(
     summary: &Summary,
     experiment: &Experiment,
@@ -66,7 +68,14 @@ pub(super) fn reference(
             .map(|(index, (label, _))| (label, index.abs_diff(best)))
             .collect::<BTreeMap<_, _>>()
     };
-    let ranks: Vec<_> = (0..summary.axes.len()).map(ranks).collect();
+    let mut ranks: Vec<_> = (0..summary.axes.len()).map(ranks).collect();
+    let claims = experiment.parsed_claims();
+    for (axis, ranks) in ranks.iter_mut().enumerate() {
+        let Some(first) = claims.iter().find_map(|claim| claim.at[axis].as_ref()) else { continue };
+        for (label, rank) in ranks {
+            *rank = if *label == first { 0 } else { *rank + 1 };
+        }
+    }
     let best = summary.cells.iter().min_by_key(|cell| {
         let distances: Vec<usize> =
             cell.values.iter().zip(&ranks).map(|(label, ranks)| ranks[label]).collect();
@@ -77,15 +86,32 @@ pub(super) fn reference(
     best.map(|cell| cell.values.clone()).unwrap_or_default()
 }
 
-/// The axes on which the rows of the first table differ: the compared one, and those that the user
-/// has named. If no values compete, a small grid is shown whole, and a large one along its last
-/// axis.
-pub(super) fn row_axes(summary: &Summary, compared: Option<usize>, named: &[String]) -> Vec<usize> {
-    let mut axes = summary.varied_axes();
-    if compared.is_some() || summary.cells.len() > ROWS_MAX {
-        let main = compared.or(axes.last().copied());
-        axes.retain(|axis| Some(*axis) == main || named.contains(&summary.axes[*axis].name));
+/// The axes on which the rows of the first table differ: the compared one, those that the user has
+/// named, and those along which claims compare, if they fit. If no values compete, a small grid is
+/// shown whole, and a large one along its last axis.
+pub(super) fn row_axes(
+    summary: &Summary,
+    experiment: &Experiment,
+    compared: Option<usize>,
+    named: &[String],
+) -> Vec<usize> {
+    let varied = summary.varied_axes();
+    if compared.is_none() && summary.cells.len() <= ROWS_MAX {
+        return varied;
     }
+    let main = compared.or(varied.last().copied());
+    let is_asked = |axis: &usize| Some(*axis) == main || named.contains(&summary.axes[*axis].name);
+    let claims = experiment.parsed_claims();
+    let is_claimed = |axis: usize| {
+        let values = claims.iter().flat_map(ParsedClaim::values);
+        BTreeSet::from_iter(values.filter_map(|value| value.labels[axis].as_ref())).len() > 1
+    };
+    let mut axes = varied;
+    axes.retain(|axis| is_asked(axis) || is_claimed(*axis));
+    if axes.iter().map(|axis| summary.axes[*axis].values.len()).product::<usize>() > ROWS_MAX {
+        axes.retain(is_asked);
+    }
+    axes.sort_by_key(|axis| Some(*axis) != compared);
     axes
 }
 

@@ -5,6 +5,7 @@ use synod_text::{capitalised, list, percent};
 use super::energy;
 use crate::findings::cautions::{Caution, Kind};
 use crate::findings::{Evidence, Findings, LOSS_MAX};
+use crate::folder::Origin;
 use crate::format::{self, title};
 use crate::precision::RUNS_MAX;
 use crate::summary::Summary;
@@ -17,9 +18,15 @@ pub(super) fn sentences(
     let (mut open, mut folded) = (Vec::new(), Vec::new());
     for caution in &findings.cautions {
         let sentences = match &caution.kind {
-            Kind::Unmeasured { metric, .. } => {
+            Kind::Unmeasured { metrics, .. } => {
                 let headline = evidence.experiment.headline_among(&evidence.manifest.metrics);
-                if headline.contains(&metric.name) { &mut open } else { &mut folded }
+                if headline.contains(&metrics[0].name) { &mut open } else { &mut folded }
+            }
+            // In a built-in comparison, the user has chosen only the labels that `--only` names.
+            Kind::Skipped { axis, .. } => {
+                let Origin { command, named, .. } = &evidence.manifest.origin;
+                let name = &evidence.summary.axes[*axis].name;
+                if command.is_empty() || named.contains(name) { &mut open } else { &mut folded }
             }
             Kind::Approximated(_)
             | Kind::BlockDelayOfCommits
@@ -134,8 +141,9 @@ fn sentence(caution: &Caution<'_>, Evidence { summary, experiment, .. }: Evidenc
             "The throughput differs from the offered load{place}, because transactions are \
              confirmed a block or an epoch at a time. That says nothing about capacity."
         ),
-        Kind::Unmeasured { metric, reason } => {
-            format!("Not measured{place}, because {reason}: {}.", title(metric))
+        Kind::Unmeasured { metrics, reason } => {
+            let titles = Vec::from_iter(metrics.iter().map(|metric| title(metric)));
+            format!("There is no figure for {}{place}, because {reason}.", list(&titles, "or"))
         }
         Kind::UntimedSignatures => {
             "Without `processor`, signatures take no time; `compare signatures` has one.".to_owned()

@@ -109,7 +109,12 @@ fn common(
 ) -> Vec<String> {
     let Some(first) = cells.first() else { return Vec::new() };
     let mut parts = Vec::from_iter(peers(summary, cells));
-    let named = axes.iter().filter(|axis| summary.axes[**axis].name != "peers");
+    let named = axes.iter().filter(|&&axis| {
+        let name = summary.axes[axis].name.as_str();
+        // The facts then say "no faults".
+        let is_faultless = matches!(name, "crashed" | "silent") && first.values[axis] == "0";
+        name != "peers" && !is_faultless
+    });
     parts.extend(named.map(|&axis| {
         let setting = format::setting(&summary.axes[axis], &[&first.values[axis]]);
         if experiment.knee.is_some() && summary.axes[axis].unit == format::PAYMENTS_PER_SECOND {
@@ -210,6 +215,9 @@ fn when_payments_count(scenario: &Scenario) -> String {
         return "a transaction counts once it is committed".to_owned();
     }
     let interval = time(scenario.chain.block_time);
+    if scenario.load.is_none() {
+        return format!("a block every {interval}");
+    }
     if engines::has_delayed_finality(scenario) {
         return format!("a block every {interval}, and a transaction counts when it is final");
     }

@@ -34,8 +34,8 @@ fn summary_of(peers: &str, names: &[&str], times: &[f64]) -> Summary {
 #[test]
 fn without_claims_a_report_has_a_table_of_the_largest_network_and_no_prose() {
     let opening =
-        summary_of("[4, 8]", &["a", "b", "c"], &[1.0, 1.0, 1.0, 2.0, 2.01, 20.1]).answer.opening;
-    assert_eq!((opening.sentences, &*opening.setting[0]), (vec![], "8 simulated nodes"));
+        summary_of("[8, 16]", &["a", "b", "c"], &[1.0, 1.0, 1.0, 2.0, 2.01, 20.1]).answer.opening;
+    assert_eq!((opening.sentences, &*opening.setting[0]), (vec![], "16 simulated nodes"));
     assert_eq!(opening.rankings[0].ahead, 2);
     let table = opening.table.expect("values compete");
     assert!(table.rows.iter().map(|row| &row.entries[1].letters).eq(["a", "a", "b"]));
@@ -47,7 +47,7 @@ fn the_first_table_has_each_value_that_the_user_has_named() {
     results.manifest.origin.named = vec!["peers".to_owned()];
     let table = summarised(&results).answer.opening.table.expect("values compete");
     let labels = table.rows.iter().map(|row| [0, 1].map(|at| &*row.entries[at].text).join(" "));
-    assert_eq!(Vec::from_iter(labels), ["8 a", "8 b", "16 a", "16 b"]);
+    assert_eq!(Vec::from_iter(labels), ["a 8", "a 16", "b 8", "b 16"]);
 }
 
 #[test]
@@ -66,7 +66,7 @@ fn a_headline_metric_that_no_run_has_is_named_with_its_reason() {
     }
     let cautions = summarised(&results).answer.opening.cautions;
     assert!(
-        cautions.contains(&"Not measured, because nothing happened: time.".to_owned()),
+        cautions.contains(&"There is no figure for time, because nothing happened.".to_owned()),
         "{cautions:?}"
     );
 }

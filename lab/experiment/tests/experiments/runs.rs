@@ -113,10 +113,10 @@ fn every_output_says_why_a_metric_was_not_measured() {
     assert!(!summary.cells[0].figures.contains_key("votes_per_block"));
     assert!(!summary.cells[1].unmeasured.contains_key("votes_per_block"));
     for note in [
-        "Not measured with pow, because no proposals or votes were sent: votes per block.",
-        "Not measured, because the run has no fault to recover from: recovery time.",
+        "There is no figure for votes per block with PoW, because no proposals or votes were sent.",
+        "There is no figure for recovery time, because the run has no fault to recover from.",
     ] {
-        assert!(summary.answer.details().contains(&note.to_owned()), "{:?}", summary.answer.notes);
+        assert!(summary.answer.notes.contains(&note.to_owned()), "{:?}", summary.answer.notes);
     }
     for (name, part) in [
         ("records.jsonl", format!(r#""votes_per_block":"{reason}""#)),
@@ -147,7 +147,7 @@ fn a_cell_is_never_safe_if_one_of_its_runs_is_not() {
     assert_eq!(summary.cells[0].unmeasured["safety_time"], NEVER_SAFE);
     assert!(summary.cells[1].figures.contains_key("safety_time"));
     let cautions = &summary.answer.opening.cautions;
-    assert!(cautions.iter().any(|it| it.contains("never safe with pow")), "{cautions:?}");
+    assert!(cautions.iter().any(|it| it.contains("never safe with PoW")), "{cautions:?}");
     let results = folder.results(&cells).expect("the results can be read");
     assert!(compare(&results, &results, 0.05).passes());
 }
