@@ -94,8 +94,7 @@ pub fn run(fields: &str) -> Outcome {
 pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
     let from = Time::from_millis(20_400);
     let until = Time::from_millis(60_400);
-    let params =
-        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let params = MeasureParams::between(from, until);
     let measured =
         measure(plan(fields), &params, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}"));
     measured.expect("nothing stops the run").0.figures

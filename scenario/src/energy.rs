@@ -11,8 +11,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct EnergyModel {
-    /// The hashes per second of all miners of a chain with proof of work.
-    pub hash_rate: f64,
+    /// The hashes per second of all miners of a chain with proof of work. It follows from
+    /// `[security]`, so state only one of them. Without either, a mined chain has no energy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hash_rate: Option<f64>,
     /// The energy of one hash, in joules.
     pub joules_per_hash: f64,
     /// The power of a busy core, in watts.
@@ -24,8 +26,8 @@ pub struct EnergyModel {
 /// What a network has used in some time.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Usage {
-    /// The seconds for which it was mined; 0 without proof of work.
-    pub mining_seconds: f64,
+    /// The hashes of its miners.
+    pub hashes: f64,
     /// The processor time of all nodes, in seconds.
     pub cpu_seconds: f64,
     /// The bytes that all nodes have sent.
@@ -36,7 +38,7 @@ impl Default for EnergyModel {
     /// [`EnergyModel::assumptions`] names the sources.
     fn default() -> Self {
         Self {
-            hash_rate: 5e20,
+            hash_rate: None,
             joules_per_hash: 29.5e-12,
             watts_per_core: 10.0,
             joules_per_byte: 2.16e-4,
@@ -47,32 +49,29 @@ impl Default for EnergyModel {
 impl EnergyModel {
     /// The energy in joules.
     pub fn joules(&self, usage: Usage) -> f64 {
-        usage.mining_seconds * self.hash_rate * self.joules_per_hash
+        usage.hashes * self.joules_per_hash
             + usage.cpu_seconds * self.watts_per_core
             + usage.bytes * self.joules_per_byte
     }
 
     /// Each assumption: its field, its value, that value in words, and its source if it is the
     /// default.
-    pub fn assumptions(&self) -> [(&'static str, f64, String, Option<&'static str>); 4] {
+    pub fn assumptions(&self) -> Vec<(&'static str, f64, String, Option<&'static str>)> {
         let default = Self::default();
         let assumption = |field, value: f64, default: f64, words, source| {
             (field, value, words, (value == default).then_some(source))
         };
         let digits = |value: f64| format!("{value:.2e}").parse::<f64>().unwrap_or(value);
-        let exahashes = digits(self.hash_rate / 1e18);
         let per_terahash = digits(self.joules_per_hash * 1e12);
         let per_gigabyte = digits(self.joules_per_byte * 1e9 / 3.6e6);
-        [
-            assumption(
-                "hash-rate",
-                self.hash_rate,
-                default.hash_rate,
-                format!(
-                    "miners compute {exahashes} EH/s, whatever the number of nodes and transactions"
-                ),
-                "Bitcoin at the end of 2023",
-            ),
+        let mining = self.hash_rate.map(|rate| {
+            let exahashes = digits(rate / 1e18);
+            let words = format!(
+                "miners compute {exahashes} EH/s, whatever the number of nodes and transactions"
+            );
+            ("hash-rate", rate, words, None)
+        });
+        let prices = [
             assumption(
                 "joules-per-hash",
                 self.joules_per_hash,
@@ -94,6 +93,7 @@ impl EnergyModel {
                 format!("traffic takes {per_gigabyte} kWh/GB"),
                 "Aslan et al. 2018, for 2015",
             ),
-        ]
+        ];
+        mining.into_iter().chain(prices).collect()
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! | Modules | Job |
 //! |---|---|
-//! | `stats`, `energy`, `padding`, `theory` | formulas and models without a scenario |
+//! | `stats`, `energy`, `security`, `assumptions`, `padding`, `theory` | formulas and models without a scenario |
 //! | `error`, `input`, `keys`, `terms` | errors, limits of files, simulated keys, checked values |
 //! | `network` | the graph and the links, with the tables that a user brings |
 //! | `config` | the scenario file and its checks, which draw the nodes but run nothing |
@@ -25,6 +25,7 @@
 //! | `checked_run`, `shrink`, `swarm`, `check` | runs under checks, and the search for failures |
 //! | `averaging` | a benchmark of the simulator itself |
 
+pub mod assumptions;
 pub mod averaging;
 pub mod bundled;
 pub mod check;
@@ -49,6 +50,7 @@ pub mod plan;
 pub mod readings;
 pub mod real;
 mod run;
+pub mod security;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;

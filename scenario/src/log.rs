@@ -66,6 +66,18 @@ pub struct RunLog {
     pub wound_down: Option<Time>,
     /// The eras in their order, if the run has a switch. The gaps between them are the pauses.
     pub eras: Vec<LoggedEra>,
+    /// An entry for each full node that was absent at first and has started, in the whole run. It
+    /// is `None` if the node has not caught up.
+    pub catch_ups: Vec<Option<CatchUp>>,
+}
+
+/// What a late node has needed to reach the height that the chain had at its start.
+#[derive(Clone, Copy, Debug)]
+pub struct CatchUp {
+    /// The time from its start.
+    pub took: Duration,
+    /// The bytes that it has received in that time.
+    pub bytes: u64,
 }
 
 /// The times of a transaction.
@@ -116,6 +128,8 @@ pub struct LoggedBlock {
     pub is_on_chain: bool,
     /// The number of its transactions.
     pub transactions: usize,
+    /// Its length with its header and certificate, weighed by the run's `bundling`.
+    pub bytes: usize,
     /// The node that has made it, if that is known.
     pub maker: Option<PeerId>,
 }

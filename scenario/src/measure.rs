@@ -7,6 +7,7 @@
 //! slow network does not reduce its own load, which would hide its latency ("coordinated omission":
 //! Tene, "How not to measure latency"). In a closed loop, a slow network does reduce its load.
 
+mod bill;
 mod client;
 mod commit_rule;
 mod formulas;
@@ -29,26 +30,22 @@ pub(crate) use self::outcome::peer_at_common_tip;
 pub use self::outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
 pub(crate) use self::search_meter::SearchMeter;
 use self::simulated::SimulatedRun;
+use crate::assumptions::Assumptions;
 use crate::drive::{EVENTS_PER_REPORT, wait_if_idle};
-use crate::energy::EnergyModel;
 use crate::log::{MeasuredPayment, MeteredEra, RunLog, Saturation, Stall, Throughput};
 use crate::metrics::{ChainMetric, EraFigures, Figures};
 use crate::trial::{SentByKind, Totals};
 use crate::{Broken, ScenarioPlan, Trial, Watch, advance};
 
-/// The window of a measurement, and the assumptions about the attacker and about energy.
+/// The window of a measurement, and what it assumes.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct MeasureParams {
     /// The start of the window.
     pub from: Time,
     /// The end of the window.
     pub until: Time,
-    /// The attacker's assumed share of hash power, stake or validators.
-    pub attacker_share: f64,
-    /// The accepted probability that a transaction is reversed.
-    pub risk: f64,
-    /// The assumed energy of a hash, in joules.
-    pub joules_per_hash: f64,
+    /// What the calculated metrics assume.
+    pub assumed: Assumptions,
 }
 
 /// The log of a simulated run, and its figures. Runs with the same plan and [`MeasureParams`] have
@@ -72,7 +69,6 @@ impl Measurement {
     pub fn of_window(
         plan: ScenarioPlan,
         params: &MeasureParams,
-        energy: &EnergyModel,
         watch: &mut dyn FnMut(f64) -> Watch,
     ) -> Result<Option<(Self, World<Trial>)>, Broken> {
         let has_payments = plan.load.rate > 0.0 || plan.load.clients.is_some();
@@ -108,7 +104,7 @@ impl Measurement {
             return Err(Broken { step: world.net().stats().steps, at: world.net().now(), reason });
         }
         let ends = samples.first_chunk().expect("both ends of the window have a sample");
-        let mut measurement = Self::new(&world, params, energy, ends, Throughput::InWindow);
+        let mut measurement = Self::new(&world, params, ends, Throughput::InWindow);
         let saturation = Saturation::between(&world, &loads[0], &loads[1]);
         measurement.log.saturation = Some(saturation.with_backlog(&measurement.log));
         if let Some(searches) = meter.and_then(|meter| meter.finish(&world)) {
@@ -123,8 +119,7 @@ impl Measurement {
     pub fn so_far(world: &World<Trial>) -> Self {
         let ends = [Totals::default(), Totals::so_far(world)];
         let params = MeasureParams::so_far(world);
-        let energy = EnergyModel::default();
-        let mut measurement = Self::new(world, &params, &energy, &ends, Throughput::UnderLoad);
+        let mut measurement = Self::new(world, &params, &ends, Throughput::UnderLoad);
         measurement.log.saturation = Some(Saturation::under_load(world, &measurement.log));
         measurement
     }
@@ -147,7 +142,6 @@ impl Measurement {
     fn new(
         world: &World<Trial>,
         params: &MeasureParams,
-        energy: &EnergyModel,
         ends: &[Totals; 2],
         throughput: Throughput,
     ) -> Self {
@@ -155,7 +149,7 @@ impl Measurement {
         let simulated = SimulatedRun::new(world, params);
         let totals = ends[1].since(&ends[0]);
         let log = simulated.log(&totals, throughput);
-        let run = Run::new(&log, trial.scenario_plan(), energy);
+        let run = Run::new(&log, trial.scenario_plan(), &params.assumed);
         let mut figures = Figures::of_simulated_run(&run, &simulated, totals.signatures);
         let of_era = |era: &MeteredEra<Totals>| {
             let [first, last] = era.counters(&log.window, ends)?;
@@ -164,7 +158,7 @@ impl Measurement {
             // Only the engines of other eras may count rounds.
             own.rounds = own.rounds.filter(|rounds| *rounds > 0);
             let plan = era.plan(trial.scenario_plan());
-            let run = Run::new(&own, &plan, energy);
+            let run = Run::new(&own, &plan, &params.assumed);
             let simulated = simulated.of_era(&era.logged);
             let figures = Figures::of_simulated_run(&run, &simulated, totals.signatures);
             Some(EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures))
@@ -207,21 +201,7 @@ pub fn measure(
     params: &MeasureParams,
     mut watch: impl FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
-    let energy = EnergyModel { joules_per_hash: params.joules_per_hash, ..EnergyModel::default() };
-    measure_with_energy(plan, params, &energy, &mut watch)
-}
-
-/// Like [`measure`], with a whole energy model in place of [`MeasureParams::joules_per_hash`].
-///
-/// # Errors
-/// [`Broken`] if an invariant is violated.
-pub(crate) fn measure_with_energy(
-    plan: ScenarioPlan,
-    params: &MeasureParams,
-    energy: &EnergyModel,
-    watch: &mut dyn FnMut(f64) -> Watch,
-) -> Result<Option<(Measured, World<Trial>)>, Broken> {
-    let run = Measurement::of_window(plan, params, energy, watch)?;
+    let run = Measurement::of_window(plan, params, &mut watch)?;
     Ok(run.map(|(measurement, world)| (measurement.into(), world)))
 }
 
@@ -259,15 +239,14 @@ fn run_until(
 pub const VOTES: [&str; 3] = ["commit", "pre_prepare", "prepare"];
 
 impl MeasureParams {
-    /// A window over a run until now, and the attacker that experiments assume by default.
+    /// A window with the default assumptions.
+    pub fn between(from: Time, until: Time) -> Self {
+        Self { from, until, assumed: Assumptions::default() }
+    }
+
+    /// A window over a run until now.
     fn so_far(world: &World<Trial>) -> Self {
-        Self {
-            from: Time::ZERO,
-            until: Time(world.net().now().0 + 1),
-            attacker_share: 0.1,
-            risk: 0.001,
-            joules_per_hash: 0.0,
-        }
+        Self::between(Time::ZERO, Time(world.net().now().0 + 1))
     }
 
     fn contains(&self, at: Time) -> bool {
@@ -280,16 +259,14 @@ mod tests {
     use super::*;
     use crate::Scenario;
     use crate::metrics::NEVER_SAFE;
+    use crate::security::Security;
     use crate::testing::{action, plan};
 
     fn params(from: u64, until: u64) -> MeasureParams {
-        MeasureParams {
-            from: Time::from_secs(from),
-            until: Time::from_secs(until),
-            attacker_share: 0.1,
-            risk: 0.001,
-            joules_per_hash: 1e-6,
-        }
+        let mut params = MeasureParams::between(Time::from_secs(from), Time::from_secs(until));
+        params.assumed.energy.hash_rate = Some(5e20);
+        params.assumed.energy.joules_per_hash = 1e-6;
+        params
     }
 
     /// Transactions are made for 1,300 seconds, and the run ends after 1,600.
@@ -376,9 +353,9 @@ mod tests {
                 seconds + 5
             ));
             let plan = scenario.and_then(|it| it.draw_in(1, ".".as_ref())).expect("it is valid");
-            let params = MeasureParams { attacker_share: 0.25, ..params(2, seconds) };
-            let energy = EnergyModel::default();
-            let run = Measurement::of_window(plan, &params, &energy, &mut |_| Watch::GoOn);
+            let mut params = params(2, seconds);
+            params.assumed.attacker.share = 0.25;
+            let run = Measurement::of_window(plan, &params, &mut |_| Watch::GoOn);
             run.expect("no invariant is violated").expect("it is not stopped").0.figures
         };
         let forked = figures("2 s", 200);
@@ -389,6 +366,36 @@ mod tests {
         let outrun = figures("50 ms", 10);
         assert_eq!(outrun.get(ChainMetric::SafetyTime), Err(NEVER_SAFE));
         assert_eq!(outrun.get(ChainMetric::SafetyTimePreMining), Err(NEVER_SAFE));
+    }
+
+    #[test]
+    fn the_bill_of_a_mined_chain_follows_from_its_stale_rate_and_its_growth() {
+        let mut params = MeasureParams::between(Time::from_secs(300), Time::from_secs(1_300));
+        assert!(!run(test_plan(1), &params).figures.contains_key("joules_per_payment"));
+        params.assumed.security = Some(Security::default());
+        let figures = run(test_plan(1), &params).figures;
+        let held = figures["capital_held"];
+        assert_eq!(held > 2e6, figures["stale_rate"] > 0.0);
+        assert!((figures["mining_cost"] / held - 1.029_383).abs() < 1e-6, "{figures:?}");
+        assert_eq!(figures["resource_cost"], figures["mining_cost"] + figures["server_cost"]);
+        assert!(!figures.contains_key("stake_interest"));
+        // Eight servers with one core each cost $2,803.20, and this load adds little.
+        assert!((2_803.2..3_100.0).contains(&figures["server_cost"]), "{figures:?}");
+        let transactions = figures["chain_bytes_per_day"] / figures["chain_bytes_per_payment"];
+        assert!((transactions / 86_400.0 - 1.0).abs() < 0.15, "{figures:?}");
+        let header = figures["header_bytes_per_day"] / 86_400.0 / figures["blocks_per_second"];
+        assert!((100.0..140.0).contains(&header), "{header}");
+    }
+
+    #[test]
+    fn a_late_node_receives_about_the_chain_until_it_has_caught_up() {
+        let mut plan = test_plan(1);
+        plan.absent = vec![synod_machine::PeerId(7)];
+        plan.actions = vec![action("at = '1300 s', do = 'start', peers = [7]")];
+        let figures = run(plan, &params(0, 1_300)).figures;
+        let chain = figures["chain_bytes_per_day"] / 86_400.0 * 1_300.0;
+        assert!((1.0..1.6).contains(&(figures["catch_up_bytes"] / chain)), "{figures:?}");
+        assert!((0.1..10.0).contains(&figures["catch_up_time"]), "{figures:?}");
     }
 
     #[test]
@@ -419,14 +426,14 @@ mod tests {
 
     #[test]
     fn a_mined_chain_without_faults_has_all_figures_but_those_of_votes_and_faults() {
-        let energy = EnergyModel::default();
-        let run =
-            Measurement::of_window(test_plan(1), &params(100, 400), &energy, &mut |_| Watch::GoOn);
+        let run = Measurement::of_window(test_plan(1), &params(100, 400), &mut |_| Watch::GoOn);
         let (measurement, _) = run.expect("no invariant is violated").expect("it is not stopped");
         for (name, value) in measurement.figures.values() {
             assert!(value.is_finite(), "{name}");
         }
         let expected = [
+            ("catch_up_bytes", "no node begins late"),
+            ("catch_up_time", "no node begins late"),
             ("certificate_delay", "no commit was observed ahead of its certificate"),
             ("honest_stale_rate_theory", "the run has no Byzantine validator"),
             ("payment_copies", "`load.transaction-bytes` is not set"),

@@ -58,6 +58,8 @@ pub enum Unit {
     Bytes,
     /// Bytes per second.
     BytesPerSecond,
+    /// US dollars.
+    Dollars,
     /// A number from 0 to 1 that reports show as it is.
     Fraction,
     /// Joules.
@@ -70,6 +72,8 @@ pub enum Unit {
     Seconds,
     /// A part of a whole, which reports show in per cent.
     Share,
+    /// Watt-hours.
+    WattHours,
 }
 
 impl Unit {
@@ -80,9 +84,11 @@ impl Unit {
             Self::Bytes => "B",
             Self::BytesPerSecond => "B/s",
             Self::Fraction | Self::Number | Self::Share => "",
+            Self::Dollars => "$",
             Self::Joules => "J",
             Self::PerSecond => "1/s",
             Self::Seconds => "s",
+            Self::WattHours => "Wh",
         }
     }
 }

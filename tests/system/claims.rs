@@ -35,7 +35,7 @@ fn of_chains() {
 
 #[test]
 fn of_consensus() {
-    assert_claims("consensus", "--only engine=pow,pos,pbft --only nodes=16");
+    assert_claims("consensus", "");
 }
 
 #[test]
@@ -86,6 +86,11 @@ fn of_load() {
 #[test]
 fn of_mysticeti_aws() {
     assert_claims("mysticeti-aws", "--only nodes=10 --only crashed=2 --only rate=10000");
+}
+
+#[test]
+fn of_scaling() {
+    assert_claims("scaling", "--only engine=pow,pbft --only nodes=16");
 }
 
 #[test]

@@ -187,6 +187,23 @@ fn real_nodes_relay_compact_blocks_and_their_report_has_the_simulated_figures() 
     assert!(traffic.contains("compact_block") && !traffic.contains("push_block"), "{traffic}");
 }
 
+/// Nodes that wait for a core put more transactions into a block, so this needs an idle machine.
+#[test]
+fn real_and_simulated_chains_grow_alike_and_both_have_a_bill() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let line = "compare consensus --real --json --repetitions 1 --only load=20 \
+                --only consensus=pow,raft,pbft,jolteon --only chain.block-time=1s \
+                --only load.arrivals=constant --only warm-up=5s --only duration=30s";
+    let summary = &json(&synod(folder.path(), &Vec::from_iter(line.split_whitespace())))["summary"];
+    for cell in summary["cells"].as_array().expect("a list") {
+        let [real, simulated] = ["figures", "simulated"]
+            .map(|source| cell[source]["chain_bytes_per_payment"]["mean"].as_f64().expect(source));
+        println!("{}: {real:.0} B real, {simulated:.0} B simulated", cell["values"]);
+        assert!((simulated / real - 1.0).abs() <= 0.1);
+        assert!(cell["figures"]["resource_cost"]["mean"].is_f64());
+    }
+}
+
 #[test]
 fn lotteries_have_compact_blocks_unless_a_chosen_gossip_cannot_relay_them() {
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -65,7 +65,8 @@ fn work_takes_the_energy_of_a_real_network_and_votes_take_some() {
     let scenario = format!(
         "peers = 8\nlinks.delay = '50 ms'\nchain.block-time = '5 s'\nload.rate = 2.0\n{ENGINES}"
     );
-    let joules = means(&summary_of(&chains("energy", 2, &scenario)), "joules_per_payment");
+    let experiment = format!("energy.hash-rate = 5e20\n{}", chains("energy", 2, &scenario));
+    let joules = means(&summary_of(&experiment), "joules_per_payment");
     assert!(joules[0] > 1e9 && (0.1..100.0).contains(&joules[1]), "{joules:?}");
 }
 
@@ -112,7 +113,7 @@ fn a_double_spend_names_both_theories_and_the_safe_depth() {
 #[test]
 fn engines_are_compared_at_several_loads() {
     let preset: toml::Table =
-        printed("", &["compare", "consensus", "--print"]).parse().expect("an experiment");
+        printed("", &["compare", "scaling", "--print"]).parse().expect("an experiment");
     let axes = preset["axes"].as_array().expect("a list of axes");
     let loads =
         axes.iter().find(|axis| axis["name"].as_str() == Some("load")).map(|axis| &axis["values"]);

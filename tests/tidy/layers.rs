@@ -63,6 +63,8 @@ const SCENARIO: Layers = Layers {
     modules: &[
         "stats",
         "energy",
+        "security",
+        "assumptions",
         "padding",
         "theory",
         "error",

@@ -17,7 +17,9 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+pub use synod_scenario::assumptions::Attacker;
 use synod_scenario::energy::EnergyModel;
+use synod_scenario::security::Security;
 use synod_scenario::{TextPosition, input};
 use synod_sim::model::Span;
 use toml::{Table, Value};
@@ -102,6 +104,10 @@ pub struct Experiment {
     /// The energy of mining, processors and traffic.
     #[serde(default)]
     pub energy: EnergyModel,
+    /// The prices from which the cost of a year follows. Axes can set its fields, such as
+    /// `security.capital`. If left out, there are no figures in dollars.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub security: Option<Security>,
     /// Finds the highest rate that each cell sustains, and measures the cell at a share of it. If
     /// left out, a cell is measured at the rate of its scenario.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -178,17 +184,6 @@ pub struct Experiment {
     pub chains: Vec<RealChain>,
 }
 
-/// The attacker that transactions must be safe from. The defaults are from Nakamoto 2008,
-/// section 11.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
-pub struct Attacker {
-    /// The attacker's share of the hash power, the stake or the validators.
-    pub share: f64,
-    /// The accepted probability that the attacker reverses a transaction that is considered safe.
-    pub risk: f64,
-}
-
 /// The search for a cell's capacity: the highest rate of transactions that it sustains.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
@@ -206,14 +201,6 @@ pub struct Knee {
     /// The relative precision: the search ends when the lowest rate that was not sustained is at
     /// most this share higher than the highest rate that was.
     pub precision: f64,
-}
-
-impl Default for Attacker {
-    /// A share of 0.1 and a risk of 0.001: the first line of the table in section 11 of Nakamoto's
-    /// paper.
-    fn default() -> Self {
-        Self { share: 0.1, risk: 0.001 }
-    }
 }
 
 impl Default for Knee {
@@ -324,6 +311,11 @@ impl Experiment {
         get(&self.scenario, path) != Some(&Value::Boolean(false)) || self.is_varied(path)
     }
 
+    /// Whether any cell has prices.
+    pub(crate) fn has_security(&self) -> bool {
+        self.security.is_some() || self.is_varied("security")
+    }
+
     /// Whether an axis sets the field at this path, or one within it.
     fn is_varied(&self, path: &str) -> bool {
         self.axes.iter().any(|axis| {
@@ -423,6 +415,7 @@ impl Experiment {
                 return invalid(format!("energy.{field}"), "a number of at least 0", got);
             }
         }
+        self.check_security()?;
         self.check_knee()?;
         let set_by_experiment = ["name", "seed", "stop", "checks", "outputs"];
         if let Some(reserved) =
@@ -439,6 +432,25 @@ impl Experiment {
         self.check_skips()?;
         self.check_chains()?;
         self.check_published()
+    }
+
+    fn check_security(&self) -> Result<(), ExperimentError> {
+        if self.scenario.contains_key("security") {
+            return invalid("scenario.security", "the table [security] at the top level", "one");
+        }
+        if !self.has_security() {
+            return Ok(());
+        }
+        if self.scenario.is_empty() || !self.has_chain() {
+            return invalid("security", "no such table without a [scenario] with a chain", "one");
+        }
+        if let Some(rate) = self.energy.hash_rate {
+            let expected = "no such field beside [security], from which the hash rate follows";
+            return invalid("energy.hash-rate", expected, format!("{rate:e}"));
+        }
+        let checked = self.security.unwrap_or_default().check();
+        checked
+            .or_else(|(field, expected, got)| invalid(format!("security.{field}"), expected, got))
     }
 
     fn check_knee(&self) -> Result<(), ExperimentError> {

@@ -8,6 +8,7 @@ use synod_records::{RunDefinition, digest};
 use synod_scenario::Scenario;
 use synod_scenario::config::SignatureScheme;
 use synod_scenario::energy::EnergyModel;
+use synod_scenario::security::Security;
 use synod_sim::model::Span;
 
 use crate::Experiment;
@@ -47,6 +48,7 @@ pub(crate) fn of_run(
         payments_max: experiment.payments_max,
         attacker: experiment.attacker,
         energy: experiment.energy,
+        security: cell.assumed.security,
         knee: experiment.knee,
         attack: None,
         scenario: None,
@@ -113,6 +115,8 @@ struct Fields {
     payments_max: Option<u32>,
     attacker: Attacker,
     energy: EnergyModel,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    security: Option<Security>,
     knee: Option<Knee>,
     attack: Option<AttackConfig>,
     scenario: Option<Scenario>,

@@ -27,6 +27,7 @@ pub(crate) fn assumption(metric: &Metric) -> Option<&'static str> {
     match metric.id? {
         MetricId::Chain(ChainMetric::HashesPerPayment) => Some("assumed rate"),
         MetricId::Chain(ChainMetric::JoulesPerPayment) => Some("assumed prices"),
+        MetricId::Chain(metric) if metric.is_priced() => Some("assumed prices"),
         _ => None,
     }
 }
@@ -67,7 +68,8 @@ pub fn in_short(metric: &Metric, estimate: &Estimate) -> String {
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`. A capacity
 /// has both ends instead.
 pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
-    if is_capacity(metric) {
+    // The assumed prices decide a sum of money, and not the luck of the runs.
+    if is_capacity(metric) || is_money(metric) {
         return in_short(metric, estimate);
     }
     let (factor, unit) = unit_for(metric, estimate.mean);
@@ -103,8 +105,25 @@ pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
 
 /// A value of a metric, in a unit that suits it.
 pub(crate) fn quantity(metric: &Metric, value: f64) -> String {
+    if is_money(metric) {
+        return dollars(rounded(value, 3));
+    }
     let (factor, unit) = unit_for(metric, value);
     format!("{}{unit}", number(value * factor))
+}
+
+fn is_money(metric: &Metric) -> bool {
+    metric.unit == Unit::Dollars.symbol()
+}
+
+/// A sum of money: `$0.05`, `$9,180` or `$2.06 million`.
+pub(crate) fn dollars(sum: f64) -> String {
+    match sum {
+        1e9.. => format!("${} billion", number(sum / 1e9)),
+        1e6.. => format!("${} million", number(sum / 1e6)),
+        999.5.. => format!("${},{:03}", sum.round() as u64 / 1_000, sum.round() as u64 % 1_000),
+        _ => format!("${}", number(sum)),
+    }
 }
 
 /// The factor from a metric's unit to one that suits a value, and that unit after a space.
@@ -126,7 +145,7 @@ fn with_prefix(value: f64, unit: &str) -> (f64, String) {
     let powers = match unit {
         "s" => -2..=0,
         "J" => -2..=4,
-        "B" | "B/s" | "bit/s" => 0..=4,
+        "B" | "B/s" | "bit/s" | "Wh" => 0..=4,
         _ => 0..=0,
     };
     let power = if value == 0.0 { 0 } else { (value.abs().log10() / 3.0).floor() as i32 };
@@ -199,6 +218,7 @@ pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
         ("confirmations" | "peers" | "replicas", _) => {
             format!("{labels} {}", axis_title(&axis.name))
         }
+        ("capital", _) => format!("an attack capital of ${labels}"),
         ("popularity", _) => format!("a Zipf exponent of {labels} for popularity"),
         ("share", _) => format!("an attacker's share of {labels}"),
         ("fault", _) => {
@@ -356,6 +376,12 @@ mod tests {
         assert_eq!(show("stale_rate", "", 0.0195, 0.0, 0.0418), "1.95 (0.00 to 4.18) %");
         assert_eq!(show("success", "", 1.0, 0.9977, 1.0), "100.0 (down to 99.8) %");
         assert_eq!(show("votes", "", 8_064.0, 8_064.0, 8_064.0), "8064");
+    }
+
+    #[test]
+    fn sums_of_money_are_written_as_prices_are() {
+        let expected = ["$0.05", "$9,050", "$150,000", "$2.06 million", "$1 billion"];
+        assert_eq!([0.05, 9_050.0, 15e4, 2.06e6, 1e9].map(dollars), expected);
     }
 
     #[test]

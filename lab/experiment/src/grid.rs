@@ -7,7 +7,9 @@ use std::sync::Arc;
 use serde::de::DeserializeOwned;
 use synod_consensus::PaymentRoute;
 use synod_consensus::engine::Makers;
+use synod_scenario::assumptions::Assumptions;
 use synod_scenario::config::ChainConfig;
+use synod_scenario::security::Security;
 use synod_scenario::{Scenario, ScenarioError, TextPosition};
 use synod_sim::model::{Span, Topology};
 use synod_subprocess::protocols::Fingerprint;
@@ -33,6 +35,8 @@ pub struct GridCell {
     pub workload: Workload,
     /// When a scenario is measured.
     pub window: Window,
+    /// What the calculated metrics assume.
+    pub assumed: Assumptions,
     /// The texts of the files that the scenario names, from [`inputs::load`](crate::inputs::load).
     pub files: BTreeMap<String, Arc<str>>,
     /// How those files are read, if an earlier release stored them.
@@ -211,6 +215,11 @@ fn cell(
         duration: experiment.duration,
         settle: experiment.settle,
     };
+    let mut assumed = Assumptions {
+        attacker: experiment.attacker,
+        energy: experiment.energy,
+        security: experiment.security,
+    };
     let workload = match section {
         Section::Attack => read(table).and_then(AttackConfig::checked).map(Workload::Attack),
         Section::Search => read(table).and_then(|search: SearchConfig| {
@@ -219,7 +228,8 @@ fn cell(
                 .map_err(ScenarioError::Network)
                 .map(|_| Workload::Search(search))
         }),
-        Section::Scenario => complete(experiment, table, &mut window).and_then(|table| {
+        Section::Scenario => take_security(table, &mut assumed.security).and_then(|table| {
+            let table = complete(experiment, table, &mut window)?;
             let first = with_seed(&table, experiment.first_seed);
             seeded = Some(table).filter(|table| *table != first);
             let scenario = scenario(experiment, &first)?;
@@ -249,6 +259,7 @@ fn cell(
         values,
         workload,
         window,
+        assumed,
         files: BTreeMap::new(),
         readings: Arc::default(),
         given,
@@ -263,6 +274,21 @@ fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError
         place: None,
     };
     value.into().try_into().map_err(syntax)
+}
+
+/// Moves the prices that axes have set from a cell's fields to `security`.
+fn take_security(
+    mut table: Table,
+    security: &mut Option<Security>,
+) -> Result<Table, ScenarioError> {
+    let Some(changed) = table.remove("security") else { return Ok(table) };
+    let mut fields = Table::try_from(security.unwrap_or_default()).expect("prices are numbers");
+    fields.extend(read::<Table>(changed)?);
+    let prices = security.insert(read(fields)?);
+    prices.check().map_err(|(field, expected, got)| {
+        field_error(&format!("security.{field}"), expected, got)
+    })?;
+    Ok(table)
 }
 
 /// Completes the fields of a cell's scenario. Moves the times that axes have set to `window`.

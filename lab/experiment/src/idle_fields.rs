@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use synod_consensus::engine::Makers;
 use synod_scenario::Scenario;
 use synod_scenario::energy::EnergyModel;
+use synod_scenario::security::Security;
 use synod_sim::model::{Span, Topology};
 use synod_sim::trace::TRACED_PEERS_MAX;
 
@@ -20,6 +21,7 @@ use crate::{Experiment, presets};
 pub fn warnings(experiment: &Experiment, cells: &[GridCell], platform: Platform) -> Vec<String> {
     let mut warnings = of_experiment(experiment, cells, platform);
     warnings.extend(of_workload(experiment, cells));
+    warnings.extend(miner_prices(cells));
     // The degree of `consensus` stands for all links, also in a copy with another name.
     let built_in = [&experiment.name, "consensus"].map(built_in_degree);
     warnings.extend(
@@ -34,6 +36,25 @@ pub fn starting_rate(experiment: &Experiment) -> Option<String> {
     let warning = "`load.rate` is only where the search for the capacity begins; to measure at a \
                    given rate, use `synod compare consensus`, or a file without [knee]";
     (is_set && experiment.knee.is_some()).then(|| warning.to_owned())
+}
+
+/// A warning for each price of mining that is set although no cell has miners.
+pub fn miner_prices(cells: &[GridCell]) -> Vec<String> {
+    let mut engines = cells.iter().filter_map(GridCell::scenario).flat_map(Scenario::engines);
+    if engines.any(|engine| engine.makers() == Makers::Miners) {
+        return Vec::new();
+    }
+    let is_set = |price: fn(&Security) -> f64| {
+        let mut all = cells.iter().filter_map(|cell| cell.assumed.security);
+        all.any(|prices| price(&prices) != price(&Security::default()))
+    };
+    let fields = [
+        ("electricity-price", is_set(|it| it.electricity_price)),
+        ("miner-price", is_set(|it| it.miner_price)),
+        ("miner-years", is_set(|it| it.miner_years)),
+    ];
+    let set = fields.into_iter().filter(|(_, is_set)| *is_set);
+    set.map(|(field, _)| format!("`security.{field}` has no effect without miners")).collect()
 }
 
 /// The fields outside the workload. `--print` writes their defaults, so those count as not set.
@@ -63,7 +84,7 @@ fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform
     if duration != Span::ZERO && blocks.is_some() {
         warn("duration", "beside `blocks`");
     }
-    if energy.hash_rate != usual.hash_rate && !has_miners {
+    if energy.hash_rate.is_some_and(|rate| rate != PRINTED_HASH_RATE) && !has_miners {
         warn("energy.hash-rate", "without a [scenario] that has miners");
     }
     if energy.joules_per_hash != usual.joules_per_hash && !has_miners {
@@ -136,3 +157,6 @@ fn of_degree(cell: &GridCell, built_in: &[Option<i64>]) -> Option<String> {
         format!("`topology.degree = {asked}` does not fit {peers} nodes; each gets {degree} links")
     })
 }
+
+/// Earlier releases have written this default into the files of `--print`.
+const PRINTED_HASH_RATE: f64 = 5e20;

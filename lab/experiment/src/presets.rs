@@ -12,7 +12,8 @@ use synod_scenario::config::GossipConfig;
 
 pub use self::chains::CHAINS;
 pub use self::consensus::{
-    CONSENSUS, CONSENSUS_REAL, shorten_for_real_nodes, thin_out_large_sizes, thin_out_loads,
+    CONSENSUS, CONSENSUS_REAL, SCALING, shorten_for_real_nodes, thin_out_large_sizes,
+    thin_out_loads,
 };
 use crate::Experiment;
 use crate::config::{AxisConfig, Case};
@@ -211,7 +212,7 @@ pub const GOSSIPSUB_LARGE: Preset = Preset {
 };
 
 /// The built-in experiments that need no added engine.
-pub const ALL: [Preset; 20] = [
+pub const ALL: [Preset; 21] = [
     ADVERSARIES,
     BITCOIN,
     CENSORSHIP,
@@ -226,6 +227,7 @@ pub const ALL: [Preset; 20] = [
     GOSSIPSUB_LARGE,
     HOSTILE_PEERS,
     LOAD,
+    SCALING,
     SEARCH,
     SEARCH_REAL,
     SELFISH_MINING,

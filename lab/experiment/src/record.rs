@@ -125,7 +125,11 @@ const SIMULATED_DELIVERIES_MAX: f64 = 5e6;
 /// The metrics of an experiment with chains, on any backend.
 pub fn chain_metrics(experiment: &Experiment) -> impl Iterator<Item = ChainMetric> {
     let has_knee = experiment.knee.is_some();
-    ChainMetric::ALL.iter().copied().filter(move |it| has_knee || *it != ChainMetric::Knee)
+    let has_security = experiment.has_security();
+    let metrics = ChainMetric::ALL.iter().copied();
+    metrics.filter(move |it| {
+        (has_knee || *it != ChainMetric::Knee) && (has_security || !it.is_priced())
+    })
 }
 
 /// The metrics of a scenario on a backend that has these of chains, and these without one.
@@ -164,14 +168,12 @@ fn measure_scenario(
     let params = MeasureParams {
         from: window_start,
         until: window_start + cell.window.duration.duration(),
-        attacker_share: experiment.attacker.share,
-        risk: experiment.attacker.risk,
-        joules_per_hash: experiment.energy.joules_per_hash,
+        assumed: cell.assumed,
     };
     let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
     let measure = |plan: ScenarioPlan, until: Time| {
         let params = MeasureParams { until, ..params };
-        let measured = Measurement::of_window(plan, &params, &experiment.energy, &mut &watch);
+        let measured = Measurement::of_window(plan, &params, &mut &watch);
         measured.map_err(|broken| broken.to_string())
     };
     let mut knee = None;

@@ -2,6 +2,7 @@
 //! is decided here. The only free sentences of a report are the claims of its experiment.
 
 mod assumptions;
+mod bill;
 mod cautions;
 mod chains;
 mod conditions;
@@ -48,6 +49,7 @@ pub(crate) fn answer(evidence: Evidence<'_>, findings: Findings<'_>) -> Answer {
         remark: Some(experiment.reading.clone()).filter(|reading| !reading.is_empty()),
         costs: findings.traffic.as_ref().map(|traffic| costs::of(traffic, &findings)),
         table: findings.compared.map(|_| tables::first(evidence, &findings)),
+        year: bill::table(&findings.rows),
         rankings: findings.rankings,
         conditions: conditions::in_full(summary, experiment, &rows, contested),
         cautions: cautions.clone(),

@@ -165,7 +165,7 @@ fn the_preset_of_large_messages_has_the_network_of_the_shipped_scenario() {
 
 #[test]
 fn large_sizes_of_the_default_comparison_have_four_engines_and_one_load() {
-    let (mut experiment, _) = chosen(presets::CONSENSUS, "peers=16,64 network=wan");
+    let (mut experiment, _) = chosen(presets::SCALING, "peers=16,64 network=wan");
     assert!(presets::thin_out_large_sizes(&mut experiment).is_some());
     let text = experiment.to_toml();
     let experiment = Experiment::parse(&text).expect("the rules are valid");

@@ -8,6 +8,7 @@
 pub mod actions;
 mod bursts;
 mod emulation;
+mod late_nodes;
 pub mod meter;
 pub mod metrics_page;
 mod running_scenario;

@@ -217,6 +217,8 @@ enum Comparison {
     Load,
     /// Mysticeti's latency, beside what its authors measured on AWS
     MysticetiAws,
+    /// How the traffic and the latency of each consensus engine grow with the load and the nodes
+    Scaling,
     /// The cost of searches by Chord, Kademlia, flooding, superpeers, a central index and plugins
     Search,
     /// What a pool earns by withholding blocks
@@ -242,7 +244,8 @@ fn consensus_help() -> String {
 #[command(after_help = "\
 Example:
   synod compare consensus
-  synod compare consensus --only nodes=4,8,16,32,64 --only consensus=pbft
+  synod compare consensus --only security.capital=1e6,1e9
+  synod compare scaling --only consensus=pow,pbft
   synod compare consensus --only nodes=10 --only load=5 --precision 5%
   synod compare consensus --only nodes=16 --only gossip=mesh,chord
   synod compare consensus --only nodes=4 --only load=5 --only crashed=0,1
@@ -365,6 +368,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::JolteonAws, false) => presets::JOLTEON_AWS,
         (Comparison::Load, false) => presets::LOAD,
         (Comparison::MysticetiAws, false) => presets::MYSTICETI_AWS,
+        (Comparison::Scaling, false) => presets::SCALING,
         (Comparison::Search, false) => presets::SEARCH,
         (Comparison::Search, true) => presets::SEARCH_REAL,
         (Comparison::SelfishMining, false) => presets::SELFISH_MINING,
@@ -445,7 +449,7 @@ fn choose_grid(
     if is_preset {
         presets::fit_relay_to_gossip(experiment);
     }
-    if small == presets::CONSENSUS.small {
+    if small == presets::SCALING.small {
         if has_default_sizes {
             left_out.extend(presets::thin_out_large_sizes(experiment));
         }
@@ -512,7 +516,9 @@ fn start(
     warn_once(inputs::check(&cells, experiment.first_seed).map_err(to_error)?);
     let platform = if args.real { Platform::Real } else { Platform::Simulated };
     // A preset has the fields of all its cells, whichever of them the user has chosen.
-    if !is_preset {
+    if is_preset {
+        warn_once(idle_fields::miner_prices(&cells));
+    } else {
         warn_once(idle_fields::warnings(&experiment, &cells, platform));
     }
     if let Some(warning) = idle_fields::starting_rate(&experiment) {

@@ -6,22 +6,27 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use synod_consensus::engine::Makers;
+use synod_consensus::engine::{Faults, Makers};
 use synod_ledger::SignatureCount;
 use synod_machine::{MessageCount, Time};
 
+use super::bill::Bill;
 use super::simulated::SimulatedRun;
 use super::{RunLog, theory};
 use crate::ScenarioPlan;
-use crate::energy::{EnergyModel, Usage};
+use crate::assumptions::Assumptions;
+use crate::energy::Usage;
 use crate::log::traffic::{Purpose, WITH_TRANSACTIONS, sent_for};
-use crate::log::{LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, ratio, secs};
-use crate::metrics::{ChainMetric, Figure, Figures};
+use crate::log::{CatchUp, LatencyHistogram, LatencyPhases, LoggedTx, ProcessUsage, ratio, secs};
+use crate::metrics::{ChainMetric, Figure, Figures, NEVER_SAFE};
+use crate::theory::{Wait, confirmations, confirmations_against_pre_mining, share_with_forks};
 
 /// How a metric is calculated, and with that, which backends have it.
 enum Formula {
     /// From the log.
     Both(fn(&Run<'_>) -> Figure),
+    /// From the log and assumed prices. A run without those does not have the metric.
+    OfPrices(fn(&Bill<'_>) -> Figure),
     /// By an experiment, from several runs.
     OfSeveralRuns,
     /// A number of signatures for each transaction. Both backends count them.
@@ -34,7 +39,7 @@ enum Formula {
 
 fn formula(metric: ChainMetric) -> Formula {
     use ChainMetric as M;
-    use Formula::{Both, OfSeveralRuns, OfSignatures, Real, Simulated};
+    use Formula::{Both, OfPrices, OfSeveralRuns, OfSignatures, Real, Simulated};
     match metric {
         // Throughput.
         M::Knee => OfSeveralRuns,
@@ -100,7 +105,7 @@ fn formula(metric: ChainMetric) -> Formula {
 
         // Work and energy.
         M::CpuSecondsPerPayment => Both(|run| Ok(run.cpu_seconds()? / run.committed()?)),
-        M::JoulesPerPayment => Both(|run| Ok(run.joules() / run.committed()?)),
+        M::JoulesPerPayment => Both(|run| Ok(run.joules()? / run.committed()?)),
         M::HashesPerPayment => Simulated(|run, _| Ok(run.hashes()? / run.committed()?)),
         M::SignaturesMadePerPayment => OfSignatures(|count| count.made),
         M::SignaturesCheckedPerPayment => OfSignatures(|count| count.checked),
@@ -122,9 +127,27 @@ fn formula(metric: ChainMetric) -> Formula {
         M::BlockDelayP99 => Simulated(|run, sim| sim.block_delay(run, 99)),
         M::BlockDelayMax => Simulated(|run, sim| sim.block_delay(run, 100)),
         M::GossipReach => Simulated(|_, sim| sim.gossip_reach()),
-        M::SafetyTime => Simulated(|run, sim| sim.safety_time(run)),
-        M::SafetyTimePreMining => Simulated(|run, sim| sim.safety_time_against_pre_mining(run)),
+        M::SafetyTime => {
+            Both(|run| run.time_until_safe(|share, risk| confirmations(Wait::Raced, share, risk)))
+        }
+        M::SafetyTimePreMining => Both(|run| run.time_until_safe(confirmations_against_pre_mining)),
         M::RewardDistance => Simulated(|_, sim| sim.reward_distance()),
+
+        // The chain's growth.
+        M::ChainBytesPerPayment => Both(|run| run.chain_bytes_per_payment()),
+        M::ChainBytesPerDay => Both(|run| run.per_day(run.chain_bytes())),
+        M::HeaderBytesPerDay => Simulated(|run, sim| sim.header_bytes_per_day(run)),
+        M::CatchUpTime => Both(|run| run.mean_catch_up(|it| secs(it.took))),
+        M::CatchUpBytes => Both(|run| run.mean_catch_up(|it| it.bytes as f64)),
+
+        // A year.
+        M::ResourceCost => OfPrices(|bill| bill.resources()),
+        M::ServerCost => OfPrices(|bill| bill.servers()),
+        M::MiningCost => OfPrices(|bill| bill.mining()),
+        M::MiningEnergy => OfPrices(|bill| bill.mining_energy()),
+        M::CapitalHeld => OfPrices(|bill| bill.capital_held()),
+        M::StakeInterest => OfPrices(|bill| bill.stake_interest()),
+        M::BondInterest => OfPrices(|bill| bill.bond_interest()),
     }
 }
 
@@ -132,6 +155,11 @@ impl ChainMetric {
     /// Whether the simulator has this metric.
     pub fn is_simulated(self) -> bool {
         !matches!(formula(self), Formula::Real(_))
+    }
+
+    /// Whether it needs the prices of [`Security`](crate::security::Security).
+    pub fn is_priced(self) -> bool {
+        matches!(formula(self), Formula::OfPrices(_))
     }
 
     /// Whether real nodes have this metric.
@@ -146,11 +174,12 @@ impl Figures {
         log: &RunLog,
         usage: &ProcessUsage,
         plan: &ScenarioPlan,
-        energy: &EnergyModel,
+        assumed: &Assumptions,
     ) -> Self {
-        let run = Run::new(log, plan, energy);
+        let run = Run::new(log, plan, assumed);
         let figure = |&metric: &ChainMetric| match formula(metric) {
             Formula::Both(formula) => Some((metric, formula(&run))),
+            Formula::OfPrices(formula) => Some((metric, formula(&Bill::of(&run)?))),
             Formula::OfSignatures(count) => Some((metric, run.per_commit(count(usage.signatures)))),
             Formula::Real(formula) => Some((metric, formula(&run, usage))),
             Formula::OfSeveralRuns | Formula::Simulated(_) => None,
@@ -165,6 +194,7 @@ impl Figures {
     ) -> Self {
         let figure = |&metric: &ChainMetric| match formula(metric) {
             Formula::Both(formula) => Some((metric, formula(run))),
+            Formula::OfPrices(formula) => Some((metric, formula(&Bill::of(run)?))),
             Formula::OfSignatures(count) => {
                 Some((metric, run.cpu_seconds().and_then(|_| run.per_commit(count(signatures)))))
             }
@@ -180,7 +210,7 @@ pub(super) struct Run<'a> {
     /// It has no pauses.
     pub(super) log: Cow<'a, RunLog>,
     pub(super) plan: &'a ScenarioPlan,
-    energy: &'a EnergyModel,
+    pub(super) assumed: &'a Assumptions,
     recovery_start: Option<Time>,
     has_switch: bool,
     /// The times from acknowledgement to commit.
@@ -190,13 +220,13 @@ pub(super) struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    pub(super) fn new(log: &'a RunLog, plan: &'a ScenarioPlan, energy: &'a EnergyModel) -> Self {
+    pub(super) fn new(log: &'a RunLog, plan: &'a ScenarioPlan, assumed: &'a Assumptions) -> Self {
         let recovery_start = plan.recovery_start().map(|at| log.unpaused(at));
         let has_switch = !log.eras.is_empty();
         let log = log.without_pauses();
         let latencies = log.accepted().filter_map(LoggedTx::latency).collect();
         let of_clients = log.client_latencies();
-        Self { log, plan, energy, recovery_start, has_switch, latencies, of_clients }
+        Self { log, plan, assumed, recovery_start, has_switch, latencies, of_clients }
     }
 
     fn transactions(&self) -> Result<&[LoggedTx], &'static str> {
@@ -245,7 +275,7 @@ impl<'a> Run<'a> {
         Ok(micros.ok_or_else(|| self.why_no_latency())? / 1e6)
     }
 
-    pub(super) fn median_latency(&self) -> Figure {
+    fn median_latency(&self) -> Figure {
         self.latency(self.latencies.quantile_micros(0.5))
     }
 
@@ -360,19 +390,78 @@ impl<'a> Run<'a> {
         ratio(self.cpu_seconds()?, peer_seconds).ok_or("the window is empty")
     }
 
-    fn joules(&self) -> f64 {
+    /// If blocks become final, a transaction is safe when it is committed, provided that the engine
+    /// tolerates the attacker's share of Byzantine validators. Otherwise, it is safe after the
+    /// confirmations that `formula` requires for a share and a risk, with the share that the run's
+    /// forks give the attacker. For proof of stake, the formulas assume that the attacker produces
+    /// blocks like all other stakers.
+    fn time_until_safe(&self, formula: fn(f64, f64) -> Option<u64>) -> Figure {
+        if !self.plan.chain.has_finality() {
+            let interval = self.log.seconds() / self.blocks()?;
+            let share = share_with_forks(self.assumed.attacker.share, self.log.stale_rate()?);
+            return Ok(
+                formula(share, self.assumed.attacker.risk).ok_or(NEVER_SAFE)? as f64 * interval
+            );
+        }
+        let about = self.plan.chain.about();
+        let share = self.assumed.attacker.share;
+        if about.faults == Faults::Crashes {
+            return Err("the engine tolerates no Byzantine validator");
+        }
+        if share >= 1.0 / 3.0 || (100.0 * share) as usize > about.faulty_max(100) {
+            return Err("the attacker has more validators than the engine tolerates");
+        }
+        self.median_latency()
+    }
+
+    /// The bytes of the window's blocks on the main chain.
+    pub(super) fn chain_bytes(&self) -> usize {
+        self.log.on_chain().map(|block| block.bytes).sum()
+    }
+
+    fn chain_bytes_per_payment(&self) -> Figure {
+        let transactions: usize = self.log.on_chain().map(|block| block.transactions).sum();
+        ratio(self.chain_bytes() as f64, transactions as f64)
+            .ok_or("the window's blocks have no transaction")
+    }
+
+    /// So many bytes of the window's blocks, for a day.
+    pub(super) fn per_day(&self, bytes: usize) -> Figure {
+        self.blocks()?;
+        Ok(bytes as f64 / self.log.seconds() * 86_400.0)
+    }
+
+    fn mean_catch_up(&self, part: fn(CatchUp) -> f64) -> Figure {
+        let all = &self.log.catch_ups;
+        let sum: Option<f64> = all.iter().map(|it| it.map(part)).sum();
+        ratio(sum.ok_or("a late node did not catch up")?, all.len() as f64)
+            .ok_or("no node begins late")
+    }
+
+    fn joules(&self) -> Figure {
         let is_mined = self.plan.chain.about().makers() == Makers::Miners;
-        self.energy.joules(Usage {
-            mining_seconds: if is_mined { self.plan.hash_rate * self.log.seconds() } else { 0.0 },
+        Ok(self.assumed.energy.joules(Usage {
+            hashes: if is_mined { self.hashes()? } else { 0.0 },
             cpu_seconds: self.log.cpu_seconds.unwrap_or_default(),
             bytes: self.log.total_sent().bytes as f64,
-        })
+        }))
+    }
+
+    /// The assumed hashes per second of all miners.
+    fn hash_rate(&self) -> Figure {
+        match (Bill::of(self), self.assumed.energy.hash_rate) {
+            (Some(bill), _) => bill.hash_rate(),
+            (None, Some(stated)) => Ok(stated * self.plan.hash_rate),
+            (None, None) => {
+                Err("mining needs an experiment with `[security]` or `energy.hash-rate`")
+            }
+        }
     }
 
     fn hashes(&self) -> Figure {
         let seconds = self.log.seconds();
         match self.plan.chain.about().makers() {
-            Makers::Miners => Ok(self.energy.hash_rate * (self.plan.hash_rate * seconds)),
+            Makers::Miners => Ok(self.hash_rate()? * seconds),
             // A staker computes one hash a second.
             Makers::Stakers => Ok(self.plan.chain.state().stakes().len() as f64 * seconds),
             _ => Err("validators make blocks without hashing"),
@@ -403,6 +492,7 @@ mod tests {
             height: Height(height),
             is_on_chain,
             transactions: 2,
+            bytes: 500,
             maker: None,
         };
         let transactions = [tx(9, Some(12)), tx(11, Some(12)), tx(19, Some(22)), tx(19, None)];
@@ -418,7 +508,7 @@ mod tests {
 
     fn figure(log: &RunLog, metric: ChainMetric) -> Figure {
         let usage = ProcessUsage::default();
-        Figures::of_real_run(log, &usage, &plan(1, 4, 1), &EnergyModel::default()).get(metric)
+        Figures::of_real_run(log, &usage, &plan(1, 4, 1), &Assumptions::default()).get(metric)
     }
 
     #[test]
@@ -433,6 +523,8 @@ mod tests {
             (ChainMetric::BytesPerPeerSecond, 15.0),
             (ChainMetric::StaleRate, 0.5),
             (ChainMetric::ForkRate, 1.0),
+            (ChainMetric::ChainBytesPerPayment, 250.0),
+            (ChainMetric::ChainBytesPerDay, 4_320_000.0),
         ];
         for (metric, value) in expected {
             assert_eq!(figure(&log(), metric), Ok(value), "{metric:?}");

@@ -95,7 +95,6 @@ mod tests {
     use synod_machine::Time;
 
     use super::*;
-    use crate::energy::EnergyModel;
     use crate::measure::{MeasureParams, Measurement};
     use crate::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
     use crate::{Scenario, ScenarioPlan, Watch};
@@ -105,15 +104,8 @@ mod tests {
     }
 
     fn measurement(plan: ScenarioPlan) -> Measurement {
-        let params = MeasureParams {
-            from: Time::ZERO,
-            until: plan.stop.time,
-            attacker_share: 0.1,
-            risk: 0.001,
-            joules_per_hash: 0.0,
-        };
-        let run =
-            Measurement::of_window(plan, &params, &EnergyModel::default(), &mut |_| Watch::GoOn);
+        let params = MeasureParams::between(Time::ZERO, plan.stop.time);
+        let run = Measurement::of_window(plan, &params, &mut |_| Watch::GoOn);
         run.expect("no invariant is violated").expect("it is not stopped").0
     }
 

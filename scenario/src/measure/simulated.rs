@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use synod_consensus::engine::{Faults, Makers};
+use synod_consensus::engine::Makers;
 use synod_ledger::{Height, IdMap, TxId};
 use synod_machine::{PeerId, Time};
 use synod_sim::World;
@@ -13,8 +13,7 @@ use super::formulas::Run;
 use super::outcome::{main_chain_blocks, stakes};
 use super::{MeasureParams, RunLog, Throughput};
 use crate::log::{LatencyPhases, LoggedBlock, LoggedEra, LoggedTx, ratio, secs};
-use crate::metrics::{Figure, NEVER_SAFE};
-use crate::theory::{Wait, confirmations, confirmations_against_pre_mining, share_with_forks};
+use crate::metrics::Figure;
 use crate::trial::{FullPeers, Totals};
 use crate::{Acknowledged, Found, REACHES, Trial};
 
@@ -61,6 +60,7 @@ impl<'a> SimulatedRun<'a> {
             throughput,
             wound_down: trial.mining().stopped_at(),
             eras: trial.recorder().eras().logged(),
+            catch_ups: trial.recorder().late_nodes().catch_ups(),
             ..RunLog::default()
         };
         self.with_counters(log, totals)
@@ -133,6 +133,7 @@ impl<'a> SimulatedRun<'a> {
             height: block.height,
             is_on_chain: self.is_on_chain(block),
             transactions: block.payments,
+            bytes: block.bytes,
             maker: block.maker,
         };
         let found = self.world.experiment().observed().found()[1..].iter().map(logged);
@@ -183,40 +184,14 @@ impl<'a> SimulatedRun<'a> {
         reach.share(self.world, self.window_blocks()).ok_or("no block was gossiped whole")
     }
 
+    pub(super) fn header_bytes_per_day(&self, run: &Run<'_>) -> Figure {
+        run.per_day(self.window_blocks().map(|block| block.header_bytes).sum())
+    }
+
     /// The blocks of the main chain that were found within the window.
     fn window_blocks(&self) -> impl Iterator<Item = &Found> {
         let blocks = self.main[1..].iter().copied();
         blocks.filter(|block| self.params.contains(block.at) && !self.is_era_block(block.height))
-    }
-
-    pub(super) fn safety_time(&self, run: &Run<'_>) -> Figure {
-        self.time_until_safe(run, |share, risk| confirmations(Wait::Raced, share, risk))
-    }
-
-    pub(super) fn safety_time_against_pre_mining(&self, run: &Run<'_>) -> Figure {
-        self.time_until_safe(run, confirmations_against_pre_mining)
-    }
-
-    /// If blocks become final, a transaction is safe when it is committed, provided that the engine
-    /// tolerates the attacker's share of Byzantine validators. Otherwise, it is safe after the
-    /// confirmations that `formula` requires for a share and a risk, with the share that the run's
-    /// forks give the attacker. For proof of stake, the formulas assume that the attacker produces
-    /// blocks like all other stakers.
-    fn time_until_safe(&self, run: &Run<'_>, formula: fn(f64, f64) -> Option<u64>) -> Figure {
-        if !run.plan.chain.has_finality() {
-            let interval = run.log.seconds() / run.blocks()?;
-            let share = share_with_forks(self.params.attacker_share, run.log.stale_rate()?);
-            return Ok(formula(share, self.params.risk).ok_or(NEVER_SAFE)? as f64 * interval);
-        }
-        let about = run.plan.chain.about();
-        let share = self.params.attacker_share;
-        if about.faults == Faults::Crashes {
-            return Err("the engine tolerates no Byzantine validator");
-        }
-        if share >= 1.0 / 3.0 || (100.0 * share) as usize > about.faulty_max(100) {
-            return Err("the attacker has more validators than the engine tolerates");
-        }
-        run.median_latency()
     }
 
     /// Half the sum, over all peers, of the absolute difference between a peer's share of the

@@ -82,6 +82,18 @@ pub enum ChainMetric {
     BusiestNodeCores,
     BusiestNodeCpuRatio,
     BlockEvenness,
+    ChainBytesPerPayment,
+    ChainBytesPerDay,
+    HeaderBytesPerDay,
+    CatchUpTime,
+    CatchUpBytes,
+    ResourceCost,
+    ServerCost,
+    MiningCost,
+    MiningEnergy,
+    CapitalHeld,
+    StakeInterest,
+    BondInterest,
 }
 
 impl ChainMetric {
@@ -317,7 +329,7 @@ impl ChainMetric {
                 title: "hashes per transaction",
                 unit: Unit::Number,
                 better: Better::Less,
-                about: "hashes per committed transaction, at the hash rate of the energy model",
+                about: "hashes per committed transaction, at the assumed hash rate",
             },
             Self::JoulesPerPayment => MetricSpec {
                 name: "joules_per_payment",
@@ -649,6 +661,98 @@ impl ChainMetric {
                 better: Better::Less,
                 about: "bytes of the engine's protocol per round, or per block if it counts no \
                         rounds",
+            },
+            Self::ChainBytesPerPayment => MetricSpec {
+                name: "chain_bytes_per_payment",
+                title: "chain per transaction",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes of the window's blocks on the main chain, with headers and \
+                        certificates, per transaction in them",
+            },
+            Self::ChainBytesPerDay => MetricSpec {
+                name: "chain_bytes_per_day",
+                title: "chain per day",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes by which the main chain grows in a day at this load, with headers \
+                        and certificates",
+            },
+            Self::HeaderBytesPerDay => MetricSpec {
+                name: "header_bytes_per_day",
+                title: "headers per day",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "bytes of a day's headers with their certificates, which a light client \
+                        loads",
+            },
+            Self::CatchUpTime => MetricSpec {
+                name: "catch_up_time",
+                title: "time to catch up",
+                unit: Unit::Seconds,
+                better: Better::Less,
+                about: "mean time from the start of an `absent` node until it has the height that \
+                        the chain had then",
+            },
+            Self::CatchUpBytes => MetricSpec {
+                name: "catch_up_bytes",
+                title: "bytes to catch up",
+                unit: Unit::Bytes,
+                better: Better::Less,
+                about: "mean bytes that such a node has received until it has caught up",
+            },
+            Self::ResourceCost => MetricSpec {
+                name: "resource_cost",
+                title: "resources per year",
+                unit: Unit::Dollars,
+                better: Better::Less,
+                about: "the cost of a year's servers and mining",
+            },
+            Self::ServerCost => MetricSpec {
+                name: "server_cost",
+                title: "servers per year",
+                unit: Unit::Dollars,
+                better: Better::Less,
+                about: "the cost of all nodes for a year: their cores, at least one each, the \
+                        bytes that they send, and the storage of a year's chain",
+            },
+            Self::MiningCost => MetricSpec {
+                name: "mining_cost",
+                title: "mining per year",
+                unit: Unit::Dollars,
+                better: Better::Less,
+                about: "a year's interest, wear and electricity of the miners' machines",
+            },
+            Self::MiningEnergy => MetricSpec {
+                name: "mining_energy",
+                title: "mining energy per year",
+                unit: Unit::WattHours,
+                better: Better::Less,
+                about: "the electricity that the miners' machines take in a year",
+            },
+            Self::CapitalHeld => MetricSpec {
+                name: "capital_held",
+                title: "capital held",
+                unit: Unit::Dollars,
+                better: Better::Neither,
+                about: "the worth of the machines or the stake that make an attack take \
+                        `security.capital`",
+            },
+            Self::StakeInterest => MetricSpec {
+                name: "stake_interest",
+                title: "interest on stake per year",
+                unit: Unit::Dollars,
+                better: Better::Less,
+                about: "the interest that the owners of the stake forgo in a year; it uses no \
+                        resource",
+            },
+            Self::BondInterest => MetricSpec {
+                name: "bond_interest",
+                title: "interest if bonded",
+                unit: Unit::Dollars,
+                better: Better::Less,
+                about: "the same for an engine that weighs no stake, if its validators had to \
+                        lock bonds; it is hypothetical",
             },
         }
     }

@@ -66,7 +66,9 @@ impl Figures {
 }
 
 /// These are not counted by time.
-const OF_WHOLE_RUNS: [ChainMetric; 5] = [
+const OF_WHOLE_RUNS: [ChainMetric; 7] = [
+    ChainMetric::CatchUpBytes,
+    ChainMetric::CatchUpTime,
     ChainMetric::MemoryPeak,
     ChainMetric::RecoveryTime,
     ChainMetric::RefusedShare,
@@ -81,6 +83,8 @@ const OF_ONE_ENGINE: &[ChainMetric] = &[
     ChainMetric::BlockBytes,
     ChainMetric::BlockMessages,
     ChainMetric::BlocksPerSecond,
+    ChainMetric::BondInterest,
+    ChainMetric::CapitalHeld,
     ChainMetric::CertificateDelay,
     ChainMetric::ConfirmShare,
     ChainMetric::ConsensusBytes,
@@ -94,9 +98,13 @@ const OF_ONE_ENGINE: &[ChainMetric] = &[
     ChainMetric::LatencyTheory,
     ChainMetric::MessagesToDecide,
     ChainMetric::MessagesToDecideTheory,
+    ChainMetric::MiningCost,
+    ChainMetric::MiningEnergy,
+    ChainMetric::ResourceCost,
     ChainMetric::RewardDistance,
     ChainMetric::SafetyTime,
     ChainMetric::SafetyTimePreMining,
+    ChainMetric::StakeInterest,
     ChainMetric::UpkeepBytes,
     ChainMetric::UpkeepMessages,
     ChainMetric::VotesPerBlock,

@@ -3,6 +3,7 @@
 mod checks;
 mod conflict;
 mod engine_log;
+mod late_nodes;
 mod limits;
 mod observe;
 mod reach;
@@ -14,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use synod_consensus::{Chain, SafetyViolation, SubmitError};
-use synod_ledger::{BlockId, ChainId};
+use synod_ledger::{BlockId, ChainId, Height};
 use synod_machine::{PeerId, Reject};
 use synod_peer::{Message, Record};
 use synod_sim::NetOf;
@@ -22,6 +23,7 @@ use synod_sim::NetOf;
 use self::checks::check_disk_loss;
 use self::conflict::ConflictWatch;
 use self::engine_log::EngineLog;
+use self::late_nodes::LateNodes;
 pub(crate) use self::limits::LimitLog;
 pub use self::observe::{Found, Observed, ObservedEra, REACHES};
 use self::reach::Reach;
@@ -39,6 +41,7 @@ pub(crate) struct Recorder {
     observed: Observed,
     engine_log: EngineLog,
     conflict_watch: ConflictWatch,
+    late_nodes: LateNodes,
     limits: LimitLog,
     load_samples: LoadSamples,
     eras: EraMeter<Totals>,
@@ -70,6 +73,10 @@ impl Recorder {
 
     pub(crate) const fn engine_log(&self) -> &EngineLog {
         &self.engine_log
+    }
+
+    pub(crate) const fn late_nodes(&self) -> &LateNodes {
+        &self.late_nodes
     }
 
     /// How busy the network has been until now, and what has limited it.
@@ -126,6 +133,7 @@ impl Recorder {
             observed: Observed::new(plan),
             engine_log: EngineLog::new(&plan.chain),
             conflict_watch: ConflictWatch::default(),
+            late_nodes: LateNodes::default(),
             limits: LimitLog::default(),
             load_samples: LoadSamples::default(),
             eras: EraMeter::new(),
@@ -154,6 +162,9 @@ impl Recorder {
         }
         if plan.is_full(peer) {
             self.observed.started(peer);
+            if plan.absent.contains(&peer) {
+                self.late_nodes.on_start(net.now(), peer, Height(self.observed.height()));
+            }
         }
     }
 

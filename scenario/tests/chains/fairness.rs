@@ -146,8 +146,7 @@ fn validators_on_long_links_do_not_send_again() {
     scenario.load = Some(toml::from_str("rate = 0.25\narrivals = 'constant'").expect("a load"));
     let from = Time::from_secs(60);
     let until = Time::from_secs(180);
-    let params =
-        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let params = MeasureParams::between(from, until);
     let plan = scenario.draw(1, |_| unreachable!()).expect("the plan is valid");
     let (measured, _) = measure(plan, &params, |_| Watch::GoOn)
         .expect("nothing breaks")
@@ -203,8 +202,7 @@ fn a_block_that_is_downloaded_has_its_full_size_too() {
     let plan = Scenario::parse(text).expect("the scenario is valid").draw(1, |_| unreachable!());
     let from = Time::from_secs(1);
     let until = Time::from_secs(50);
-    let params =
-        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let params = MeasureParams::between(from, until);
     let measured = measure(plan.expect("the plan is valid"), &params, |_| Watch::GoOn)
         .expect("nothing breaks");
     let sent = measured.expect("it is not stopped").0.sent;

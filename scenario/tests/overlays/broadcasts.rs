@@ -23,8 +23,7 @@ fn network(gossip: &str, fields: &str) -> ScenarioPlan {
 /// Measures from when the tables and the tree stand.
 fn measured(plan: ScenarioPlan) -> Measured {
     let [from, until] = [102, 398].map(Time::from_secs);
-    let params =
-        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let params = MeasureParams::between(from, until);
     let run = measure(plan, &params, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}"));
     run.expect("nothing stops the run").0
 }

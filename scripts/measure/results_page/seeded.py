@@ -90,9 +90,10 @@ def mean(cell: Json, metric: str) -> float | None:
 
 
 def costs(summary: Json) -> list[str]:
-    """The report's main table, and its setting."""
+    """The report's measured figures with their setting, and the cost of a year."""
     opening = summary["answer"]["opening"]
-    return [*report_table(opening["table"]), paragraph(opening["conditions"])]
+    measured = [*report_table(opening["table"]), paragraph(opening["conditions"])]
+    return [*measured, paragraph(opening["year"]["caption"] + ":"), *report_table(opening["year"])]
 
 
 def real_chains(summary: Json) -> list[str]:
@@ -241,9 +242,9 @@ THROUGHPUT = Comparison(
 )
 CONSENSUS = Comparison(
     name="consensus",
-    minutes=9,
-    method="""All engines get the same transactions over the same links. The report also has each
-        engine's fixed and marginal cost, its growth with the nodes, and its energy.""",
+    minutes=1,
+    method="""All engines get the same transactions over the same links. `synod compare scaling`
+        has other loads and sizes.""",
     tables=costs,
 )
 CHAINS = Comparison(

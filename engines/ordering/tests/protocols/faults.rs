@@ -4,7 +4,7 @@ use synod_scenario::Watch;
 use synod_scenario::check::twins;
 use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::config::Check;
-use synod_scenario::measure::{MeasureParams, measure};
+use synod_scenario::measure::measure;
 use synod_scenario::swarm::{Swarm, SwarmTest};
 
 use crate::{engine, figures, plan, window};
@@ -124,7 +124,9 @@ fn conflicting_blocks_of_snowman_are_counted_and_fail_the_run_if_they_end_the_ch
 fn snowman_is_not_called_safe_from_a_fifth_of_the_validators() {
     let is_safe = |name, attacker_share| {
         let plan = plan(name, 4, 8, "links.delay = '10 ms'\nload.rate = 5.0");
-        let run = measure(plan, &MeasureParams { attacker_share, ..window(2, 6) }, |_| Watch::GoOn);
+        let mut params = window(2, 6);
+        params.assumed.attacker.share = attacker_share;
+        let run = measure(plan, &params, |_| Watch::GoOn);
         let (measured, _) = run.expect("no broken peer").expect("nothing stops the run");
         measured.figures.contains_key("safety_time")
     };

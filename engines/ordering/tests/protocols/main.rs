@@ -48,7 +48,7 @@ fn plan(name: &str, peers: u32, seconds: u64, fields: &str) -> ScenarioPlan {
 
 fn window(from: u64, until: u64) -> MeasureParams {
     let [from, until] = [from, until].map(Time::from_secs);
-    MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 }
+    MeasureParams::between(from, until)
 }
 
 /// The figures of the transactions between two seconds.

@@ -1,6 +1,5 @@
 //! The costs of each node, the phases of each transaction, and signature schemes in whole runs.
 
-use synod_scenario::energy::EnergyModel;
 use synod_scenario::log::NodeCosts;
 use synod_scenario::measure::Measurement;
 use synod_scenario::metrics::ChainMetric;
@@ -26,8 +25,7 @@ fn measured(engine: &str, fields: &str) -> (Measurement, Vec<NodeCosts>) {
     );
     let plan = Scenario::parse(&text).and_then(|scenario| scenario.draw_in(1, ".".as_ref()));
     let plan = plan.unwrap_or_else(|error| panic!("{error}"));
-    let energy = EnergyModel::default();
-    let run = Measurement::of_window(plan.clone(), &window(3, 9), &energy, &mut |_| Watch::GoOn);
+    let run = Measurement::of_window(plan.clone(), &window(3, 9), &mut |_| Watch::GoOn);
     let (measurement, _) = run.expect("no broken peer").expect("nothing stops the run");
     let nodes = measurement.log.node_costs(&plan);
     (measurement, nodes)

@@ -21,8 +21,7 @@ fn jolteon_in_python_costs_what_jolteon_in_rust_does() {
     synod_engines::register_all();
     let [rust, python] = ["jolteon", example("jolteon.py")].map(|name| {
         let [from, until] = [3, 8].map(Time::from_secs);
-        let window =
-            MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+        let window = MeasureParams::between(from, until);
         let measured = measure(plan(name, ""), &window, |_| Watch::GoOn).expect("no broken node");
         measured.expect("nothing stops the run").0.figures
     });

@@ -252,6 +252,10 @@ fn opening(summary: &Summary) -> Vec<String> {
     }
     blocks.extend(opening.remark.iter().chain(&opening.cautions).map(|it| escape::markdown(it)));
     blocks.extend(opening.table.iter().flat_map(answer_table));
+    if let Some(year) = &opening.year {
+        blocks.push(format!("{}:", escape::markdown(&year.caption)));
+        blocks.extend(answer_table(year));
+    }
     blocks
 }
 

@@ -1,4 +1,4 @@
-//! The comparison of consensus engines, and the parts of its grid that run by default.
+//! The comparisons of consensus engines, and the parts of their grid that run by default.
 
 use synod_consensus::engine;
 use synod_scenario::metrics::MetricId;
@@ -9,14 +9,27 @@ use super::Preset;
 use crate::Experiment;
 use crate::config::AxisConfig;
 
-/// The cost of consensus engines.
+/// The whole cost of consensus engines, by default at one size and load.
 pub const CONSENSUS: Preset = Preset {
     name: "consensus",
-    text: include_str!("../../presets/consensus.toml"),
+    text: concat!(
+        include_str!("../../presets/consensus.toml"),
+        include_str!("../../presets/parts/engines.toml")
+    ),
+    small: &[("peers", &["16"]), ("network", &["wan"]), ("load", &["20.0"])],
+};
+
+/// How their cost grows with the load and the nodes.
+pub const SCALING: Preset = Preset {
+    name: "scaling",
+    text: concat!(
+        include_str!("../../presets/scaling.toml"),
+        include_str!("../../presets/parts/engines.toml")
+    ),
     small: &[("peers", &["4", "8", "16", "32", "64"]), ("network", &["wan"])],
 };
 
-/// The same experiment, with the default grid of real nodes.
+/// [`CONSENSUS`] with the default grid of real nodes.
 pub const CONSENSUS_REAL: Preset = Preset {
     small: &[
         ("peers", &["4"]),
@@ -42,7 +55,7 @@ pub fn shorten_for_real_nodes(experiment: &mut Experiment) {
     });
 }
 
-/// Thins out the default sizes of [`CONSENSUS`]. The large ones are there to show how the families
+/// Thins out the default sizes of [`SCALING`]. The large ones are there to show how the families
 /// grow, so they run for a few engines and at one load. Returns what it leaves out, in words.
 pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
     let load = experiment.reference_load()?;
@@ -56,7 +69,7 @@ pub fn thin_out_large_sizes(experiment: &mut Experiment) -> Option<String> {
         .then(|| format!("above {REFERENCE_PEERS} nodes, all but {kept} at load {load}"))
 }
 
-/// Thins out the default loads of [`CONSENSUS`]. Lotteries need long windows, and their marginal
+/// Thins out the default loads of [`SCALING`]. Lotteries need long windows, and their marginal
 /// cost shows at low loads. Of the default sizes, only that of the answer needs several loads.
 /// Returns what it leaves out, in words.
 pub fn thin_out_loads(experiment: &mut Experiment, has_default_sizes: bool) -> Vec<String> {

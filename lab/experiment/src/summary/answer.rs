@@ -92,6 +92,9 @@ pub struct Opening {
     /// The competing values in the reference setting. `None` if no values compete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<Table>,
+    /// What a year of the same cells costs, if the experiment has `[security]`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub year: Option<Table>,
     /// The order of the competing values in the reference setting, for each headline metric. Empty
     /// if no values compete.
     pub rankings: Vec<Ranking>,

@@ -93,6 +93,7 @@ fn of_scenario(scenario: &Scenario, cell: &GridCell) -> Table {
         !["about", "checks", "name", "outputs", "seed", "stop"].contains(&field)
     });
     table.insert("window".to_owned(), table_of(&cell.window).into());
+    table.extend(cell.assumed.security.map(|it| ("security".to_owned(), table_of(&it).into())));
     if !scenario.chain.enabled {
         table.retain(|field, _| !["chain", "confirmations", "mining"].contains(&field));
         return table;
@@ -171,7 +172,8 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Vec<(&'static st
         let describe = |(_, _, text, source): (&str, f64, String, Option<&str>)| {
             source.map(|source| format!("{text} ({source})")).unwrap_or(text)
         };
-        let parts = experiment.energy.assumptions().map(describe).join("; ");
+        let parts =
+            Vec::from_iter(experiment.energy.assumptions().into_iter().map(describe)).join("; ");
         topics.push((
             "Energy",
             format!(

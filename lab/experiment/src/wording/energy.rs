@@ -49,7 +49,7 @@ pub(super) fn table(
 
 /// The assumed prices in words.
 pub(super) fn prices(model: &EnergyModel) -> String {
-    model.assumptions().map(|(_, _, words, _)| words).join("; ")
+    Vec::from_iter(model.assumptions().into_iter().map(|(_, _, words, _)| words)).join("; ")
 }
 
 /// What takes most of a member's energy: `traffic, 99 %`.

@@ -1,6 +1,6 @@
 //! What an engine promises, in the words of a table. All of it comes from the engine.
 
-use synod_consensus::engine::{About, Faults, Makers};
+use synod_consensus::engine::{About, EngineType, Faults, Makers};
 use synod_scenario::Scenario;
 use synod_text::counted;
 
@@ -19,6 +19,16 @@ pub(super) fn tolerance(about: &About) -> String {
         (Makers::Stakers, _) => "< 1/2 of stake".to_owned(),
         (_, Faults::Byzantine) => format!("< 1/3 {kind}"),
         (_, Faults::Crashes | Faults::Minority) => format!("< 1/2 {kind}"),
+    }
+}
+
+/// What an attacker loses by undoing a transaction, beside the capital that it needs.
+pub(super) fn loss(about: &About) -> &'static str {
+    let weighs_stakes = EngineType::find(about.name).is_some_and(EngineType::weighs_stakes);
+    match about.makers() {
+        Makers::Miners => "its running costs",
+        Makers::Validators if weighs_stakes => "its stake, if slashed",
+        _ => "nothing",
     }
 }
 

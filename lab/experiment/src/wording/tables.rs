@@ -47,6 +47,11 @@ pub(super) fn first(
     if rows.compares_engines() {
         let first = Some(rows.axes.len());
         add(first, Column::text("finality"), &|it| Some(engines::finality(it)?.to_owned()));
+        if summary.has(ChainMetric::ResourceCost) {
+            add(first, Column::text("an attacker loses"), &|it| {
+                Some(engines::loss(it.engine?).to_owned())
+            });
+        }
         add(first, Column::text("tolerates"), &|it| it.engine.map(engines::tolerance));
         if headline.iter().any(|metric| metric.is_latency()) {
             let waits =
@@ -55,7 +60,7 @@ pub(super) fn first(
                 Column { is_essential: waits.len() > 1, ..Column::text("latency waits for") };
             add(None, column, &|member| engines::awaited(member.cell));
         }
-        if has(ChainMetric::MessagesPerPayment) {
+        if has(ChainMetric::MessagesPerPayment) || has(ChainMetric::BytesPerPeerSecond) {
             let formula = |it: &Member<'_>| Some(it.engine?.profile().messages.to_owned());
             add(None, Column::text("messages for a block"), &formula);
             table.notes.push(FORMULAS.to_owned());
@@ -70,8 +75,8 @@ pub(super) fn first(
     table
 }
 
-const FORMULAS: &str = "The formulas count only the consensus of n validators. The measured \
-                        messages are all traffic, and per transaction instead of per block.";
+const FORMULAS: &str =
+    "The formulas count only the consensus of n validators. The measured figures are all traffic.";
 const CAPACITIES: &str = "A capacity spans the search's last step (`knee.precision`), and with \
                           several runs also their variation. Capacities with the same limit show \
                           that limit, and rank no protocols.";
@@ -251,6 +256,7 @@ impl Table {
     pub fn of_report(summary: &Summary) -> Vec<Self> {
         let answer = &summary.answer;
         let mut tables = Vec::from_iter(answer.opening.table.clone());
+        tables.extend(answer.opening.year.clone());
         tables.extend_from_slice(answer.opening.cost_tables());
         tables.extend_from_slice(&answer.tables);
         tables.push(Self::of_cells(summary));

@@ -63,7 +63,9 @@ fn noise(rng: &mut Rng) -> f64 {
 
 #[test]
 fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
-    let summary = summary_of(SMALL, &SimulationRunner);
+    let unstated = &summary_of(SMALL, &SimulationRunner).cells[0];
+    assert!(unstated.unmeasured["joules_per_payment"].contains("`[security]`"));
+    let summary = summary_of(&format!("energy.hash-rate = 5e20\n{SMALL}"), &SimulationRunner);
     let joules =
         |summary: &Summary, cell: usize| summary.cells[cell].figures["joules_per_payment"].mean;
     // 500 EH/s at 29.5 J/TH are 14.75 GW, for two transactions a second.
@@ -83,6 +85,7 @@ fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
 #[test]
 fn energy_has_no_winner_and_its_table_names_the_assumed_prices() {
     let text = format!("headline = ['joules_per_payment', 'bytes_per_payment']\n{SMALL}");
+    let text = format!("energy.hash-rate = 5e20\n{text}");
     let text = text.replace("repetitions = 2", "repetitions = 3");
     let answer = summary_of(&text.replace("[4, 8]", "[4]"), &SimulationRunner).answer;
     assert!(!answer.verdict.concat().contains("energy"), "{:?}", answer.verdict);

@@ -1,6 +1,6 @@
 //! Parsing experiments, and making the cells of their grids.
 
-use synod_experiment::presets::{self, CONSENSUS, FAULTS, GOSSIP};
+use synod_experiment::presets::{self, FAULTS, GOSSIP, SCALING};
 use synod_experiment::{Experiment, grid};
 use synod_scenario::config::EngineConfig;
 use synod_sim::model::Span;
@@ -177,11 +177,11 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
 
 #[test]
 fn restricting_an_axis_also_restricts_the_skip_rules() {
-    let mut experiment = Experiment::parse(CONSENSUS.text).expect("the experiment is valid");
-    let all = grid::cells(&experiment, CONSENSUS.text).expect("the cells are valid").len();
+    let mut experiment = Experiment::parse(SCALING.text).expect("the experiment is valid");
+    let all = grid::cells(&experiment, SCALING.text).expect("the cells are valid").len();
     // 8 sizes and 3 engines, without 2 sizes for pBFT, on 3 networks and with 6 loads.
     assert_eq!(all, (8 * 3 - 2) * 3 * 6);
-    for (axis, values) in CONSENSUS.small {
+    for (axis, values) in SCALING.small {
         let values: Vec<String> = values.iter().map(ToString::to_string).collect();
         experiment.restrict(axis, &values).expect("the axis has these values");
     }
@@ -230,7 +230,7 @@ fn the_words_of_one_comparison_work_in_the_others() {
     for (text, axis, label, field, value) in [
         (SMALL, "crashed", "1", "absent.count", "1"),
         (SMALL, "load", "7", "load.rate", "7"),
-        (CONSENSUS.text, "rate", "7", "load", "7"),
+        (SCALING.text, "rate", "7", "load", "7"),
         (presets::LOAD.text, "line", "10-Mbit", "links.upload", "10 Mbit/s"),
     ] {
         let expected = chosen(text, field, value).expect(field);

@@ -11,6 +11,7 @@ mod openings;
 mod published;
 mod runs;
 mod saturation;
+mod security;
 mod transport;
 mod verdicts;
 

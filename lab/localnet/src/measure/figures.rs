@@ -7,7 +7,7 @@ use synod_ledger::{Address, Height};
 use synod_load::scenario::Sightings;
 use synod_machine::{PeerId, Time};
 use synod_scenario::ScenarioPlan;
-use synod_scenario::energy::EnergyModel;
+use synod_scenario::assumptions::Assumptions;
 use synod_scenario::log::{LoggedBlock, MeteredEra, RunLog, Saturation, Throughput};
 use synod_scenario::metrics::{EraFigures, Figures};
 
@@ -74,7 +74,7 @@ pub(super) fn of_chain(
     window: Range<Time>,
     scope: Scope,
     counters: &WindowCounters<'_>,
-    energy: &EnergyModel,
+    assumed: &Assumptions,
 ) -> Measured {
     let has_load = plan.load.rate > 0.0 || plan.load.clients.is_some();
     let usage_in = |log: &RunLog, counters: &Counters| {
@@ -88,6 +88,7 @@ pub(super) fn of_chain(
     log.transactions =
         has_load.then(|| seen.transactions(scope == Scope::Whole { is_drained: true }));
     log.refused = seen.refused;
+    log.catch_ups = counters.meter.late_nodes.catch_ups();
     log.blocks = blocks(seen, &counters.makers);
     log.blocks
         .retain(|block| !(block.is_on_chain && counters.meter.eras.is_era_block(block.height)));
@@ -103,10 +104,10 @@ pub(super) fn of_chain(
         let mut own = with_counters(log.of_era(&era.logged), counters);
         own.busiest_second_bytes = bursts.busiest(&own.window);
         let usage = usage_in(&own, counters);
-        let figures = Figures::of_real_run(&own, &usage, &era.plan(plan), energy);
+        let figures = Figures::of_real_run(&own, &usage, &era.plan(plan), assumed);
         EraFigures::new(log.span_of(&era.logged), own.carried_over_count(), figures)
     };
-    let mut figures = Figures::of_real_run(&log, &usage, plan, energy);
+    let mut figures = Figures::of_real_run(&log, &usage, plan, assumed);
     figures.set_eras(counters.by_era.iter().map(of_era).collect());
     Measured { log, figures }
 }
@@ -133,6 +134,7 @@ fn blocks(seen: &Sightings, makers: &BTreeMap<Address, PeerId>) -> Vec<LoggedBlo
             height: Height(block.height),
             is_on_chain: main.contains(id),
             transactions: block.payments.len(),
+            bytes: block.bytes as usize,
             maker: block.rewarded.and_then(|address| makers.get(&address).copied()),
         };
         blocks.push(logged);

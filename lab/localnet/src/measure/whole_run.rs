@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use synod_scenario::assumptions::Assumptions;
 use synod_scenario::config::Check;
-use synod_scenario::energy::EnergyModel;
 use synod_scenario::log::Stall;
 
 use crate::control::up::StartProgress;
@@ -40,7 +40,7 @@ pub async fn run(
         // Nodes make blocks while other nodes are still starting, so count from the current height.
         let first_height = status::status(network).await.height_max.map_or(0, |height| height.0);
         let mut run = RunningScenario::begin(network, plan)?;
-        run.follow_bursts();
+        run.follow_nodes();
         let before = run.runner.meter.total(run.network).await;
         let from = run.now();
         let shortfall = loop {
@@ -78,7 +78,7 @@ pub async fn run(
         let gossip = run.network.description().deployment.gossip.name();
         let sent = counters.total.sent.iter().map(|(kind, count)| (kind.as_str(), count));
         let measured =
-            figures::of_chain(plan, &seen, window, scope, &counters, &EnergyModel::default());
+            figures::of_chain(plan, &seen, window, scope, &counters, &Assumptions::default());
         let patience = Stall::patience(&*run.network.chain()?, plan.confirmations);
         Ok(MeasuredSpan {
             wire_bytes: Some(counters.total.wire_bytes),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use synod_machine::Time;
 use synod_scenario::ScenarioPlan;
-use synod_scenario::energy::EnergyModel;
+use synod_scenario::assumptions::Assumptions;
 
 use crate::error::LocalnetError;
 use crate::folder::scenario::RealScenario;
@@ -25,12 +25,12 @@ pub async fn window(
     real_scenario: &RealScenario,
     plan: &ScenarioPlan,
     window: Range<Time>,
-    energy: &EnergyModel,
+    assumed: &Assumptions,
     options: &Options<'_>,
 ) -> Result<Measured, LocalnetError> {
     on_network(real_scenario, options, drop, async |network| {
         let mut run = RunningScenario::begin(network, plan)?;
-        run.follow_bursts();
+        run.follow_nodes();
         let from = window.start.max(run.now());
         let window = from..from + window.end.since(window.start);
         run.advance(window.start).await?;
@@ -53,7 +53,7 @@ pub async fn window(
         }
         let seen = run.seen();
         let counters = WindowCounters::new(&run, &window, &ends);
-        let mut measured = figures::of_chain(plan, &seen, window, Scope::Part, &counters, energy);
+        let mut measured = figures::of_chain(plan, &seen, window, Scope::Part, &counters, assumed);
         if let Some(searches) = searches {
             let figures = &mut measured.figures;
             let of_processes = OF_PROCESSES.map(|metric| (metric, figures.get(metric)));

@@ -13,6 +13,7 @@ use crate::network::Network;
 use crate::process::PeerState;
 use crate::query::processes;
 use crate::scenario::bursts::Bursts;
+use crate::scenario::late_nodes::LateNodes;
 use crate::scenario::metrics_page::{self, Counters};
 use crate::scenario::search_meter::SearchMeter;
 
@@ -30,6 +31,7 @@ pub(crate) struct Meter {
     pause: Option<Pause>,
     /// What the nodes have sent in each second, once the run follows that.
     pub(crate) bursts: Bursts,
+    pub(crate) late_nodes: LateNodes,
 }
 
 /// The state of the network just before the current switch.
@@ -49,6 +51,7 @@ impl Meter {
             eras: EraMeter::new(),
             pause: None,
             bursts: Bursts::default(),
+            late_nodes: LateNodes::default(),
         }
     }
 

@@ -95,14 +95,20 @@ impl<'a> RunningScenario<'a> {
         Ok(Self { network, plan, runner, tasks, load })
     }
 
-    /// From now on, follows what each node of a chain sends in each second.
-    pub(crate) fn follow_bursts(&mut self) {
+    /// From now on, follows what each node of a chain sends in each second, and how late nodes
+    /// catch up.
+    pub(crate) fn follow_nodes(&mut self) {
         if !self.plan.has_chain() {
             return;
         }
         for index in self.network.indices() {
             let bursts = self.runner.meter.bursts.clone();
             self.tasks.spawn(bursts.follow(self.network.client(index), self.runner.clock));
+            if self.plan.absent.contains(&index.peer()) && self.plan.is_full(index.peer()) {
+                let late_nodes = self.runner.meter.late_nodes.clone();
+                let (client, seen) = (self.network.client(index), Arc::clone(&self.runner.seen));
+                self.tasks.spawn(late_nodes.follow(index, client, seen, self.runner.clock));
+            }
         }
     }
 

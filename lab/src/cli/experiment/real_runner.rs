@@ -64,7 +64,7 @@ impl Runner for RealRunner {
         // Simulate first, so that an interruption of the simulation loses no finished real run.
         let simulated = simulated_figures(experiment, cell, seed, stop);
         let started_at = Instant::now();
-        let measure = |attempt| self.measure(experiment, cell, seed, attempt, stop);
+        let measure = |attempt| self.measure(cell, seed, attempt, stop);
         let end = Time(cell.window.warm_up.nanos()) + cell.window.duration.duration();
         let at_rate = |rate| Attempt { rate, end, bundle: Bundle::Size(1) };
         let mut knee = None;
@@ -122,7 +122,6 @@ impl RealRunner {
     /// Returns `None` if `stop` is true.
     fn measure(
         &self,
-        experiment: &Experiment,
         cell: &GridCell,
         seed: u64,
         attempt: Option<Attempt>,
@@ -140,7 +139,7 @@ impl RealRunner {
                 placement: self.placement.clone(),
                 stop,
             };
-            options.unless_stopped(measure_cell(experiment, cell, seed, attempt, &options)).await
+            options.unless_stopped(measure_cell(cell, seed, attempt, &options)).await
         });
         let logs_copied =
             self.logs.as_deref().map_or(Ok(()), |logs| measure::keep_logs(&dir, &logs.join(&name)));
@@ -151,7 +150,6 @@ impl RealRunner {
 }
 
 async fn measure_cell(
-    experiment: &Experiment,
     cell: &GridCell,
     seed: u64,
     attempt: Option<Attempt>,
@@ -172,7 +170,7 @@ async fn measure_cell(
                 attempt.apply(&mut plan, window.end);
                 window.end = attempt.end;
             }
-            measure::window(&real_scenario, &plan, window, &experiment.energy, options).await
+            measure::window(&real_scenario, &plan, window, &cell.assumed, options).await
         }
         Workload::Search(search) => {
             let (config, settings) =

@@ -71,6 +71,9 @@ pub(in crate::cli) fn answer_text(shell: Shell, summary: &Summary, has_details: 
     let table = Table::main(summary);
     let others = summary.cells.len().saturating_sub(table.rows.len());
     blocks.push(table_text(shell, &if has_details { table } else { table.in_short() }));
+    if let Some(year) = &opening.year {
+        blocks.extend([wrap(&format!("{}:", year.caption)), table_text(shell, year)]);
+    }
     // Where no values compete, the published points are what the figures are compared with.
     if opening.table.is_none() && !has_details {
         for table in published_tables(summary) {

@@ -3,7 +3,6 @@
 use synod_machine::Time;
 
 use super::*;
-use crate::energy::EnergyModel;
 use crate::log::LoggedTx;
 use crate::measure::{MeasureParams, Measurement};
 use crate::{Scenario, Watch};
@@ -16,14 +15,8 @@ fn saturation(fields: &str) -> Saturation {
     );
     let scenario = Scenario::parse(&text).expect("the scenario is valid");
     let plan = scenario.draw(1, |name| panic!("no file is read: {name}")).expect("it has a plan");
-    let params = MeasureParams {
-        from: Time::from_secs(5),
-        until: Time::from_secs(15),
-        attacker_share: 0.1,
-        risk: 0.001,
-        joules_per_hash: 0.0,
-    };
-    let run = Measurement::of_window(plan, &params, &EnergyModel::default(), &mut |_| Watch::GoOn);
+    let params = MeasureParams::between(Time::from_secs(5), Time::from_secs(15));
+    let run = Measurement::of_window(plan, &params, &mut |_| Watch::GoOn);
     let (measurement, _) = run.expect("no invariant is violated").expect("it is not stopped");
     measurement.log.saturation.expect("a simulated run has it")
 }

@@ -102,8 +102,7 @@ mod tests {
     fn run(plan: ScenarioPlan) -> (Measured, synod_sim::World<Trial>) {
         let from = Time::from_secs(300);
         let until = Time::from_secs(1_300);
-        let params =
-            MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+        let params = MeasureParams::between(from, until);
         measure(plan, &params, |_| Watch::GoOn)
             .expect("no invariant is violated")
             .expect("the run is not stopped")

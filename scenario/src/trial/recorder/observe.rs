@@ -12,7 +12,7 @@ use synod_consensus::Replica;
 use synod_consensus::engine::Makers;
 use synod_consensus::pbft::{ValidatorId, View};
 use synod_ledger::{Address, BlockId, Height, Payload};
-use synod_machine::{PeerId, Reject, Time};
+use synod_machine::{PeerId, Reject, Time, wire};
 
 pub use self::eras::ObservedEra;
 pub(crate) use self::finality::Finality;
@@ -37,6 +37,8 @@ pub struct Found {
     pub(crate) maker: Option<PeerId>,
     /// Its encoded length in bytes, or its weighed length in a run with bundles.
     pub bytes: usize,
+    /// The part of these that is its header, with its certificate.
+    pub(crate) header_bytes: usize,
     /// The number of transactions in it.
     pub payments: usize,
     /// The number of nodes that have, or once had, the block on their chain.
@@ -162,6 +164,7 @@ impl Observed {
             by: PeerId(u32::MAX),
             maker: None,
             bytes: plan.chain.block().len(),
+            header_bytes: wire::encoded_len(plan.chain.block().header()),
             payments: 0,
             reached: plan.full_count(),
             waited: Duration::ZERO,
@@ -317,6 +320,9 @@ impl Observed {
             bytes: block.as_ref().map_or(0, |block| {
                 let payload = || Payload::of(block) + replica.chain().payload_in_seals(block);
                 bundling.weigh(block.len(), payload)
+            }),
+            header_bytes: bundling.weigh(wire::encoded_len(header), || {
+                Payload::of(header) + replica.chain().payload_in_seals(header)
             }),
             payments: block.map_or(0, |block| bundling.transactions(block.payments().len())),
             reached: 0,

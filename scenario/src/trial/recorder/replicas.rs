@@ -48,6 +48,7 @@ impl Recorder {
     ) {
         let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
         self.observed.tip(net.now(), peer, replica, tip, height, depth);
+        self.late_nodes.on_tip(net, peer, height);
         self.look_for_conflict(net, plan);
         self.limits.note_leader(net, plan, peer, height);
         self.load_samples.on_tip(net, &self.limits, &self.observed);

@@ -122,6 +122,7 @@ impl Beside {
             Chain(C::LatencyP50) => (Chain(C::LatencyP99), tail),
             Chain(C::BytesPerPeerSecond) => (Chain(C::BusiestNodeBytesPerSecond), busiest),
             Chain(C::CpuCoresPerPeer) => (Chain(C::BusiestNodeCores), busiest),
+            Chain(C::ResourceCost) => (Chain(C::StakeInterest), ["resources", "interest on stake"]),
             Attack(AttackMetric::AttackSuccess) => {
                 (Attack(AttackMetric::SuccessRosenfeld), ["measured", "theory"])
             }

@@ -30,6 +30,9 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
             div class="opening" {
                 (frame::answer(&opening.sentences, &opening.setting))
                 @for figure in main { (show(figure)) }
+                @for note in opening.year.iter().flat_map(|year| &year.notes) {
+                    p class="hint" { (prose(note)) }
+                }
                 @if let Some(remark) = &opening.remark { p class="remark" { (prose(remark)) } }
                 @for caution in &opening.cautions { p class="note" { (prose(caution)) } }
             }
@@ -39,6 +42,10 @@ pub(super) fn section(summary: &Summary, label: Option<&str>, has_files: bool) -
                 }
                 (answer_table(&table))
                 (folded("How to read this table", table_notes(&table, has_files)))
+            }
+            @if let Some(year) = &opening.year {
+                h3 { (year.caption) }
+                (answer_table(year))
             }
             div class="questions" {
                 @for group in further.chunk_by(|one, other| one.1.question == other.1.question) {

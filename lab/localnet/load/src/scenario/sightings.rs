@@ -52,6 +52,8 @@ pub struct SeenBlock {
     pub height: u64,
     /// Its transactions.
     pub payments: Vec<TxId>,
+    /// Its encoded length.
+    pub bytes: u64,
     /// When the block was first seen at any node.
     pub found_at: Time,
     /// The address that its coinbase pays.
@@ -229,6 +231,7 @@ impl Follower {
                 parent,
                 height,
                 payments: block.transactions.iter().map(|tx| tx.id).collect(),
+                bytes: block.summary.bytes,
                 found_at: at,
                 rewarded: block.summary.miner,
                 made_at: if is_final { stamp.min(at) } else { at },

@@ -73,6 +73,7 @@ fn every_field_of_the_measurement_changes_the_records_or_gets_a_warning() {
     check("measurement", records);
     check("knee", records);
     check("ramp", records);
+    check("security", records);
 }
 
 #[test]
