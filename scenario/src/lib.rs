@@ -11,7 +11,8 @@
 //!
 //! | Modules | Job |
 //! |---|---|
-//! | `stats`, `energy`, `security`, `assumptions`, `padding`, `theory` | formulas and models without a scenario |
+//! | `stats`, `energy`, `security`, `assumptions` | statistics; what calculated metrics assume |
+//! | `padding`, `theory` | formulas without a scenario |
 //! | `error`, `input`, `keys`, `terms` | errors, limits of files, simulated keys, checked values |
 //! | `network` | the graph and the links, with the tables that a user brings |
 //! | `config` | the scenario file and its checks, which draw the nodes but run nothing |

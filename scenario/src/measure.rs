@@ -384,7 +384,7 @@ mod tests {
         let transactions = figures["chain_bytes_per_day"] / figures["chain_bytes_per_payment"];
         assert!((transactions / 86_400.0 - 1.0).abs() < 0.15, "{figures:?}");
         let header = figures["header_bytes_per_day"] / 86_400.0 / figures["blocks_per_second"];
-        assert!((100.0..140.0).contains(&header), "{header}");
+        assert!((header - 100.0).abs() < 1e-6, "{header}");
     }
 
     #[test]

@@ -462,7 +462,7 @@ fn a_small_grid_is_printed_whole_and_names_the_cells_that_confirmed_nothing() {
          --only load=1 --only crashed=0,1,2",
     );
     assert!(answer.contains("No transaction was confirmed with crashed 2."), "{answer}");
-    assert_eq!(answer.lines().filter(|line| line.starts_with("raft")).count(), 3, "{answer}");
+    assert!((0..3).all(|crashed| answer.contains(&format!("\nraft    {crashed} "))), "{answer}");
     let details = said("report runs/consensus/latest --details");
     assert!(details.contains("\nWith Raft: "), "{details}");
 }

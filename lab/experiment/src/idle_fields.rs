@@ -90,6 +90,10 @@ fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform
     if energy.joules_per_hash != usual.joules_per_hash && !has_miners {
         warn("energy.joules-per-hash", "without a [scenario] that has miners");
     }
+    let lacks_hash_rate = has_miners && energy.hash_rate.is_none() && !experiment.has_security();
+    if energy.joules_per_hash != usual.joules_per_hash && lacks_hash_rate {
+        warn("energy.joules-per-hash", "without [security] or `energy.hash-rate`");
+    }
     if energy.joules_per_byte != usual.joules_per_byte && !has_chain {
         warn("energy.joules-per-byte", "without a [scenario] that has a chain");
     }

@@ -84,8 +84,9 @@ fn the_figures_of_one_engine_are_given_for_each_era_of_a_simulation() {
     let eras = list(&run["eras"]);
     assert!(text(&run["unmeasured"]["votes_per_block"]).contains("several eras"));
     let [work, pbft] = [0, 2].map(|index| &eras[index]["figures"]);
-    assert!(work["votes_per_block"].is_null() && number(&work["hashes_per_payment"]) > 0.0);
-    assert!(pbft["hashes_per_payment"].is_null() && number(&pbft["votes_per_block"]) > 0.0);
+    assert!(work["votes_per_block"].is_null() && number(&pbft["votes_per_block"]) > 0.0);
+    let why_no_hashes = |era: usize| text(&eras[era]["unmeasured"]["hashes_per_payment"]);
+    assert!(why_no_hashes(0).contains("hash-rate") && why_no_hashes(2).contains("without hashing"));
     assert!(number(&work["latency_p50"]) > number(&pbft["latency_p99"]));
     let blocks = |of: &Value| number(&of["figures"]["blocks_found"]);
     assert_eq!(eras.iter().map(blocks).sum::<f64>(), blocks(&run));
