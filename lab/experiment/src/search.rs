@@ -98,7 +98,7 @@ impl SearchConfig {
         let settings = self.settings();
         let complete = Self {
             timeout: Some(Span::from_nanos(settings.timeout.as_nanos() as u64)),
-            replicas: Some(settings.replicas).filter(|_| !self.is_plugin()),
+            replicas: if self.is_plugin() { None } else { Some(settings.replicas) },
             redundancy: settings.redundancy.or(Some(settings.replicas)),
             leaves: Some(settings.leaves),
             superpeer_degree: Some(settings.superpeer_degree),

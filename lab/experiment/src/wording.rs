@@ -42,7 +42,7 @@ pub(crate) fn answer(evidence: Evidence<'_>, findings: Findings<'_>) -> Answer {
     tables.extend(tables::growth(&findings));
     tables.extend(energy::table(evidence, &findings));
     let rows = findings.rows.cells();
-    let contested = findings.compared.filter(|_| findings.rows.axes.len() == 1);
+    let contested = if findings.rows.axes.len() == 1 { findings.compared } else { None };
     let opening = Opening {
         sentences,
         setting: conditions::shared(summary, experiment, &rows),

@@ -98,7 +98,9 @@ impl<'a> Judge<'a, '_> {
         if is_assumed || less.figure.runs.min(greater.figure.runs) < 2 {
             return factor > 1.0 && are_apart;
         }
-        let (metric, one, other) = (less.metric, less.labels, greater.labels);
+        let metric = less.metric;
+        let one = less.labels;
+        let other = greater.labels;
         let tested = self.contest.and_then(|contest| contest.verdict(&metric.name, one, other));
         let is_significant = tested.unwrap_or_else(|| {
             let p_value = contest::contrast(self.evidence.runs, metric, one, other).p_value();
