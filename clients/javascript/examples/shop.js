@@ -50,21 +50,21 @@ try {
   console.log("Alice orders a book and pays.");
   const book = await node.pay(alice, shop.order("book", coins(20)), coins(20));
   assert.equal(await shop.state("book"), "seen");
-  await node.mine();
+  await network.mine();
   assert.equal(await shop.state("book"), "seen", "one confirmation is not enough");
-  await node.mine();
+  await network.mine();
   assert.equal(await shop.state("book"), "paid");
   console.log(`  the shop delivers after ${CONFIRMATIONS} confirmations of ${book}`);
 
   console.log("She sends it back, and gets her money.");
   const before = await node.balance(alice.address);
   await shop.refund("book", alice.address);
-  await node.mine();
+  await network.mine();
   console.log(`  ${(await node.balance(alice.address)) - before} base units`);
 
   console.log("She orders a lamp and pays, but the chain reorganises.");
   const lamp = await node.pay(alice, shop.order("lamp", coins(50)), coins(50));
-  await node.mine(2);
+  await network.mine(2);
   assert.equal(await shop.state("lamp"), "paid");
   await network.synod("reorg", "--depth", 2, "--replace", lamp);
   assert.equal(await shop.state("lamp"), "open");

@@ -8,10 +8,31 @@ import { after } from "node:test";
 import { Node } from "./node.js";
 import { Wallet } from "./wallet.js";
 
+/** @import { Block } from "./node.js" */
+/** @import { Payment } from "./wallet.js" */
+
 /**
  * @typedef {Record<string, string | number | bigint | boolean | string[] | undefined>} Options
  * Options of a command of `synod`. `true` sets a flag, and a list repeats the option.
  */
+
+/** @typedef {Node | string | number | (Node | string)[]} Argument An argument of a fault. */
+
+/** A command of `synod` has failed. */
+export class ProgramError extends Error {
+  /**
+   * @param {number | null} exitCode
+   * @param {{ code?: string, message: string, hint?: string }} error
+   */
+  constructor(exitCode, { code, message, hint }) {
+    super(hint ? `${message}; ${hint}` : message);
+    /** The program's exit code, or `null` if a signal has killed it. */
+    this.exitCode = exitCode;
+    /** A stable name such as `unknown_snapshot`, if the program has printed an error as JSON. */
+    this.code = code;
+    this.hint = hint;
+  }
+}
 
 /**
  * The first line that `synod up` prints, or an error, which has several lines.
@@ -31,8 +52,10 @@ function readStart(child) {
         resolve(JSON.parse(text.slice(0, text.indexOf("\n"))));
       }
     });
-    child.once("close", () => {
-      reject(new Error(`the network did not start: ${reason(text)}`));
+    child.once("close", (exitCode) => {
+      const error = readError(text);
+      const message = `the network did not start: ${error.message}`;
+      reject(new ProgramError(exitCode, { ...error, message }));
     });
   });
 }
@@ -40,7 +63,11 @@ function readStart(child) {
 /** The program: `SYNOD` in the environment, or `synod` in `PATH`. */
 const PROGRAM = process.env.SYNOD ?? "synod";
 
-/** A network in a temporary folder. If this process is killed, the nodes end; the folder stays. */
+/**
+ * A network in a temporary folder. If this process is killed, the nodes end; the folder stays.
+ *
+ * A command that fails, also the one that starts the network, throws a `ProgramError`.
+ */
 export class Network {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   #process;
@@ -144,6 +171,66 @@ export class Network {
   }
 
   /**
+   * Makes blocks with the transactions that are pending at any node, and returns them when all
+   * nodes have them.
+   *
+   * `to`, an address or a wallet's name, gets the rewards. `peer` makes the blocks, for its side
+   * of a partition. `transactions` are mined instead of the pending ones: each is a `Payment`, a
+   * signed transaction in hexadecimal, or a file. An empty list makes empty blocks.
+   * @param {number} [blocks]
+   * @param {{ to?: string, peer?: Node | string, transactions?: (Payment | string)[] }} [options]
+   * @returns {Promise<Block[]>}
+   */
+  async mine(blocks = 1, { to, peer, transactions } = {}) {
+    const options = {
+      to,
+      peer: peer === undefined ? undefined : await this.#word(peer),
+      tx: transactions?.map((tx) => (typeof tx === "string" ? tx : tx.transaction)),
+      empty: transactions?.length === 0,
+    };
+    return (await this.synod("mine", ...wordsOf(options), "--", blocks)).blocks;
+  }
+
+  /**
+   * Runs `synod fault`, as in `fault("delay", "all", "50ms", { jitter: "10ms" })`, and returns
+   * its report. Where the command takes nodes, an argument may be a `Node` or a list.
+   * @param {string} kind
+   * @param {Argument[] | [...Argument[], Options]} rest the arguments, and then any options
+   * @returns {Promise<any>}
+   */
+  async fault(kind, ...rest) {
+    const words = [];
+    const options = [];
+    for (const item of rest) {
+      if (typeof item !== "object" || item instanceof Node || Array.isArray(item)) {
+        words.push(await this.#word(item));
+      } else {
+        options.push(...wordsOf(item));
+      }
+    }
+    return this.synod("fault", kind, ...options, "--", ...words);
+  }
+
+  /**
+   * Saves the state and the faults of all nodes as a snapshot.
+   * @param {string} name
+   * @returns {Promise<{ name: string, height: number, tip: string }>}
+   */
+  save(name) {
+    return this.synod("snapshot", "save", "--", name);
+  }
+
+  /**
+   * Restarts all nodes from a snapshot, which can be used again. Returns the report, with the ids
+   * of the `dropped` transactions.
+   * @param {string} name
+   * @returns {Promise<any>}
+   */
+  revert(name) {
+    return this.synod("snapshot", "revert", "--", name);
+  }
+
+  /**
    * Adds a node, and returns it when it has caught up.
    * @param {Options} [options] those of `synod node add`, such as `{ miner: "alice" }`
    */
@@ -212,15 +299,15 @@ export class Network {
   wallet(name) {
     if (Number.isSafeInteger(this.seed)) return Wallet.seeded(this.seed, name);
     // There is no seed, or a number has rounded it.
-    const command = ["wallet", "export", name, "--secret", "--dir", this.dir, "--json"];
+    const command = ["--dir", this.dir, "--json", "wallet", "export", "--secret", "--", name];
     const { status, stdout, stderr } = spawnSync(PROGRAM, command, { encoding: "utf8" });
-    if (status !== 0) throw new Error(reason(stdout, stderr));
+    if (status !== 0) throw new ProgramError(status, readError(stdout, stderr));
     return new Wallet(Buffer.from(JSON.parse(stdout).secret_key, "hex"));
   }
 
   /**
-   * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns
-   * its result.
+   * Runs a command of `synod` on this network, such as `"fund", "bob", 100`, and returns its
+   * result.
    * @param {...(string | number)} words
    * @returns {Promise<any>}
    */
@@ -231,11 +318,13 @@ export class Network {
   }
 
   async #run(/** @type {(string | number)[]} */ words) {
-    const command = [...words.map(String), "--dir", this.dir, "--json"];
+    // The options come first, because the words may contain `--`.
+    const command = ["--dir", this.dir, "--json", ...words.map(String)];
     const output = await new Promise((resolve, reject) => {
       execFile(PROGRAM, command, { maxBuffer: Infinity }, (error, output, errors) => {
         if (!error) resolve(output);
-        else reject(output ? new Error(reason(output, errors)) : error);
+        else if (typeof error.code === "string") reject(error); // The program did not start.
+        else reject(new ProgramError(error.code ?? null, readError(output, errors)));
       });
     });
     return JSON.parse(output);
@@ -265,6 +354,17 @@ export class Network {
     const name = this.names.find((name) => this.#byName.get(name) === wanted);
     if (name) return name;
     throw new RangeError("this node is not one of the network's `nodes`");
+  }
+
+  /**
+   * An argument as a command takes it: a node by its name, and a list with commas.
+   * @param {Argument} argument
+   * @returns {Promise<string>}
+   */
+  async #word(argument) {
+    if (argument instanceof Node) return this.#nameOf(argument);
+    if (!Array.isArray(argument)) return String(argument);
+    return (await Promise.all(argument.map((item) => this.#word(item)))).join(",");
   }
 
   /** Stops all nodes and removes the folder. */
@@ -304,12 +404,16 @@ function optionWords(name, value) {
   return [value].flat().map((one) => `--${name}=${one}`);
 }
 
-/** Why a command has failed. One that was killed, for example, has printed no JSON. */
-function reason(/** @type {string} */ output, errors = "") {
+/**
+ * The error of a failed command. One that was killed, for example, has printed no JSON.
+ * @param {string} output
+ * @returns {{ code?: string, message: string, hint?: string }}
+ */
+function readError(output, errors = "") {
   try {
-    const { message, hint } = JSON.parse(output).error;
-    return hint ? `${message}; ${hint}` : message;
+    const { code, message, hint } = JSON.parse(output).error;
+    return { code, message, hint };
   } catch {
-    return (errors || output)?.trim() || "the program has ended";
+    return { message: (errors || output)?.trim() || "the program has ended" };
   }
 }

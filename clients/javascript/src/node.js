@@ -352,7 +352,8 @@ export class Node {
   }
 
   /**
-   * Makes blocks at once, on a network with blocks on demand.
+   * Makes blocks at once, on a network with blocks on demand. Unlike `Network.mine`, it does not
+   * wait for the transactions of other nodes.
    * @param {string} [to] who gets the rewards
    * @returns {Promise<Block[]>}
    */

@@ -82,7 +82,8 @@ for (const consensus of ["pow", "pos", "pbft"]) {
 }
 
 test("the reason why a network does not start is told", async () => {
-  await assert.rejects(Network.start({ nodes: 2, consensus: "pbft" }), /validators/);
+  const expected = { message: /did not start: .*validators/, code: "setting", exitCode: 3 };
+  await assert.rejects(Network.start({ nodes: 2, consensus: "pbft" }), expected);
 });
 
 test("equal payments at the same time are all made", async (context) => {
@@ -101,7 +102,6 @@ test("refusals have a code", async (context) => {
   await assert.rejects(network.node.submit(payment), (error) => {
     return error instanceof ApiError && error.code === "tx_missing_coin";
   });
-  await assert.rejects(network.synod("snapshot", "revert", "end"), /no snapshot called/);
 });
 
 test("a transaction that is submitted again is known", async (context) => {

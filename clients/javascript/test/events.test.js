@@ -87,7 +87,7 @@ test("events go on across restarts and reorganisations", async (context) => {
   const network = await Network.forTest(context);
   const { node } = network;
   await node.mine();
-  await network.synod("snapshot", "save", "one");
+  await network.save("one");
   await node.mine();
   const events = node.events({ after: 1 });
   const expect = async (...steps) => {
@@ -97,10 +97,10 @@ test("events go on across restarts and reorganisations", async (context) => {
     }
   };
   await expect("connected 2");
-  await network.synod("fault", "restart", "peer1");
+  await network.fault("restart", "peer1");
   await node.reorganise(1);
   await expect("disconnected 2", "connected 2", "connected 3");
-  await network.synod("snapshot", "revert", "one");
+  await network.revert("one");
   await expect("disconnected 3", "disconnected 2");
   await events.return(undefined);
 });

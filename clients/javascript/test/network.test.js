@@ -7,9 +7,9 @@ import { Network } from "../src/index.js";
 
 test("a copy has the state and the wallets of a snapshot", async (context) => {
   const original = await Network.forTest(context, { nodes: 2, seed: 7 });
-  await original.synod("mine", 2);
-  await original.synod("snapshot", "save", "two");
-  await original.synod("mine");
+  await original.mine(2);
+  await original.save("two");
+  await original.mine();
   for (const name of ["copyOf", "copy_of", "from"]) {
     const copy = await Network.forTest(context, { [name]: join(original.dir, "snapshots", "two") });
     assert.deepEqual([copy.nodes.length, copy.seed, (await copy.node.status()).height], [2, 7, 2]);

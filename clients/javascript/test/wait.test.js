@@ -36,7 +36,7 @@ test("a dropped payment is awaited only after a restart", async (context) => {
 
 test("a payment is awaited at another peer until it is replaced", async (context) => {
   const network = await Network.forTest(context, { nodes: 2, mine: "payments" });
-  await network.synod("fault", "delay", "all", "200ms");
+  await network.fault("delay", "all", "200ms");
   const payment = await network.node.pay(
     network.wallet("alice"),
     network.wallet("bob").address,
@@ -52,9 +52,9 @@ test("a payment is awaited at another peer until it is replaced", async (context
 test("a payment that a snapshot lacks is lost", async (context) => {
   const network = await Network.forTest(context);
   const alice = network.wallet("alice");
-  await network.synod("snapshot", "save", "start");
+  await network.save("start");
   const payment = await network.node.pay(alice, alice.address, 5n);
-  await network.synod("snapshot", "revert", "start");
+  await network.revert("start");
   await assert.rejects(network.node.wait(payment, 1, Infinity), /has dropped it/);
 });
 

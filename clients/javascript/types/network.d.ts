@@ -1,4 +1,32 @@
-/** A network in a temporary folder. If this process is killed, the nodes end; the folder stays. */
+/** @import { Block } from "./node.js" */
+/** @import { Payment } from "./wallet.js" */
+/**
+ * @typedef {Record<string, string | number | bigint | boolean | string[] | undefined>} Options
+ * Options of a command of `synod`. `true` sets a flag, and a list repeats the option.
+ */
+/** @typedef {Node | string | number | (Node | string)[]} Argument An argument of a fault. */
+/** A command of `synod` has failed. */
+export class ProgramError extends Error {
+    /**
+     * @param {number | null} exitCode
+     * @param {{ code?: string, message: string, hint?: string }} error
+     */
+    constructor(exitCode: number | null, { code, message, hint }: {
+        code?: string;
+        message: string;
+        hint?: string;
+    });
+    /** The program's exit code, or `null` if a signal has killed it. */
+    exitCode: number | null;
+    /** A stable name such as `unknown_snapshot`, if the program has printed an error as JSON. */
+    code: string | undefined;
+    hint: string | undefined;
+}
+/**
+ * A network in a temporary folder. If this process is killed, the nodes end; the folder stays.
+ *
+ * A command that fails, also the one that starts the network, throws a `ProgramError`.
+ */
 export class Network {
     /**
      * Starts a network. By default it has one node and the seed 1, and makes blocks on demand. The
@@ -36,6 +64,47 @@ export class Network {
      * @param {string} name
      */
     named(name: string): Node;
+    /**
+     * Makes blocks with the transactions that are pending at any node, and returns them when all
+     * nodes have them.
+     *
+     * `to`, an address or a wallet's name, gets the rewards. `peer` makes the blocks, for its side
+     * of a partition. `transactions` are mined instead of the pending ones: each is a `Payment`, a
+     * signed transaction in hexadecimal, or a file. An empty list makes empty blocks.
+     * @param {number} [blocks]
+     * @param {{ to?: string, peer?: Node | string, transactions?: (Payment | string)[] }} [options]
+     * @returns {Promise<Block[]>}
+     */
+    mine(blocks?: number, { to, peer, transactions }?: {
+        to?: string;
+        peer?: Node | string;
+        transactions?: (Payment | string)[];
+    }): Promise<Block[]>;
+    /**
+     * Runs `synod fault`, as in `fault("delay", "all", "50ms", { jitter: "10ms" })`, and returns
+     * its report. Where the command takes nodes, an argument may be a `Node` or a list.
+     * @param {string} kind
+     * @param {Argument[] | [...Argument[], Options]} rest the arguments, and then any options
+     * @returns {Promise<any>}
+     */
+    fault(kind: string, ...rest: Argument[] | [...Argument[], Options]): Promise<any>;
+    /**
+     * Saves the state and the faults of all nodes as a snapshot.
+     * @param {string} name
+     * @returns {Promise<{ name: string, height: number, tip: string }>}
+     */
+    save(name: string): Promise<{
+        name: string;
+        height: number;
+        tip: string;
+    }>;
+    /**
+     * Restarts all nodes from a snapshot, which can be used again. Returns the report, with the ids
+     * of the `dropped` transactions.
+     * @param {string} name
+     * @returns {Promise<any>}
+     */
+    revert(name: string): Promise<any>;
     /**
      * Adds a node, and returns it when it has caught up.
      * @param {Options} [options] those of `synod node add`, such as `{ miner: "alice" }`
@@ -76,8 +145,8 @@ export class Network {
      */
     wallet(name: string): Wallet;
     /**
-     * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns
-     * its result.
+     * Runs a command of `synod` on this network, such as `"fund", "bob", 100`, and returns its
+     * result.
      * @param {...(string | number)} words
      * @returns {Promise<any>}
      */
@@ -90,5 +159,11 @@ export class Network {
  * Options of a command of `synod`. `true` sets a flag, and a list repeats the option.
  */
 export type Options = Record<string, string | number | bigint | boolean | string[] | undefined>;
+/**
+ * An argument of a fault.
+ */
+export type Argument = Node | string | number | (Node | string)[];
 import { Node } from "./node.js";
+import type { Payment } from "./wallet.js";
+import type { Block } from "./node.js";
 import { Wallet } from "./wallet.js";

@@ -137,7 +137,8 @@ export class Node {
         signal?: AbortSignal;
     }): AsyncGenerator<any, void, any>;
     /**
-     * Makes blocks at once, on a network with blocks on demand.
+     * Makes blocks at once, on a network with blocks on demand. Unlike `Network.mine`, it does not
+     * wait for the transactions of other nodes.
      * @param {string} [to] who gets the rewards
      * @returns {Promise<Block[]>}
      */

@@ -58,21 +58,21 @@ def main() -> None:
         print("Alice orders a book and pays.")
         book = node.pay(alice, shop.order("book", coins(20)), coins(20))
         assert shop.state("book") == "seen"
-        node.mine()
+        network.mine()
         assert shop.state("book") == "seen", "one confirmation is not enough"
-        node.mine()
+        network.mine()
         assert shop.state("book") == "paid"
         print(f"  the shop delivers after {CONFIRMATIONS} confirmations of {book}")
 
         print("She sends it back, and gets her money.")
         before = node.balance(alice.address)
         shop.refund("book", alice.address)
-        node.mine()
+        network.mine()
         print(f"  {node.balance(alice.address) - before} base units")
 
         print("She orders a lamp and pays, but the chain reorganises.")
         lamp = node.pay(alice, shop.order("lamp", coins(50)), coins(50))
-        node.mine(2)
+        network.mine(2)
         assert shop.state("lamp") == "paid"
         network.synod("reorg", "--depth", 2, "--replace", lamp)
         assert shop.state("lamp") == "open"

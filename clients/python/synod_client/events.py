@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import codecs
 import json
+import math
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from typing import Any
@@ -16,25 +17,59 @@ from .transport import CONNECTION_ERRORS, ApiError, Request, Transport, is_tempo
 from .wallet import Address
 
 
-def follow(transport: Transport, last: str, address: Address | None) -> Iterator[dict[str, Any]]:
-    """Yields the events after the block `last`, and connects again whenever the stream ends."""
+class Events(Iterator[dict[str, Any]]):
+    """The events after the block `last`. Unlike a generator, it goes on after a `TimeoutError`."""
+
+    def __init__(
+        self, transport: Transport, last: str, address: Address | None, timeout: float | None
+    ) -> None:
+        self._timeout = math.inf if timeout is None else timeout
+        self._events = _follow(transport, last, address, self._timeout)
+
+    def __next__(self) -> dict[str, Any]:
+        event = next(self._events)
+        if event is None:
+            raise TimeoutError(f"no event has arrived within {self._timeout} s")
+        return event
+
+    def close(self) -> None:
+        """Closes the connection, and ends the events."""
+        self._events.close()
+
+
+def _follow(
+    transport: Transport, last: str, address: Address | None, timeout: float
+) -> Generator[dict[str, Any] | None, None, None]:
+    """Yields the events after the block `last`, and connects again whenever the stream ends.
+
+    Yields `None` whenever the caller has waited for `timeout` seconds.
+    """
+    deadline = time.monotonic() + timeout
+
+    def time_left() -> float:
+        return deadline - time.monotonic()
+
     while True:
         pause = RECONNECT_PAUSE
         try:
-            last = _block_id(transport, last)
+            last = _block_id(transport, last, time_left())
             query = {"after": last} | ({"address": address} if address else {})
-            with closing(transport.stream(f"/v1/events?{urlencode(query)}")) as parts:
+            with closing(transport.stream(f"/v1/events?{urlencode(query)}", time_left)) as parts:
                 for event in parse(parts):
                     last = event.id or last
                     if event.data:
                         yield json.loads(event.data)
+                        deadline = time.monotonic() + timeout
         except ApiError as error:
             if not is_temporary(error):
                 raise
             pause = max(pause, min(error.retry_after or 0, transport.timeout))
         except CONNECTION_ERRORS:
             pass
-        time.sleep(pause)
+        time.sleep(max(min(pause, time_left()), 0))
+        if time_left() <= 0:
+            yield None
+            deadline = time.monotonic() + timeout
 
 
 @dataclass(frozen=True)
@@ -73,12 +108,13 @@ def _lines(parts: Iterable[bytes]) -> Iterator[str]:
         yield from lines
 
 
-def _block_id(transport: Transport, block: str) -> str:
+def _block_id(transport: Transport, block: str, timeout: float) -> str:
     """Turns a height into an id: after an interruption, the height may name another block."""
     if not re.fullmatch(r"[1-9][0-9]{0,19}", block):
         return block
+    request = Request("GET", f"/v1/blocks/{block}", is_idempotent=True)
     try:
-        return str(transport.call(Request("GET", f"/v1/blocks/{block}", is_idempotent=True))["id"])
+        return str(transport.call(request, timeout)["id"])
     except ApiError as error:
         if is_temporary(error):
             raise

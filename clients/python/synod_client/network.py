@@ -9,14 +9,14 @@ import shutil
 import subprocess
 import tempfile
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import IO, Any
 
-from .node import Node
-from .program import Option, find_program, option_words
-from .wallet import Wallet
+from .node import Block, Node
+from .program import Option, ProgramError, find_program, option_words
+from .wallet import Payment, Wallet
 
 
 class Network:
@@ -26,6 +26,8 @@ class Network:
     keys, and so the ids of transactions and blocks. Further arguments are options of `synod up`,
     such as `consensus="pbft"`. With `copy_of`, the folder of a network or a snapshot, the settings
     are those of the original. `find_program` says which program runs it.
+
+    A command that fails, also the one that starts the network, raises `ProgramError`.
     """
 
     def __init__(
@@ -94,9 +96,56 @@ class Network:
     def wallet(self, name: str) -> Wallet:
         """A test wallet with coins: alice, bob, carol, dave or erin."""
         if self._seed is None:
-            exported = self.synod("wallet", "export", name, "--secret")
+            exported = self.synod("wallet", "export", "--secret", "--", name)
             return Wallet(bytes.fromhex(exported["secret_key"]))
         return Wallet.seeded(self._seed, name)
+
+    def mine(
+        self,
+        blocks: int = 1,
+        to: str | None = None,
+        *,
+        peer: Node | str | None = None,
+        transactions: Iterable[Payment | str | os.PathLike[str]] | None = None,
+    ) -> list[Block]:
+        """Makes blocks with the transactions that are pending at any node, and returns them when
+        all nodes have them.
+
+        `to`, an address or a wallet's name, gets the rewards. `peer` makes the blocks, for its side
+        of a partition. `transactions` are mined instead of the pending ones: each is a `Payment`, a
+        signed transaction in hexadecimal, or a file. An empty list makes empty blocks.
+        """
+        options: dict[str, Option] = {"to": to}
+        if peer is not None:
+            options["peer"] = self._word(peer)
+        if transactions is not None:
+            options["tx"] = [
+                tx.transaction if isinstance(tx, Payment) else os.fspath(tx) for tx in transactions
+            ]
+            options["empty"] = not options["tx"]
+        result = self.synod("mine", *_words(options), "--", blocks)
+        return [Block(block["id"], block["height"]) for block in result["blocks"]]
+
+    def fault(
+        self, kind: str, *arguments: Node | str | float | Sequence[Node | str], **options: Option
+    ) -> dict[str, Any]:
+        """Runs `synod fault`, as in `fault("delay", "all", "50ms", jitter="10ms")`, and returns its
+        report. Where the command takes nodes, an argument may be a `Node` or a list."""
+        words = map(self._word, arguments)
+        report: dict[str, Any] = self.synod("fault", kind, *_words(options), "--", *words)
+        return report
+
+    def save(self, name: str) -> dict[str, Any]:
+        """Saves the state and the faults of all nodes as a snapshot, and returns its `name`,
+        `height` and `tip`."""
+        snapshot: dict[str, Any] = self.synod("snapshot", "save", "--", name)
+        return snapshot
+
+    def revert(self, name: str) -> dict[str, Any]:
+        """Restarts all nodes from a snapshot, which can be used again. Returns the report, with the
+        ids of the `dropped` transactions."""
+        report: dict[str, Any] = self.synod("snapshot", "revert", "--", name)
+        return report
 
     def add_node(self, **options: Option) -> Node:
         """Adds a node, and returns it when it has caught up. The arguments are options of
@@ -135,8 +184,8 @@ class Network:
             self._take_nodes(self._run("status"), manifest)
 
     def synod(self, *arguments: str | int | os.PathLike[str]) -> Any:
-        """Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and
-        returns its result."""
+        """Runs a command of `synod` on this network, such as `"fund", "bob", 100`, and returns its
+        result."""
         result = self._run(*arguments)
         self.refresh()
         return result
@@ -163,10 +212,11 @@ class Network:
         self.close()
 
     def _run(self, *arguments: str | int | os.PathLike[str]) -> Any:
-        command = [self._program, *map(str, arguments), "--dir", str(self.dir), "--json"]
+        # The options come first, because the arguments may contain `--`.
+        command = [self._program, "--dir", str(self.dir), "--json", *map(str, arguments)]
         result = subprocess.run(command, capture_output=True, check=False)
         if result.returncode:
-            raise RuntimeError(_reason(result.stdout, result.stderr))
+            raise _failure(result.returncode, result.stdout, result.stderr)
         return json.loads(result.stdout)
 
     def _read_manifest(self) -> bytes:
@@ -191,6 +241,12 @@ class Network:
                 return name
         raise ValueError("this node is not one of the network's `nodes`")
 
+    def _word(self, argument: Node | str | float | Sequence[Node | str]) -> str:
+        """An argument as a command takes it: a node by its name, and a list with commas."""
+        if isinstance(argument, list | tuple):
+            return ",".join(map(self._word, argument))
+        return self._name_of(argument) if isinstance(argument, Node) else str(argument)
+
     def _read_start(self) -> dict[str, Any]:
         output = self._process.stdout
         assert output is not None
@@ -199,8 +255,10 @@ class Network:
             answer: dict[str, Any] = json.loads(line)
         except json.JSONDecodeError:  # An error has several lines.
             with output:
-                message = _reason(line + output.read(), self._errors.read_bytes())
-            raise RuntimeError(f"the network did not start: {message}") from None
+                printed = line + output.read()
+            exit_code = self._process.wait()
+            errors = self._errors.read_bytes()
+            raise _failure(exit_code, printed, errors, "the network did not start: ") from None
         # What follows is not needed, but the program must be able to write it.
         threading.Thread(target=_drain, args=(output,), daemon=True).start()
         return answer
@@ -236,10 +294,11 @@ def _read_seed(manifest: bytes) -> int | None:
     return int(found[1]) if found else None
 
 
-def _reason(output: bytes, errors: bytes) -> str:
-    """Why a command has failed. One that was killed, for example, has printed no JSON."""
+def _failure(exit_code: int, output: bytes, errors: bytes, prefix: str = "") -> ProgramError:
+    """The error of a failed command. One that was killed, for example, has printed no JSON."""
     try:
         error = json.loads(output)["error"]
     except (KeyError, TypeError, ValueError):
-        return (errors or output).decode(errors="replace").strip() or "the program has ended"
-    return "; ".join(error[part] for part in ("message", "hint") if part in error)
+        message = (errors or output).decode(errors="replace").strip() or "the program has ended"
+        return ProgramError(prefix + message, exit_code)
+    return ProgramError(prefix + error["message"], exit_code, error["code"], error.get("hint"))

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote, urlencode
 
-from .events import follow
+from .events import Events
 from .transport import CONNECTION_ERRORS, Request, Transport, is_temporary
 from .transport import ApiError as ApiError
 from .wallet import Address, Coin, Payment, Wallet, choose
@@ -286,15 +286,23 @@ class Node:
         return uptime > min(gone_for, OFFERED_WITHIN)
 
     def events(
-        self, after: str | int | None = None, address: Address | None = None
-    ) -> Iterator[dict[str, Any]]:
+        self,
+        after: str | int | None = None,
+        address: Address | None = None,
+        timeout: float | None = None,
+    ) -> Events:
         """The blocks that join (`connected`) and leave (`disconnected`) the chain since the block
-        `after`, and then the new ones. Goes on after interruptions, without gaps."""
+        `after`, and then the new ones. Goes on after interruptions, without gaps.
+
+        Raises `TimeoutError` if the next event takes more than `timeout` seconds. The iterator can
+        then be asked again.
+        """
         last = self.status()["tip"] if after is None else str(after)
-        return follow(self._transport, last, address)
+        return Events(self._transport, last, address, timeout)
 
     def mine(self, blocks: int = 1, to: Address | None = None) -> list[Block]:
-        """Makes blocks at once, on a network with blocks on demand."""
+        """Makes blocks at once, on a network with blocks on demand. Unlike `Network.mine`, it does
+        not wait for the transactions of other nodes."""
         request: dict[str, Any] = {"blocks": blocks} | ({"to": to} if to else {})
         return _blocks(self.send("POST", "/v1/mine", request))
 

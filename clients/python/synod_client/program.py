@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from importlib import metadata
 from pathlib import Path
 
-Option = str | int | os.PathLike[str] | Sequence[str] | None
+Option = str | int | float | os.PathLike[str] | Sequence[str] | None
 """The value of an option of `synod`. `True` sets a flag, and a list repeats the option."""
 
 DRAW_INTERVAL = 0.2
@@ -23,11 +23,20 @@ READ_INTERVAL = 0.02
 
 
 class ProgramError(RuntimeError):
-    """A command has failed, with the program's message and one of its exit codes."""
+    """A command of `synod` has failed.
 
-    def __init__(self, message: str, exit_code: int = 1) -> None:
-        super().__init__(message)
+    `code`, such as `unknown_snapshot`, does not change between releases. It is `None` if the
+    program has printed no error as JSON. `exit_code` is negative if a signal has killed it.
+    """
+
+    def __init__(
+        self, message: str, exit_code: int = 1, code: str | None = None, hint: str | None = None
+    ) -> None:
+        super().__init__(f"{message}; {hint}" if hint else message)
+        self.message = message
         self.exit_code = exit_code
+        self.code = code
+        self.hint = hint
 
 
 def find_program() -> str:

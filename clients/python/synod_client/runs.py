@@ -118,7 +118,8 @@ def _as_file(fields: Mapping[str, Any]) -> Iterator[str]:
         if place:
             is_inside = place[2] not in (None, "1") and int(place[1]) <= len(lines)
             field = lines[int(place[1]) - 1].split('"')[1] if is_inside else None
-            error.args = ((f"in `{field}`: " if field else "") + str(error)[place.end() :],)
+            error.message = (f"in `{field}`: " if field else "") + str(error)[place.end() :]
+            error.args = (error.message,)
         raise
     finally:
         if not is_kept:

@@ -15,7 +15,7 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Generator
+from collections.abc import Callable, Generator
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from email.utils import parsedate_to_datetime
@@ -99,9 +99,11 @@ class Transport:
             time.sleep(pause)
             pause = min(2 * pause, PAUSE_MAX)
 
-    def stream(self, path: str) -> Generator[bytes, None, None]:
-        """Yields the bytes of an event stream. Fails if the connection stays silent."""
-        deadline = time.monotonic() + min(self.timeout, SILENCE_MAX)
+    def stream(self, path: str, time_left: Callable[[], float]) -> Generator[bytes, None, None]:
+        """Yields the bytes of an event stream. Fails if the connection stays silent, or when the
+        caller has no `time_left`, which is asked before each read."""
+        silence_max = min(self.timeout, SILENCE_MAX)
+        deadline = time.monotonic() + min(silence_max, time_left())
         pid = os.getpid()
         with closing(self._connect(deadline)) as connection:
             sock = connection.sock
@@ -110,7 +112,14 @@ class Transport:
                 if response.status != 200 or not kind.startswith("text/event-stream"):
                     _read_answer(response, sock, deadline)
                     raise _foreign(response.status)
-                while part := response.read1(PART_BYTES):
+                while not response.isclosed():
+                    seconds = min(silence_max, time_left())
+                    if seconds <= 0:
+                        raise TimeoutError("timed out")
+                    sock.settimeout(seconds)
+                    part = response.read1(PART_BYTES)
+                    if not part:
+                        return
                     yield part
                     if os.getpid() != pid:
                         raise ConnectionAbortedError("the stream belongs to the parent process")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from synod_client import ApiError, Coin, Network, Wallet, coins
+from synod_client import ApiError, Coin, Network, ProgramError, Wallet, coins
 from synod_client.wallet import decode_address, encode_address
 
 DOCUMENT = Path(__file__).parents[3] / "docs" / "how-to" / "write-a-wallet.md"
@@ -113,18 +113,9 @@ def test_refusals_have_a_code(synod_network):
 
 
 def test_the_reason_why_a_network_does_not_start_is_told():
-    with pytest.raises(RuntimeError, match="validators"):
+    with pytest.raises(ProgramError, match=r"did not start: .*validators") as raised:
         Network(nodes=2, consensus="pbft")
-
-
-def test_commands_work_on_the_network(synod_network):
-    synod_network.synod("snapshot", "save", "start")
-    synod_network.synod("fund", "bob", 1)
-    assert len(synod_network.synod("snapshot", "revert", "start")["dropped"]) == 1
-    assert synod_network.node.height() == 0
-    synod_network.node.mine()
-    with pytest.raises(RuntimeError, match="no snapshot called"):
-        synod_network.synod("snapshot", "revert", "end")
+    assert (raised.value.code, raised.value.exit_code) == ("setting", 3)
 
 
 def test_a_transaction_that_is_submitted_again_is_known(synod_network):

@@ -1,14 +1,16 @@
 """Tests that `events` has no gaps and no repetitions, whatever happens to its connection."""
 
+import time
 from itertools import islice
 
 import pytest
 from conftest import Mock
 
-from synod_client import ApiError, Network, Node, events
+from synod_client import ApiError, Network, Node, events, transport
 
 FIRST = b'id: b1\nevent: connected\ndata: {"height":1}\n\n'
 SECOND = b'id: b2\nevent: connected\ndata: {"height":2}\n\n'
+THIRD = b'id: b3\nevent: connected\ndata: {"height":3}\n\n'
 
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
@@ -71,6 +73,41 @@ def test_a_block_that_cannot_be_read_is_not_skipped(
         next(Node(mock.address).events(after=0))
 
 
+@pytest.mark.parametrize(
+    ("after", "nothing"),
+    [
+        (1, Mock.SILENCE),
+        (0, Mock.SILENCE),
+        (0, Mock.STREAM + b": still here\n\n" + Mock.SILENCE),
+        (0, Mock.STREAM),
+        (0, Mock.refusal(503, "stopping", "retry-after: 3600\r\n")),
+    ],
+)
+def test_events_time_out_whatever_the_node_does(
+    mock: Mock, monkeypatch: pytest.MonkeyPatch, after: int, nothing: bytes
+) -> None:
+    monkeypatch.setattr(transport, "SILENCE_MAX", 3600)
+    mock.play(nothing)
+    with pytest.raises(TimeoutError, match=r"no event has arrived within 0\.05 s"):
+        next(Node(mock.address, timeout=3600).events(after, timeout=0.05))
+
+
+def test_each_event_has_its_own_time_and_none_is_lost_by_a_timeout(
+    mock: Mock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    mock.play(Mock.STREAM + FIRST, Mock.STREAM + SECOND + Mock.SILENCE, Mock.STREAM + THIRD)
+    stream = Node(mock.address).events(after=0, timeout=1)
+    assert next(stream) == {"height": 1}
+    # The caller is busy for an hour.
+    monotonic = time.monotonic
+    monkeypatch.setattr(time, "monotonic", lambda: monotonic() + 3600)
+    assert next(stream) == {"height": 2}
+    with pytest.raises(TimeoutError):
+        next(stream)
+    assert next(stream) == {"height": 3}
+    assert mock.lines[-1] == "GET /v1/events?after=b2"
+
+
 def test_a_height_is_replaced_by_its_block(mock: Mock) -> None:
     mock.play(Mock.answer({"id": "b1"}), Mock.STREAM, Mock.STREAM + SECOND)
     next(Node(mock.address).events(after=1))
@@ -80,12 +117,12 @@ def test_a_height_is_replaced_by_its_block(mock: Mock) -> None:
 def test_events_go_on_across_restarts_and_reorganisations(synod_network: Network) -> None:
     node = synod_network.node
     node.mine()
-    synod_network.synod("snapshot", "save", "one")
+    synod_network.save("one")
     node.mine()
-    steps = ((event["event"], event["height"]) for event in node.events(after=1))
+    steps = ((event["event"], event["height"]) for event in node.events(after=1, timeout=60))
     assert next(steps) == ("connected", 2)
-    synod_network.synod("fault", "restart", "peer1")
+    synod_network.fault("restart", "peer1")
     node.reorganise(1)
     assert list(islice(steps, 3)) == [("disconnected", 2), ("connected", 2), ("connected", 3)]
-    synod_network.synod("snapshot", "revert", "one")
+    synod_network.revert("one")
     assert list(islice(steps, 2)) == [("disconnected", 3), ("disconnected", 2)]

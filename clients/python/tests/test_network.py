@@ -14,9 +14,9 @@ from synod_client import Network
 def test_a_copy_has_the_state_and_the_wallets_of_a_snapshot(
     synod_network: Network, name: str
 ) -> None:
-    synod_network.synod("mine", 2)
-    synod_network.synod("snapshot", "save", "two")
-    synod_network.synod("mine")
+    synod_network.mine(2)
+    synod_network.save("two")
+    synod_network.mine()
     with Network(**{name: synod_network.dir / "snapshots" / "two"}) as copy:
         assert (len(copy.nodes), copy.seed, copy.node.height()) == (2, 7, 2)
         payment = copy.node.pay(copy.wallet("alice"), copy.wallet("bob").address, 5)

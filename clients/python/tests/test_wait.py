@@ -41,7 +41,7 @@ def test_a_dropped_payment_is_awaited_only_after_a_restart(
 @pytest.mark.synod(nodes=2, mine="payments")
 def test_a_payment_is_awaited_at_another_peer_until_it_is_replaced(synod_network: Network) -> None:
     first, second = synod_network.nodes
-    synod_network.synod("fault", "delay", "all", "200ms")
+    synod_network.fault("delay", "all", "200ms")
     payment = first.pay(synod_network.wallet("alice"), synod_network.wallet("bob").address, 5)
     second.wait(payment)
     synod_network.synod("reorg", "--depth", 1, "--replace", payment)
@@ -53,9 +53,9 @@ def test_a_payment_is_awaited_at_another_peer_until_it_is_replaced(synod_network
 
 def test_a_payment_that_a_snapshot_lacks_is_lost(synod_network: Network) -> None:
     node, alice = synod_network.node, synod_network.wallet("alice")
-    synod_network.synod("snapshot", "save", "start")
+    synod_network.save("start")
     payment = node.pay(alice, alice.address, coins(1))
-    synod_network.synod("snapshot", "revert", "start")
+    synod_network.revert("start")
     with pytest.raises(ApiError, match="has dropped it"):
         node.wait(payment, timeout=3600)
 

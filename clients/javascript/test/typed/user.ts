@@ -1,5 +1,5 @@
 /** A program that `scripts/suites/clients` compiles against the installed package. */
-import { Network, Node, coins } from "synod-client";
+import { Network, Node, ProgramError, coins } from "synod-client";
 
 export async function pay(network: Network): Promise<string> {
   const [alice, bob] = [network.wallet("alice"), network.wallet("bob")];
@@ -17,3 +17,15 @@ export async function replaceFirst(network: Network): Promise<Node> {
   await network.removeNode(network.node);
   return added;
 }
+
+export async function mineAlone(network: Network): Promise<number> {
+  await network.fault("partition", [network.node, "peer2"]);
+  await network.fault("delay", "all", "50ms", { jitter: "10ms" });
+  // @ts-expect-error: the receiver is an option.
+  await network.mine(1, "alice");
+  const [block] = await network.mine(1, { peer: network.node, transactions: [] });
+  return block.height;
+}
+
+export const codeOf = (error: unknown): string | undefined =>
+  error instanceof ProgramError ? error.code : undefined;
