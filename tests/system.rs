@@ -41,6 +41,8 @@ mod chains;
 mod changes;
 #[path = "system/chaos.rs"]
 mod chaos;
+#[path = "system/chosen_blocks.rs"]
+mod chosen_blocks;
 #[path = "system/claims.rs"]
 mod claims;
 #[path = "system/classics.rs"]
@@ -141,6 +143,8 @@ mod sim;
 mod snapshots;
 #[path = "system/spend_by_hand.rs"]
 mod spend_by_hand;
+#[path = "system/spreading.rs"]
+mod spreading;
 #[path = "system/stake_tables.rs"]
 mod stake_tables;
 #[path = "system/stalls.rs"]
@@ -161,6 +165,8 @@ mod support;
 mod text_files;
 #[path = "system/timelines.rs"]
 mod timelines;
+#[path = "system/topologies.rs"]
+mod topologies;
 #[path = "system/traces.rs"]
 mod traces;
 #[path = "system/tutorials.rs"]

@@ -66,6 +66,9 @@ pub enum Command {
         /// The peer's public key.
         key: PublicKey,
     },
+    /// Messages to this neighbour may have been lost although it stayed connected, so it is told
+    /// again what a new neighbour is told.
+    Greet(PeerId),
     /// Checks an item that arrived by gossip; answered by [`Event::Verdict`].
     Gossip {
         /// The item's content hash, repeated in the verdict.

@@ -120,6 +120,22 @@ impl Message {
         }
     }
 
+    /// The block that the message brings or proposes, unless it is a plugin engine's.
+    pub const fn block(&self) -> Option<&Block> {
+        match self {
+            Self::Agreement(pbft::Message::PrePrepare { proposal: block, .. })
+            | Self::Block(block) => Some(block),
+            _ => None,
+        }
+    }
+
+    /// The message of a validator, if this one relays it for that validator.
+    pub fn relayed(&self) -> Option<Self> {
+        let Self::Other(message) = self else { return None };
+        let Ok(signal::Signal::Relayed(envelope)) = message.signal() else { return None };
+        envelope.vote().cloned()
+    }
+
     /// All transactions and ids of transactions in the message, also those in blocks and proposals.
     pub fn payload(&self) -> Payload {
         if let Self::Other(message) = self { message.payload() } else { Payload::of(self) }

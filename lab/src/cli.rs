@@ -48,11 +48,13 @@ mod protocols;
 mod reset;
 mod scenario;
 mod shares;
+mod short_help;
 pub(crate) mod signals;
 mod sim;
 mod slow_build;
 #[cfg(test)]
 mod spelling_tests;
+mod spread;
 mod stake;
 mod stall;
 mod status;
@@ -149,7 +151,7 @@ const DEFAULT_DIR: &str = ".synod/net";
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start a network of real nodes, on this machine or on several; create it if needed
-    Up(up::UpArgs),
+    Up(Box<up::UpArgs>),
     /// Stop every node of the network
     #[command(after_help = "Example:\n  synod down")]
     Down,
@@ -235,7 +237,9 @@ enum Command {
 Example:
   synod mine
   synod mine 6 --to bob
-  synod mine 2 --peer peer4    # on the side of a partition that has peer4")]
+  synod mine --tx pay.tx       # with only this transaction
+  synod mine 2 --peer peer4    # on the side of a partition that has peer4
+  synod mine --empty --trace")]
     Mine(play::MineArgs),
     /// Replace the last blocks by a longer branch (needs blocks on demand)
     #[command(
@@ -464,7 +468,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Invite => invite::invite(context),
         Command::Machine(args) => machines::supervise(args).await,
         Command::Merchant(args) => merchant::run(context, args).await,
-        Command::Up(args) => up::run(context, args).await,
+        Command::Up(args) => up::run(context, *args).await,
         Command::Reset(args) => reset::run(context, args).await,
         Command::Switch(args) => switch::run(context, args).await,
         Command::Validator(command) => validator::run(context, command).await,
@@ -537,7 +541,7 @@ fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
         let tip = if is_python { hints::PYTHON_FILE.to_owned() } else { hints::unknown_engine() };
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
-    match error.print() {
+    match short_help::print_in_place_of(&error, arguments).unwrap_or_else(|| error.print()) {
         _ if error.use_stderr() => Exit::Usage,
         Ok(()) => Exit::Ok,
         Err(error) => unwritten(&error),

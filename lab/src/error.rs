@@ -31,6 +31,8 @@ pub(crate) enum CommandError {
     NoPassphrase {
         /// The wallet's name.
         wallet: String,
+        /// Whether the wallet is new, and could be a test wallet instead.
+        may_be_test: bool,
     },
     /// A passphrase cannot be read, or cannot protect a wallet.
     #[error("{message}")]
@@ -163,6 +165,9 @@ impl CommandError {
                  docs/reference/experiment-fields.md describes the fields"
             }
             Self::Localnet(error) => return hints::hint(error),
+            Self::NoPassphrase { may_be_test: true, .. } => {
+                "set SYNOD_PASSPHRASE or use --passphrase-file; a wallet for tests needs only --test"
+            }
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { source: ScenarioError::Field { field, .. }, .. }
                 if field.starts_with("links.regions") =>

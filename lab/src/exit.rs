@@ -93,6 +93,7 @@ impl From<&LocalnetError> for Exit {
             | E::NoPorts { .. }
             | E::NoProcessList
             | E::NoPlay { .. }
+            | E::NoTimedBlocks { .. }
             | E::NotLoopback { .. }
             | E::NotReached { .. }
             | E::NotRunning { .. }

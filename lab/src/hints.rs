@@ -133,6 +133,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
         | E::Key { .. }
         | E::Machine { .. }
         | E::NoPorts { .. }
+        | E::NoTimedBlocks { .. }
         | E::NoProcessList
         | E::NoRandomness
         | E::OpenFiles { .. }

@@ -97,7 +97,7 @@ fn from_utf8(source: &str, bytes: Vec<u8>) -> Result<Zeroizing<String>, CommandE
 /// Prompts for a passphrase on the terminal, with echo turned off. A signal interrupts the prompt.
 fn prompt(wallet: &str, text: &str) -> Result<Zeroizing<String>, CommandError> {
     if !io::stdin().is_terminal() {
-        return Err(CommandError::NoPassphrase { wallet: wallet.to_owned() });
+        return Err(CommandError::NoPassphrase { wallet: wallet.to_owned(), may_be_test: false });
     }
     let read = async {
         tokio::select! {

@@ -15,6 +15,7 @@ mod downloads;
 mod early_reads;
 mod event_log;
 mod ledger_sharing;
+mod links;
 mod minting;
 mod network;
 mod observe;
@@ -65,6 +66,7 @@ use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
 pub use self::turn::Turn;
 use self::verifier::{Verifier, received_payments};
+use crate::FixedLinks;
 use crate::config::OverlaysConfig;
 use crate::handle::{DriverRequest, NodeHandle, NodeInfo};
 use crate::metrics::ChainMetrics;
@@ -127,6 +129,8 @@ pub struct DriverParts {
     pub is_first: bool,
     /// The nodes that have left the devnet.
     pub removed: BTreeSet<PeerId>,
+    /// The node's place in the devnet's topology.
+    pub topology: FixedLinks,
     /// Set if the node must catch up before it mints, because another one may have used its key.
     pub minting_hold: Option<MintingHold>,
     /// The seed of the overlays' random choices.
@@ -259,14 +263,10 @@ impl Driver {
         let host =
             Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
         let kept = parts.params.chain.iter().flat_map(|chain| &chain.neighbours.kept);
-        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect::<BTreeSet<_>>();
+        let validators = kept.filter_map(|key| net::peer_of(&key.0.0));
+        let kept = validators.chain(parts.topology.neighbours.iter().copied()).collect();
         Ok(Self {
-            dialler: Dialler::new(
-                Instant::now(),
-                &parts.overlays,
-                parts.connections_max,
-                validators,
-            ),
+            dialler: Dialler::new(Instant::now(), &parts.overlays, parts.connections_max, kept),
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             downloads: Downloads::default(),
@@ -458,9 +458,8 @@ impl Driver {
                 let message = codec::decode_message(&bytes).map_err(reject_reason);
                 match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {
                     Ok(message) => {
-                        self.observe(|| {
+                        self.observe_message(&message, || {
                             Detail::received(peer.to_string(), &message, bytes.len())
-                                .with_search(&message)
                         });
                         DriverInput::Message { peer, message }
                     }
@@ -485,6 +484,7 @@ impl Driver {
             }
             DriverInput::Gossip(gossiped) => self.on_gossip(gossiped),
             DriverInput::InvalidBytes { peer, reason } => self.reject_bytes(peer, reason),
+            DriverInput::Message { peer, message } if !self.is_heard(&peer, &message) => {}
             DriverInput::Message { peer, message } => {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
                     self.log_missing(&peer, missing);

@@ -13,10 +13,23 @@ pub struct Emulation {
     pub names: BTreeMap<String, String>,
     /// The nodes that have left the devnet, which it does not dial.
     pub removed: BTreeSet<net::PeerId>,
+    /// Its place in the devnet's topology.
+    pub topology: FixedLinks,
     /// The parameters of the configured gossip.
     pub gossip: Option<synod_peer::Gossip>,
     /// The limits of its replica.
     pub limits: Option<synod_consensus::Limits>,
     /// How it passes blocks on.
     pub relay: synod_consensus::BlockRelay,
+}
+
+/// The links that a devnet's topology gives a node. Both sets are empty without a topology.
+/// External nodes are in neither, and each connection to one is a link.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FixedLinks {
+    /// The nodes to which it stays connected.
+    pub neighbours: BTreeSet<net::PeerId>,
+    /// The devnet's other nodes. Overlays may connect to them, but the chain's protocols and
+    /// gossip do not learn of these connections.
+    pub unlinked: BTreeSet<net::PeerId>,
 }

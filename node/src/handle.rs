@@ -21,7 +21,9 @@ use synod_ledger::{
 use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, mpsc, oneshot};
 
-use crate::api::types::{ApiEvent, ClockWait, CommitsInfo, RefusedPeer, Reloaded, WaitingInfo};
+use crate::api::types::{
+    ApiEvent, ClockWait, CommitsInfo, ConnectionRole, RefusedPeer, Reloaded, WaitingInfo,
+};
 use crate::config::GossipKind;
 use crate::content_requests::ContentRequest;
 use crate::driver::OverlayTraffic;
@@ -378,6 +380,13 @@ pub struct NodeInfo {
     pub mints_for: Option<Address>,
 }
 
+impl NodeInfo {
+    /// The number of connected peers, without those that only overlays use.
+    pub fn link_count(&self) -> u64 {
+        self.peers.iter().filter(|peer| peer.role != ConnectionRole::Overlay).count() as u64
+    }
+}
+
 /// A connected peer.
 #[derive(Clone, Debug)]
 pub struct PeerInfo {
@@ -387,6 +396,8 @@ pub struct PeerInfo {
     pub address: String,
     /// Whether this node opened the connection.
     pub outbound: bool,
+    /// What the connection carries.
+    pub role: ConnectionRole,
     /// The program and version that it announced.
     pub agent: String,
     /// When the connection was established.

@@ -41,6 +41,6 @@ pub mod stop_report;
 pub mod store;
 pub mod testing;
 
-pub use emulation::Emulation;
+pub use emulation::{Emulation, FixedLinks};
 pub use synod_node_api_types::fault_files;
 pub use synod_node_config as config;

@@ -111,7 +111,7 @@ impl Snapshot {
             header_height: view.best_header_height().0,
             height: view.height().0,
             ledger,
-            peers: view.node.peers.len() as u64,
+            peers: view.node.link_count(),
             settled: view.settled,
             uptime_seconds: view.node.started.elapsed().as_secs_f64(),
         }

@@ -285,6 +285,12 @@ pub enum NetEvent {
         /// The content.
         bytes: Vec<u8>,
     },
+    /// This node's frame stream to a peer has broken, as when both have dialled and one connection
+    /// was closed. Frames may have been lost. Later ones go to a new stream.
+    FramesLost {
+        /// The peer.
+        peer: PeerId,
+    },
     /// A peer's frame stream was invalid and has been closed.
     FrameRefused {
         /// The peer.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_peer::detail::Detailed;
-use tokio::sync::broadcast;
+use tokio::sync::{broadcast, watch};
 
 /// A reader that falls further behind loses the oldest observations.
 const OBSERVATIONS_MAX: usize = 4_096;
@@ -18,19 +18,34 @@ pub(crate) type Shared = Arc<Detailed<String>>;
 pub(crate) struct Observers {
     sender: broadcast::Sender<Shared>,
     has_newcomer: Arc<AtomicBool>,
-    engine_readers: Arc<EngineInterest>,
+    /// The readers of the engine's state.
+    pub(crate) engine: Readers,
+    /// The readers of what messages carry.
+    pub(crate) items: Readers,
 }
 
-/// Each reader of the engine's state holds a clone. The state is described only while one does.
-#[derive(Default)]
-pub(crate) struct EngineInterest(Arc<()>);
+/// Counts the readers of details that are only described while somebody wants them.
+#[derive(Clone, Default)]
+pub(crate) struct Readers(watch::Sender<()>);
+
+impl Readers {
+    /// Counts one more reader, until the result is dropped.
+    pub(crate) fn join(&self) -> watch::Receiver<()> {
+        self.0.subscribe()
+    }
+
+    pub(crate) fn has_any(&self) -> bool {
+        self.0.receiver_count() > 0
+    }
+}
 
 impl Observers {
     pub(crate) fn new() -> Self {
         Self {
             sender: broadcast::channel(OBSERVATIONS_MAX).0,
             has_newcomer: Arc::default(),
-            engine_readers: Arc::default(),
+            engine: Readers::default(),
+            items: Readers::default(),
         }
     }
 
@@ -39,15 +54,6 @@ impl Observers {
         let receiver = self.sender.subscribe();
         self.has_newcomer.store(true, Ordering::Release);
         receiver
-    }
-
-    /// Asks for the engine's state, until the result is dropped.
-    pub(crate) fn want_engine(&self) -> EngineInterest {
-        EngineInterest(Arc::clone(&self.engine_readers.0))
-    }
-
-    pub(crate) fn is_engine_wanted(&self) -> bool {
-        Arc::strong_count(&self.engine_readers.0) > 1
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -7,6 +7,7 @@ use synod_consensus::Chain;
 use synod_ledger::Address;
 use tokio::sync::oneshot;
 
+use crate::FixedLinks;
 use crate::api::types::Reloaded;
 use crate::config::Config;
 use crate::handle::Stopped;
@@ -36,6 +37,8 @@ pub struct DriverUpdate {
     pub config: Config,
     /// The nodes that have left the devnet.
     pub removed: BTreeSet<PeerId>,
+    /// The node's place in the devnet's topology.
+    pub topology: FixedLinks,
 }
 
 /// The address for which the node searches proofs of work, if it does.

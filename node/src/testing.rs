@@ -77,6 +77,7 @@ pub fn node_info() -> NodeInfo {
             peer_id: NEIGHBOUR.to_owned(),
             address: "/ip4/127.0.0.1/tcp/4002".to_owned(),
             outbound: true,
+            role: crate::api::types::ConnectionRole::Link,
             agent: "synod/0.1.0".to_owned(),
             connected: Instant::now(),
             height: None,

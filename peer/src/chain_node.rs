@@ -107,7 +107,8 @@ pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
             Input::Command(light::Command::Submit { ticket, tx })
         }
         Input::Command(
-            Command::Loaded { .. }
+            Command::Greet(_)
+            | Command::Loaded { .. }
             | Command::Mined { .. }
             | Command::Misbehave(_)
             | Command::MoreFollows(_)

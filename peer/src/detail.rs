@@ -1,6 +1,7 @@
 //! [Observations](crate::observation) with what only the engine can tell: the values on its
 //! messages, and its own state. Hosts ask for these only while somebody watches.
 
+mod items;
 mod search;
 
 use alloc::borrow::Cow;
@@ -12,6 +13,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Description;
 
+pub use self::items::{Carried, ITEM_KIND};
 pub use self::search::{SEARCH_KIND, SearchFacts, SearchStep};
 use crate::observation::{MessageFacts, Observation, Observed, ShortId};
 use crate::{Message, Peer};
@@ -34,6 +36,9 @@ pub enum Detail<N> {
         /// The values on a message that searches use. Only real nodes tell them.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         search: Option<Box<SearchFacts>>,
+        /// The blocks and transactions in a message. Only real nodes tell them.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        carries: Option<Box<Carried>>,
     },
     /// The engine's state has changed.
     Engine(EngineFacts),
@@ -68,6 +73,7 @@ impl<N> Detail<N> {
             what: Observation::Receive { from, message, bytes },
             text,
             search: None,
+            carries: None,
         }
     }
 
@@ -86,6 +92,14 @@ impl<N> Detail<N> {
         self
     }
 
+    /// Adds the blocks and transactions that the observed message carries.
+    pub fn carrying(mut self, carried: Option<Carried>) -> Self {
+        if let Self::Observation { carries, .. } = &mut self {
+            *carries = carried.map(Box::new);
+        }
+        self
+    }
+
     /// The observation, if it is one.
     pub const fn observation(&self) -> Option<&Observation<N>> {
         if let Self::Observation { what, .. } = self { Some(what) } else { None }
@@ -94,8 +108,10 @@ impl<N> Detail<N> {
     /// See [`Observation::is_of_kind`] and [`ENGINE_KIND`].
     pub fn is_of_kind(&self, kind: &str) -> bool {
         match self {
-            Self::Observation { what, search, .. } => {
-                what.is_of_kind(kind) || (search.is_some() && kind == SEARCH_KIND)
+            Self::Observation { what, search, carries, .. } => {
+                what.is_of_kind(kind)
+                    || (search.is_some() && kind == SEARCH_KIND)
+                    || (carries.is_some() && kind == ITEM_KIND)
             }
             Self::Engine(_) => kind == ENGINE_KIND,
         }
@@ -104,8 +120,8 @@ impl<N> Detail<N> {
     /// See [`Observation::rename`].
     pub fn rename<M>(self, f: impl Fn(N) -> Option<M>) -> Option<Detail<M>> {
         Some(match self {
-            Self::Observation { what, text, search } => {
-                Detail::Observation { what: what.rename(f)?, text, search }
+            Self::Observation { what, text, search, carries } => {
+                Detail::Observation { what: what.rename(f)?, text, search, carries }
             }
             Self::Engine(facts) => Detail::Engine(facts),
         })
@@ -114,7 +130,7 @@ impl<N> Detail<N> {
 
 impl<N> From<Observation<N>> for Detail<N> {
     fn from(what: Observation<N>) -> Self {
-        Self::Observation { what, text: None, search: None }
+        Self::Observation { what, text: None, search: None, carries: None }
     }
 }
 

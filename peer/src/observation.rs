@@ -267,14 +267,10 @@ impl MessageFacts {
             Message::Replica(ReplicaMessage::Agreement(pbft::Message::Prepare(vote))) => {
                 Some(vote.body().0.id.0)
             }
-            Message::Replica(ReplicaMessage::Agreement(pbft::Message::PrePrepare {
-                proposal: block,
-                ..
-            }))
-            | Message::Replica(ReplicaMessage::Block(block)) => Some(block.id().0),
             Message::Replica(ReplicaMessage::Request(payment)) => Some(payment.id().0),
             Message::Relay(message) => Some(message.block_id().0),
-            Message::Gossip(_) | Message::Replica(_) => None,
+            Message::Replica(message) => message.block().map(|block| block.id().0),
+            Message::Gossip(_) => None,
         };
         Self { kind: message.kind().into(), about: about.map(short_id) }
     }

@@ -120,8 +120,7 @@ async fn a_share_of_no_hash_rate_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn finney_and_race_attacks_undo_payments_without_confirmations() {
     let net = Net::up(5, configure_fast_blocks).await;
-    let report =
-        double_spend(&net, &["--strategy", "finney", "--share", "0.5", "-z", "0", "--runs", "2"]);
+    let report = double_spend(&net, &["--strategy", "finney", "--share", "0.5", "--runs", "2"]);
     // An attack fails only if an honest peer finds a block between the payment and the release of
     // the secret block.
     assert!(u64_field(&report, "undone") >= 1, "{report:#}");

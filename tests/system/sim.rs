@@ -234,7 +234,7 @@ fn errors_have_a_position_and_a_code() {
     std::fs::write(
         &file,
         "name = 'wrong'\npeers = 3\nstop = { time = '1 h' }\nlinks = {}\ntopology = { kind = \
-         'star' }\n",
+         'wheel' }\n",
     )
     .expect("the file can be written");
     let ran = sim(&["run", path(&file), "--json"]);
@@ -242,7 +242,7 @@ fn errors_have_a_position_and_a_code() {
     let error = json(&ran);
     assert_eq!(error["error"]["code"], "scenario_invalid");
     let message = error["error"]["message"].as_str().expect("the error has a message");
-    assert!(message.contains("line 5, column 21: unknown variant `star`"), "{message}");
+    assert!(message.contains("line 5, column 21: unknown variant `wheel`"), "{message}");
     let ran = sim(&["run", path(&scenarios().join("pow-10k.toml")), "--trace", "a.json"]);
     assert_eq!(ran.status.code(), Some(2), "a trace of 10,000 peers must be refused");
 }

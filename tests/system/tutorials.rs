@@ -12,10 +12,11 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 use self::transcript::{Ids, Step};
-use crate::support::{PATIENCE, program, synod_in};
+use crate::support::{PATIENCE, Running, program, synod_in};
 
 /// The commands that change nothing. They are repeated until the network has the state shown.
-const QUERIES: [&str; 12] = [
+const QUERIES: [&str; 13] = [
+    "cat ",
     "synod block",
     "synod chain",
     "synod fault show",
@@ -45,6 +46,16 @@ fn breaking_a_network_works_as_written() {
 #[test]
 fn the_double_spend_works_as_written() {
     follow(include_str!("../../docs/tutorials/double-spend.md"));
+}
+
+#[test]
+fn watching_gossip_works_as_written() {
+    follow(include_str!("../../docs/tutorials/watch-gossip.md"));
+}
+
+#[test]
+fn the_finney_attack_works_as_written() {
+    follow(include_str!("../../docs/how-to/mount-a-finney-attack.md"));
 }
 
 #[test]
@@ -80,11 +91,17 @@ fn follow(page: &str) {
 struct Reader {
     folder: TempDir,
     ids: Ids,
+    /// The commands that end with `&`.
+    background: Vec<Running>,
 }
 
 impl Reader {
     fn new() -> Self {
-        Self { folder: tempfile::tempdir().expect("a temporary folder"), ids: Ids::default() }
+        Self {
+            folder: tempfile::tempdir().expect("a temporary folder"),
+            ids: Ids::default(),
+            background: Vec::new(),
+        }
     }
 
     fn take(&mut self, step: &Step) {
@@ -94,6 +111,10 @@ impl Reader {
             fs::write(file, edit.apply(&text)).expect("the file can be written");
         }
         let command = self.ids.replace_in(step.command);
+        if let Some(line) = command.strip_prefix("synod ").and_then(|it| it.strip_suffix(" &")) {
+            let mut job = bash(self.folder.path(), &format!("exec \"$PROGRAM\" {line}"));
+            return self.background.push(Running(job.spawn().expect("bash runs")));
+        }
         let is_query = QUERIES.iter().any(|query| command.starts_with(query));
         let begin = Instant::now();
         loop {
@@ -130,18 +151,22 @@ impl Drop for Reader {
 /// Runs a command in `folder`. Returns whether it succeeded, and all that it printed.
 fn shell(folder: &Path, command: &str) -> (bool, String) {
     let script = format!("synod() {{ \"$PROGRAM\" \"$@\"; }}\nexec 2>&1\n{command}");
-    let output = Command::new("bash")
-        .args(["-o", "pipefail", "-c", &script])
+    let output = bash(folder, &script).output().expect("bash runs");
+    // A reader's terminal has a bar in place of these lines, whose number depends on the machine.
+    let text = String::from_utf8_lossy(&output.stdout);
+    let shown = text.split_inclusive('\n').filter(|line| !line.starts_with("progress: "));
+    (output.status.success(), shown.collect())
+}
+
+fn bash(folder: &Path, script: &str) -> Command {
+    let mut command = Command::new("bash");
+    command
+        .args(["-o", "pipefail", "-c", script])
         .current_dir(folder)
         .env("PROGRAM", program())
         .env("NO_COLOR", "1")
         .env_remove("COLUMNS")
         .env_remove("SYNOD_DIR")
-        .env_remove("SYNOD_PROTOCOL")
-        .output()
-        .expect("bash runs");
-    // A reader's terminal has a bar in place of these lines, whose number depends on the machine.
-    let text = String::from_utf8_lossy(&output.stdout);
-    let shown = text.split_inclusive('\n').filter(|line| !line.starts_with("progress: "));
-    (output.status.success(), shown.collect())
+        .env_remove("SYNOD_PROTOCOL");
+    command
 }

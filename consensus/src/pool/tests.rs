@@ -89,6 +89,16 @@ fn a_gossiped_payment_gets_a_verdict() {
 }
 
 #[test]
+fn a_neighbour_that_may_have_missed_the_tip_and_the_mempool_is_told_again() {
+    let (mut node, branch) = replica_and_branch();
+    node.submit(&pay(&branch.chain, 1, coin(&branch.state, 1, 0), 2, 10));
+    let greeting = node.connect(P1);
+    assert_eq!(greeting.len(), 2, "{greeting:?}");
+    assert_eq!(node.command(crate::Command::Greet(P1)), greeting);
+    assert!(node.command(crate::Command::Greet(P2)).is_empty(), "p2 is no neighbour");
+}
+
+#[test]
 fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
     let (mut sender, branch) = replica_and_branch();
     let txs: Vec<Tx> =

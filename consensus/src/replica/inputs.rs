@@ -28,6 +28,12 @@ impl Replica {
                     self.on_authenticated(now, peer, key, out);
                 }
             }
+            Command::Greet(peer) => {
+                if self.downloader.neighbours.contains(peer) {
+                    self.announcer(now, out).on_peer_up(peer);
+                    self.offer_pool(peer, out);
+                }
+            }
             Command::Gossip { id, from, item } => {
                 let verdict = match item {
                     item if self.is_tree_gossip && self.holds(now, from, &item) => {
@@ -111,6 +117,10 @@ impl Replica {
         if let Some(committee) = &mut self.committee {
             committee.links.on_peer_up(now);
         }
+        self.offer_pool(peer, out);
+    }
+
+    fn offer_pool(&self, peer: PeerId, out: &mut Out<Self>) {
         if self.chain().payment_route().reaches_all() && !self.pool.is_holding() {
             self.pool.on_peer_up(peer, out);
         }

@@ -10,7 +10,9 @@
 
 use alloc::vec::Vec;
 
-use synod_ledger::{Address, Amount, Block, BlockId, Coinbase, Header, Height, Output, Seal, Tx};
+use synod_ledger::{
+    Address, Amount, Block, BlockId, CoinView as _, Coinbase, Header, Height, Output, Seal, Tx,
+};
 use synod_machine::{Out, Time};
 
 use super::Replica;
@@ -25,7 +27,7 @@ pub struct Draft {
     pub parent: BlockId,
     /// The transactions, each after those that it depends on.
     pub payments: Vec<Tx>,
-    /// Who gets the reward. It contains the fees of transactions that are in the mempool.
+    /// Who gets the reward. It lacks the fees of transactions whose UTXOs are not at hand.
     pub to: Address,
 }
 
@@ -77,7 +79,7 @@ impl Replica {
         }
         let rules = chain.rules();
         let height = parent.height.next();
-        let fees = draft.payments.iter().filter_map(|tx| self.mempool().fee(&tx.id()));
+        let fees = draft.payments.iter().filter_map(|tx| self.fee_among(tx, &draft.payments));
         let reward =
             fees.fold(rules.subsidy(height), |sum, fee| Amount(sum.0.saturating_add(fee.0)));
         let outputs =
@@ -97,6 +99,24 @@ impl Replica {
         };
         let header = self.seal_draft(header, &coinbase, &draft.payments)?;
         Ok(Block::new(header, coinbase, draft.payments.clone()))
+    }
+
+    /// The fee of one of a block's transactions, if the amounts that it spends are known.
+    fn fee_among(&self, tx: &Tx, payments: &[Tx]) -> Option<Amount> {
+        if let Some(fee) = self.mempool().fee(&tx.id()) {
+            return Some(fee);
+        }
+        let coins = self.mempool().coin_view(self.state());
+        let mut spent = Amount::ZERO;
+        for input in &tx.inputs {
+            let known = coins.coin(&input.coin).map(|coin| coin.output);
+            let in_block = || {
+                let parent = payments.iter().find(|it| it.id() == input.coin.tx)?;
+                parent.outputs.get(input.coin.index as usize).copied()
+            };
+            spent = spent.checked_add(known.or_else(in_block)?.amount)?;
+        }
+        spent.checked_sub(Amount::checked_sum(tx.outputs.iter().map(|output| output.amount))?)
     }
 
     /// The time of the next block, at the earliest. Only meaningful on a devnet.

@@ -56,7 +56,8 @@ impl Tested for Light {
             Command::Authenticated { peer, key } => light::Command::Authenticated { peer, key },
             Command::Gossip { id, from, item } => light::Command::Gossip { id, from, item },
             Command::Submit { ticket, tx } => light::Command::Submit { ticket, tx },
-            Command::Loaded { .. }
+            Command::Greet(_)
+            | Command::Loaded { .. }
             | Command::Mined { .. }
             | Command::Misbehave(_)
             | Command::OnDemand(_)

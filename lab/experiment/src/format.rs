@@ -171,8 +171,12 @@ pub fn axis_title(name: &str) -> String {
 }
 
 /// What people call a label of the axis with this name. Results keep the label itself.
-pub fn label_title<'a>(axis: &str, label: &'a str) -> &'a str {
-    if matches!(axis, "mode" | "overlay") { OverlayKind::label_of(label) } else { label }
+pub fn label_title(axis: &str, label: &str) -> String {
+    match (axis, label.parse()) {
+        ("mode" | "overlay", _) => OverlayKind::label_of(label).to_owned(),
+        ("security.capital", Ok(sum)) => dollars(sum),
+        _ => label.to_owned(),
+    }
 }
 
 /// A text with the ids of protocols spelt as papers spell them: `pbft` becomes `pBFT`. Files keep
@@ -206,7 +210,7 @@ fn paper_name(id: &str) -> Option<String> {
 /// Some labels of an axis: `4 or 8 peers`, `5 tx/s`, `network lan`.
 pub fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
     let names =
-        labels.iter().map(|label| paper_names(plain(label_title(&axis.name, label.as_ref()))));
+        labels.iter().map(|label| paper_names(plain(&label_title(&axis.name, label.as_ref()))));
     let names = Vec::from_iter(names);
     let labels = list(&names, "or");
     match (axis.name.as_str(), axis.unit.as_str()) {

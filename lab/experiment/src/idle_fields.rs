@@ -97,6 +97,10 @@ fn of_experiment(experiment: &Experiment, cells: &[GridCell], platform: Platform
     if energy.joules_per_byte != usual.joules_per_byte && !has_chain {
         warn("energy.joules-per-byte", "without a [scenario] that has a chain");
     }
+    let is_all_mined = !any(|it| it.chain.engine.about().makers() != Makers::Miners);
+    if energy.joules_per_byte != usual.joules_per_byte && lacks_hash_rate && is_all_mined {
+        warn("energy.joules-per-byte", "on mined chains without [security] or `energy.hash-rate`");
+    }
     if explain && !can_explain {
         let nodes = format!("at most {TRACED_PEERS_MAX} simulated nodes");
         warn("explain", &format!("without a [scenario] of {nodes} whose blocks are final at once"));

@@ -8,6 +8,7 @@ mod chain;
 mod check;
 pub mod fault_support;
 mod from_scenario;
+mod links;
 mod node_config;
 mod nodes;
 mod overlay_params;
@@ -35,7 +36,7 @@ pub use self::nodes::{
 pub(crate) use self::nodes::{MINER_PREFIX, listen_addresses};
 pub use self::overlay_params::{OverlayFields, check_overlay_param};
 use self::pace::{Feature, Pace};
-use self::settings::{Replacing, Transport};
+use self::settings::{Replacing, TopologySetting, Transport};
 pub(crate) use self::to_scenario::scenario_lottery;
 pub use self::validators::Validators;
 use crate::description::settings::Gossip;
@@ -82,6 +83,8 @@ pub struct Overlays {
 pub struct Deployment {
     /// The transport of connections.
     pub transport: Transport,
+    /// The topology that the settings name. Each node has its own [neighbours](Node::neighbours).
+    pub topology: Option<TopologySetting>,
     /// The gossip protocol for blocks and transactions.
     pub gossip: Gossip,
     /// Regions of Amazon Web Services, assigned to the nodes round-robin.

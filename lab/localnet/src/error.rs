@@ -123,6 +123,12 @@ pub enum LocalnetError {
         /// Whether the engine would not allow it with blocks on demand either.
         needs_other_engine: bool,
     },
+    /// The command needs timed blocks.
+    #[error("{message}")]
+    NoTimedBlocks {
+        /// Why, and what to do.
+        message: String,
+    },
     /// There is no snapshot with this name.
     #[error("there is no snapshot called {name}; there are: {known}")]
     UnknownSnapshot {
@@ -551,6 +557,7 @@ impl LocalnetError {
             Self::NetworkExists { .. } => "network_exists",
             Self::NoNetwork { .. } => "no_network",
             Self::NoPlay { .. } => "no_play",
+            Self::NoTimedBlocks { .. } => "no_timed_blocks",
             Self::PortInUse { .. } => "port_in_use",
             Self::SnapshotExists { .. } => "snapshot_exists",
             Self::SnapshotName { .. } => "snapshot_name",

@@ -3,6 +3,7 @@
 //! Commands hold the [`lock`], so that they run one at a time. They act on a [`Side`], a group of
 //! nodes that can reach each other, once its nodes are in sync.
 
+mod chosen;
 mod fund;
 mod reorg;
 
@@ -12,6 +13,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{ChainTime, MineRequest, MinedBlock};
 
+pub use self::chosen::{find_transaction, mine_chosen};
 pub use self::fund::fund;
 pub use self::reorg::{Reorganised, reorganise};
 use crate::control::{change, handover};

@@ -10,14 +10,14 @@ use std::str::FromStr;
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use serde_json::{Value, json};
-use synod_ledger::{BlockId, Height};
+use synod_ledger::{Amount, BlockId, Height};
 use synod_localnet::query::block_tree::BlockTree;
 use synod_localnet::query::fork::Fork;
 use synod_localnet::query::transactions::Partial;
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
-    BlockInfo, BlockRef, BlockSummary, ChainQuery, ChainTime, EraInfo, IdBeginning, MempoolInfo,
-    MempoolQuery,
+    BlockInfo, BlockRef, BlockSummary, ChainQuery, ChainTime, EraInfo, IdBeginning, MempoolEntry,
+    MempoolInfo, MempoolQuery,
 };
 use synod_text::counted;
 
@@ -179,6 +179,9 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
     let info = peer.client.mempool(query).await.map_err(|error| peer.error(error))?;
     let mut value = serde_json::to_value(&info).expect("the value can be serialised");
     value["peer"] = json!(peer.name);
+    for (position, entry) in info.entries.iter().enumerate() {
+        value["entries"][position]["fee_per_kb"] = json!(fee_per_kb(entry));
+    }
     let reversed = Reversed::at(&peer, None).await;
     reversed.add_to(&mut value);
     context.shell.result(&value, || mempool_text(context, &peer.name, &info) + &reversed.text());
@@ -282,6 +285,11 @@ fn block_text(context: &Context, info: &BlockInfo, eras: &[EraInfo]) -> String {
     format!("{text}\n{}", render(&table))
 }
 
+/// The fee for 1,000 bytes, by which blocks are filled.
+fn fee_per_kb(entry: &MempoolEntry) -> Amount {
+    Amount(entry.fee.0.saturating_mul(1_000) / entry.bytes.max(1))
+}
+
 fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
     let verb = if info.payments == 1 { "is" } else { "are" };
     let mut text = format!(
@@ -294,6 +302,7 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         let mut table = context.shell.table(&[
             "TRANSACTION",
             "#FEE",
+            "#FEE PER KB",
             "#BYTES",
             "#INPUTS",
             "#OUTPUTS",
@@ -307,6 +316,7 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
             table.add_row([
                 id,
                 entry.fee.to_string(),
+                fee_per_kb(entry).to_string(),
                 entry.bytes.to_string(),
                 inputs,
                 outputs,

@@ -94,7 +94,7 @@ It acts on both directions. `synod fault omit` acts on one direction of all link
         /// The two nodes, separated by a comma or a space
         #[arg(value_name = "NODES", required = true)]
         peers: Vec<String>,
-        /// Close the connection, and refuse new ones
+        /// Let nothing pass, as in a partition; `synod peers` marks the connection
         #[arg(long, conflicts_with_all = ["delay", "loss"])]
         cut: bool,
         /// The delay in each direction

@@ -112,8 +112,8 @@ mod tests {
     }
 
     #[test]
-    fn every_way_to_ask_for_help_shows_the_groups_the_options_and_the_example() {
-        for line in ["synod", "synod -h", "synod --help", "synod help"] {
+    fn the_whole_help_shows_the_groups_the_options_and_the_example() {
+        for line in ["synod --help", "synod help"] {
             let text = help(line).to_string();
             for part in [
                 "\nUsage: synod [OPTIONS] <COMMAND>\n\nNetwork:\n  up           Start a network",

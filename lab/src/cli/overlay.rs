@@ -13,7 +13,7 @@ use synod_dht::OverlayKind;
 use synod_localnet::network::Network;
 use synod_localnet::query::reach;
 use synod_localnet::search::overlays::{OverlayEdge, TableEntry, edges, table_entries};
-use synod_node::api::types::{ConnectedPeer, KademliaInfo, OverlaysInfo};
+use synod_node::api::types::{ConnectedPeer, ConnectionRole, KademliaInfo, OverlaysInfo};
 use synod_text::escape;
 
 use self::tables::Tables;
@@ -95,7 +95,10 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
     }
     let names = peer_names(context);
     context.shell.result(&peers, || {
-        let header = ["PEER", "ADDRESS", "DIRECTION", "#HEIGHT", "#RTT MS", "#SENT", "#RECEIVED"];
+        let mut header =
+            vec!["PEER", "ADDRESS", "DIRECTION", "#HEIGHT", "#RTT MS", "#SENT", "#RECEIVED"];
+        let has_roles = peers.iter().any(|peer| peer.role != ConnectionRole::Link);
+        header.extend(has_roles.then_some("ROLE"));
         let row = |peer: &ConnectedPeer| {
             let address = peer.address.split("/p2p/").next().unwrap_or(&peer.address);
             let row = [
@@ -107,7 +110,8 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
                 peer.sent_bytes.to_string(),
                 peer.received_bytes.to_string(),
             ];
-            row.map(Cell::new).to_vec()
+            let role = has_roles.then(|| format!("{:?}", peer.role).to_lowercase());
+            row.into_iter().chain(role).map(Cell::new).collect()
         };
         let rows: Vec<Vec<Cell>> = peers.iter().map(row).collect();
         layout::table(context.shell, &header, &rows, &["DIRECTION", "RTT MS", "ADDRESS"])

@@ -7,7 +7,7 @@ use clap::builder::{PathBufValueParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
-use synod_ledger::Amount;
+use synod_ledger::{Amount, Tx};
 use synod_localnet::LocalnetError;
 use synod_localnet::control::change;
 use synod_localnet::description::pace::Feature;
@@ -17,12 +17,14 @@ use synod_localnet::network::Network;
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::reach::UnreachablePeer;
 use synod_localnet::query::side::{self, Side};
+use synod_localnet::query::spread::Item;
 use synod_localnet::snapshot::{self, Returned, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 use synod_text::{counted, escape};
 
 use super::context::Context;
 use super::signals::{unless_interrupted, wait_for_signal};
+use super::spread::{Trace, TraceArg};
 use super::stall;
 use super::tx::show::Subject;
 use super::up::wait_usable;
@@ -46,6 +48,16 @@ pub(super) struct MineArgs {
     /// makes them together [default: the first node that answers]
     #[arg(long, value_name = "NODE")]
     peer: Option<String>,
+    /// Put only this transaction into the block, even one that no node knows; can be repeated.
+    /// Further blocks are empty
+    #[arg(long, value_name = "ID|FILE")]
+    #[arg(value_parser = PathBufValueParser::new().try_map(Subject::parse))]
+    tx: Vec<Subject>,
+    /// Leave the pending transactions out
+    #[arg(long, conflicts_with = "tx")]
+    empty: bool,
+    #[command(flatten)]
+    trace: TraceArg,
 }
 
 /// `synod reorg`.
@@ -119,24 +131,44 @@ pub(super) enum SnapshotCommand {
 }
 
 pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, CommandError> {
-    let to =
-        args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
+    if args.trace.trace && args.blocks > 1 {
+        return Err(CommandError::usage("`--trace` follows one block; leave out the number"));
+    }
+    let to = args.to.as_ref().map(|to| context.wallets().resolve(to)).transpose()?;
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
-    let request = MineRequest { blocks, to, ..MineRequest::default() };
+    let request =
+        MineRequest { blocks, to: to.map(|named| named.address), ..MineRequest::default() };
     let (network, _lock) = unless_interrupted(locked_network(context, Feature::Mine)).await?;
     let side = unless_interrupted(side_of(&network, args.peer.as_deref())).await?;
+    let chosen = unless_interrupted(chosen_transactions(&side, &args)).await?;
+    let tracer = args.trace.begin(context, side.first()).await?;
+    let mining = async {
+        match &chosen {
+            Some(payments) => mine::mine_chosen(&network, &side, &request, payments).await,
+            None => mine::mine(&network, &side, &request).await,
+        }
+    };
     let given_up = async {
         wait_for_signal().await;
         tokio::time::sleep(ANSWER_TIME_MAX).await;
     };
     let blocks = tokio::select! {
-        blocks = mine::mine(&network, &side, &request) => blocks?,
+        blocks = mining => blocks?,
         () = given_up => return Err(LocalnetError::Interrupted.into()),
     };
+    let following = async {
+        mine::wait_followed(&side, &blocks).await?;
+        Ok::<_, LocalnetError>(match blocks.first() {
+            Some(block) => Trace::follow(context.shell, tracer, Item::Block(block.id)).await,
+            None => Trace::default(),
+        })
+    };
     tokio::select! {
-        followed = mine::wait_followed(&side, &blocks) => {
-            followed?;
-            report(context, &side, &json!({ "blocks": blocks }), || block_lines(&blocks));
+        trace = following => {
+            let trace = trace?;
+            let mut value = json!(trace);
+            value["blocks"] = json!(blocks);
+            report(context, &side, &value, || trace.before(context.shell, block_lines(&blocks)));
             Ok(Exit::Ok)
         }
         () = wait_for_signal() => {
@@ -146,6 +178,21 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, Comm
             Ok(Exit::Interrupted)
         }
     }
+}
+
+/// The transactions of the first block, or `None` for those that are pending.
+async fn chosen_transactions(
+    side: &Side,
+    args: &MineArgs,
+) -> Result<Option<Vec<Tx>>, CommandError> {
+    let mut chosen = Vec::new();
+    for subject in &args.tx {
+        chosen.push(match subject {
+            Subject::File(path) => TransactionFile::read(path)?.on_chain_of(side.first())?,
+            Subject::Id(id) => mine::find_transaction(side, id).await?,
+        });
+    }
+    Ok((args.empty || !chosen.is_empty()).then_some(chosen))
 }
 
 /// How long `mine` waits after a signal for the blocks that it has asked for. A node makes them

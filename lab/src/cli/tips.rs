@@ -27,9 +27,6 @@ pub(super) fn of(error: &clap::Error, arguments: &[OsString]) -> Option<String> 
         "create" if is_in(&["wallet"]) => "`synod wallet new` creates one".to_owned(),
         "kill" if is_in(&["fault"]) => "`synod fault crash` kills nodes".to_owned(),
         "restore" if is_in(&["snapshot"]) => "`synod snapshot revert` goes back to one".to_owned(),
-        "--spend" if is_in(&["tx", "send"]) => {
-            "`synod tx sign --spend` chooses the UTXOs, and `synod tx submit` sends it".to_owned()
-        }
         height if is_number && is_in(&["block", height]) => {
             format!("write `synod block show {height}`")
         }
@@ -58,7 +55,6 @@ mod tests {
             ("synod start", "`synod up`"),
             ("synod stop", "`synod down`"),
             ("synod compare consensus --nodes 4", "`--only nodes=VALUES`"),
-            ("synod tx send --spend 12a8:0", "`synod tx sign --spend`"),
             ("synod swarm --engine pbft", "`--consensus`"),
             ("synod sim run forks --peers 5", "`--nodes`"),
             ("synod sim run forks --seeds 1..3", "`--seed-range A..B`"),

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use serde::Serialize;
 use serde_json::json;
 use synod_ledger::{Amount, Tx};
 use synod_localnet::LocalnetError;
@@ -20,7 +21,7 @@ use synod_localnet::pay::payments::{self, ConfirmationWait, PaymentReceipt, Sign
 use synod_localnet::pay::replace::Purpose;
 use synod_localnet::pay::transaction_file::TransactionFile;
 use synod_localnet::query::reach::ReachablePeer;
-use synod_localnet::query::utxos::UtxoName;
+use synod_localnet::query::spread::{Item, Tracer};
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_text::{counted, escape};
 
@@ -33,6 +34,7 @@ use self::show::ShowArgs;
 use super::context::{Context, PeerArg};
 use super::obstacles::Obstacles;
 use super::signals::{unless_interrupted, wait_for_signal};
+use super::spread::{Trace, TraceArg};
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{short, write_remark};
@@ -45,8 +47,10 @@ pub(super) enum TxCommand {
     #[command(after_help = "\
 Example:
   synod tx send --from alice --to bob --amount 12.5
-  synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
-  synod tx send --from alice --to bob --all
+  synod tx send --from alice --to bob --amount 1 --fee 0.0001 --wait 3
+  synod tx send --from alice --to bob --amount 1 --peer peer1 --trace
+  synod tx send --from alice --to syn1... --all --json
+  synod tx send --from alice --spend 3fa1:0 --to bob --amount 5
   synod tx send --from alice --to bob=2 --to carol=3.25
   synod tx send --from alice --outputs payroll.csv
 
@@ -76,6 +80,7 @@ A node keeps the transaction that it saw first, unless it runs with `up --replac
 Example:
   synod tx submit honest.tx
   synod tx submit honest.tx --peer peer1 --wait 1
+  synod tx submit honest.tx --dry-run
   synod tx submit - < honest.tx
 
 To submit a file again pays nothing more. Exit code 9 means that the transaction was sent, but it
@@ -124,6 +129,8 @@ pub(super) struct SendArgs {
     order: OrderArgs,
     #[command(flatten)]
     submit: SubmitArgs,
+    #[command(flatten)]
+    trace: TraceArg,
 }
 
 /// `synod tx sign`.
@@ -131,10 +138,6 @@ pub(super) struct SendArgs {
 pub(super) struct SignArgs {
     #[command(flatten)]
     order: OrderArgs,
-    /// Spend this UTXO, as `synod wallet utxos` lists it or with fewer digits; can be repeated
-    /// [default: those that `synod tx send` would choose]
-    #[arg(long, value_name = "ID:INDEX")]
-    spend: Vec<UtxoName>,
     /// The file to write, which must not exist yet, or - to print only the transaction
     #[arg(long, value_name = "FILE")]
     out: PathBuf,
@@ -157,8 +160,13 @@ pub(super) struct SubmitFileArgs {
     /// validators]
     #[arg(long, value_name = "TIME", requires = "wait", value_parser = units::duration)]
     timeout: Option<Duration>,
+    /// Only ask the node whether it would accept the transaction
+    #[arg(long, conflicts_with_all = ["wait", "trace"])]
+    dry_run: bool,
     #[command(flatten)]
     peer: PeerArg,
+    #[command(flatten)]
+    trace: TraceArg,
 }
 
 /// The options for submitting a transaction and waiting for its confirmation.
@@ -206,6 +214,7 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
         peer = context.reach(&args.submit.peer) => peer?,
         () = &mut interrupt => return Err(LocalnetError::Interrupted.into()),
     };
+    let tracer = args.trace.begin(context, &peer).await?;
     let obstacles = Obstacles::new(context, &peer);
     let progress = obstacles.progress();
     let wait = args.submit.confirmation_wait();
@@ -214,9 +223,31 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     let receipt = obstacles.explain(paying).await?;
     warn_of_high_fee(order.fee, receipt.amount);
     note_early_finality(&receipt, wait);
-    context
-        .shell
-        .result(&receipt, || receipt_text(&receipt, &context.wallets().names_by_address()));
+    report(context, &receipt, tracer).await
+}
+
+/// Prints a receipt, after the transaction's trace if there is a tracer.
+async fn report(
+    context: &Context,
+    receipt: &PaymentReceipt,
+    tracer: Option<Tracer>,
+) -> Result<(), CommandError> {
+    #[derive(Serialize)]
+    struct Report<'a> {
+        #[serde(flatten)]
+        receipt: &'a PaymentReceipt,
+        #[serde(flatten)]
+        trace: &'a Trace,
+    }
+    let id = receipt.id;
+    let trace = tokio::select! {
+        biased; // Without a tracer, the receipt is printed in any case.
+        trace = Trace::follow(context.shell, tracer, Item::Transaction(id)) => trace,
+        () = wait_for_signal() => return Err(LocalnetError::InterruptedAfterSend { id }.into()),
+    };
+    context.shell.result(&Report { receipt, trace: &trace }, || {
+        trace.before(context.shell, receipt_text(receipt, &context.wallets().names_by_address()))
+    });
     Ok(())
 }
 
@@ -225,7 +256,7 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
     let wallet = context.unlock(&args.order.from, &args.passphrase)?;
     let peer = context.reach(&args.peer).await?;
     let SignedPayment { tx, recipients, fee, remainder, .. } =
-        payments::sign(&peer, &wallet, &context.reservations(), &order, &args.spend).await?;
+        payments::sign(&peer, &wallet, &context.reservations(), &order).await?;
     let amount = Recipient::total(&recipients);
     warn_of_high_fee(order.fee, amount);
     if args.out == Path::new("-") {
@@ -272,6 +303,10 @@ async fn sign(context: &Context, args: SignArgs) -> Result<(), CommandError> {
 
 async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandError> {
     let (tx, peer) = unless_interrupted(read_for(&args.file, context.reach(&args.peer))).await?;
+    if args.dry_run {
+        return unless_interrupted(check(context, &peer, &tx)).await;
+    }
+    let tracer = args.trace.begin(context, &peer).await?;
     let timeout = args.timeout.unwrap_or(TIMEOUT_DEFAULT);
     let wait = args.wait.map(|confirmations| ConfirmationWait { confirmations, timeout });
     let obstacles = Obstacles::new(context, &peer);
@@ -290,7 +325,20 @@ async fn submit(context: &Context, args: SubmitFileArgs) -> Result<(), CommandEr
         receipt.from.clone_from(name);
     }
     note_early_finality(&receipt, wait);
-    context.shell.result(&receipt, || receipt_text(&receipt, &names));
+    report(context, &receipt, tracer).await
+}
+
+async fn check(context: &Context, peer: &ReachablePeer, tx: &Tx) -> Result<(), CommandError> {
+    let checked = payments::check(peer, tx).await.map_err(hint_at_spender)?;
+    let mut value = json!(checked);
+    value["peer"] = json!(peer.name);
+    context.shell.result(&value, || {
+        let mut text = format!("{} would accept the transaction", peer.name);
+        text.extend(checked.fee.map(|fee| format!(", with a fee of {fee}")));
+        text += "; it was not submitted";
+        text.extend(checked.replaces.iter().map(|id| format!("\nit would replace {}", short(id))));
+        format!("{text}\n{}", checked.id)
+    });
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use serde::Serialize;
 use synod_consensus::PaymentRoute;
 use synod_localnet::control::down;
 use synod_localnet::control::up::{self, PreparedNetwork};
-use synod_localnet::description::settings::{Settings, SettingsFile};
+use synod_localnet::description::settings::{Gossip, Settings, SettingsFile};
 use synod_localnet::folder::{change_lock, manifest};
 use synod_localnet::network::Network;
 use synod_localnet::process::machines::Placement;
@@ -56,11 +56,9 @@ struct UpReport {
 }
 
 pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), CommandError> {
-    let mut from_file = args.config.as_deref().map(SettingsFile::load).transpose()?;
-    args.read_stakes(from_file.as_mut())?;
-    args.has_pace_from_file = from_file.as_ref().is_some_and(|file| file.settings.play.is_some());
-    let args = Arc::new(args);
     let placement = args.machines.placement(context)?;
+    let from_file = read_files(context, &mut args, &placement)?;
+    let args = Arc::new(args);
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
@@ -164,6 +162,21 @@ pub(super) async fn run(context: &Context, mut args: UpArgs) -> Result<(), Comma
     }
 }
 
+/// Reads the file of `--config`, and the tables that it or the options name.
+fn read_files(
+    context: &Context,
+    args: &mut UpArgs,
+    placement: &Placement,
+) -> Result<Option<SettingsFile>, CommandError> {
+    let mut from_file = args.config.as_deref().map(SettingsFile::load).transpose()?;
+    args.read_stakes(from_file.as_mut())?;
+    args.has_pace_from_file = from_file.as_ref().is_some_and(|file| file.settings.play.is_some());
+    let stored = manifest::load(&context.dir).ok().flatten().map(|it| it.settings());
+    let nodes = base_settings(args, from_file.as_ref(), placement, stored.as_ref()).nodes;
+    args.read_topology(from_file.as_mut(), nodes)?;
+    Ok(from_file)
+}
+
 fn remark_on_options(context: &Context, args: &UpArgs, network: &Network, is_new: bool) {
     let description = network.description();
     warn_once(args.warnings(description));
@@ -223,12 +236,7 @@ fn prepare(
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
-            let mut defaults = Settings::default();
-            defaults.nodes = placement.default_nodes(defaults.nodes);
-            let base = match &from_file {
-                Some(file) => file.settings_for(current),
-                None => current.cloned().unwrap_or(defaults),
-            };
+            let base = base_settings(&args, from_file.as_ref(), &placement, current);
             let keeps_timed_blocks = current.is_some_and(|it| it.play().mine.is_timed());
             let mut settings = args.apply(base, !keeps_timed_blocks);
             // A stored network without a route keeps the engine's own.
@@ -239,6 +247,30 @@ fn prepare(
         runtime.block_on(up::prepare(&dir, &program, &placement, choose))
     })?;
     Ok(prepared?)
+}
+
+/// The settings to which the options apply: those of the file, of the stored network, or the
+/// defaults.
+fn base_settings(
+    args: &UpArgs,
+    from_file: Option<&SettingsFile>,
+    placement: &Placement,
+    stored: Option<&Settings>,
+) -> Settings {
+    let mut settings = match (from_file, stored) {
+        (Some(file), _) => file.settings_for(stored),
+        (None, Some(stored)) => return stored.clone(),
+        (None, None) => {
+            let defaults = Settings::default();
+            Settings { nodes: placement.default_nodes(defaults.nodes), ..defaults }
+        }
+    };
+    // Only a flood uses every link of a topology, and no other connection.
+    let has_topology = args.names_topology() || settings.topology.is_some();
+    if has_topology && from_file.and_then(SettingsFile::gossip).is_none() {
+        settings.gossip = Gossip::Flood;
+    }
+    settings
 }
 
 /// Signals this process when the one that started it has ended. Then another one is the parent.

@@ -32,11 +32,18 @@ use crate::shell::{render, short, write_remark};
 #[derive(Debug, Subcommand)]
 pub(super) enum WalletCommand {
     /// Create a wallet with a new key, which a passphrase encrypts
-    #[command(after_help = "Example:\n  synod wallet new frank\n  SYNOD_PASSPHRASE=secret synod \
-                            wallet new frank")]
+    #[command(after_help = "\
+Example:
+  synod wallet new frank
+  synod wallet new frank --test
+  SYNOD_PASSPHRASE=secret synod wallet new frank")]
     New {
         /// The wallet's name
         name: String,
+        /// Make a test wallet like alice's, which needs no passphrase; anyone who can read the
+        /// network's directory can spend its coins
+        #[arg(long, conflicts_with = "passphrase_file")]
+        test: bool,
         #[command(flatten)]
         passphrase: PassphraseArg,
     },
@@ -71,7 +78,7 @@ Example:
   synod wallet utxos bob --peer peer2 --limit 100
 
 A UTXO is named by the transaction that created it and the index of the output. Pass that name to
-`synod tx sign --spend`.")]
+`--spend` of `synod tx send` or `sign`.")]
     Utxos {
         /// A wallet's name or an address
         name: String,
@@ -146,7 +153,7 @@ pub(super) async fn run(context: &Context, command: WalletCommand) -> Result<Exi
         WalletCommand::Balance { name, peer, all } => {
             return balance(context, name.as_deref(), &peer, all).await;
         }
-        WalletCommand::New { name, passphrase } => new(context, &name, &passphrase),
+        WalletCommand::New { name, test, passphrase } => new(context, &name, test, &passphrase),
         WalletCommand::Show { name } => show(context, &name),
         WalletCommand::Utxos { name, limit, peer } => utxos(context, &name, limit, &peer).await,
         WalletCommand::History(args) => history::run(context, args).await,
@@ -160,10 +167,25 @@ pub(super) async fn run(context: &Context, command: WalletCommand) -> Result<Exi
     result.map(|()| Exit::Ok)
 }
 
-fn new(context: &Context, name: &str, passphrase: &PassphraseArg) -> Result<(), CommandError> {
+fn new(
+    context: &Context,
+    name: &str,
+    is_test: bool,
+    passphrase: &PassphraseArg,
+) -> Result<(), CommandError> {
     let wallets = context.wallets();
     wallets.check_new(name)?;
-    let file = wallets.add(name, &new_key()?, passphrase.read_new(name)?.as_bytes())?;
+    let file = if is_test {
+        wallets.add_shared(name, &new_key()?)?
+    } else {
+        let passphrase = passphrase.read_new(name).map_err(|error| match error {
+            CommandError::NoPassphrase { wallet, .. } => {
+                CommandError::NoPassphrase { wallet, may_be_test: true }
+            }
+            other => other,
+        })?;
+        wallets.add(name, &new_key()?, passphrase.as_bytes())?
+    };
     print_wallet(context, name, file.address, "created");
     Ok(())
 }

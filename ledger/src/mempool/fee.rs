@@ -22,6 +22,15 @@ impl FeeRate {
     pub(super) const fn fee(&self) -> Amount {
         self.fee
     }
+
+    /// The fee rate of this transaction together with an ancestor.
+    pub(super) const fn with(self, ancestor: Self) -> Self {
+        Self {
+            fee: Amount(self.fee.0.saturating_add(ancestor.fee.0)),
+            bytes: self.bytes + ancestor.bytes,
+            arrival: self.arrival,
+        }
+    }
 }
 
 impl Ord for FeeRate {

@@ -412,9 +412,7 @@ fn payments_are_selected_by_fee_rate_but_never_before_their_parents() {
     }
     let expected = [&middle, &equal, &parent, &child, &grandchild, &last].map(Tx::id);
     assert_eq!(pool.select(1 << 20).iter().map(Tx::id).collect::<Vec<_>>(), expected);
-    let bytes = middle.len() + equal.len();
-    assert_eq!(pool.select(bytes), [middle.clone(), equal]);
-    assert_eq!(pool.select(bytes - 1), core::slice::from_ref(&middle));
+    assert_eq!(pool.select(middle.len()), core::slice::from_ref(&middle));
     assert_eq!(pool.select(middle.len() - 1), []);
     let all: Vec<TxId> = pool.iter().map(Tx::id).collect();
     assert_eq!(all, pool.ids().collect::<Vec<_>>());
@@ -423,6 +421,23 @@ fn payments_are_selected_by_fee_rate_but_never_before_their_parents() {
         [grandchild.id(), child.id()],
         "the order by fee rate must ignore dependencies"
     );
+}
+
+#[test]
+fn a_child_pays_for_its_parent_if_the_block_has_no_room_for_all() {
+    let (rules, state) = chain();
+    let parent = pay(&rules, 1, coin(&state, 1, 0), 2, 10, 1);
+    let others = [2, 3].map(|user| pay(&rules, user, coin(&state, user, 0), 2, 10, 20));
+    for (child_fee, is_lifted) in [(38, false), (40, true)] {
+        let mut pool = pool();
+        let child = pay(&rules, 1, created_coin(&parent, 1, 1), 2, 10, child_fee);
+        for tx in [&parent, &child, &others[0], &others[1]] {
+            pool.insert(&state, &rules, tx.clone(), false).expect("the payment is valid");
+        }
+        let package = [parent.clone(), child];
+        let room = package.iter().map(Tx::len).sum();
+        assert_eq!(pool.select(room), if is_lifted { package } else { others.clone() });
+    }
 }
 
 #[test]
@@ -439,23 +454,33 @@ fn the_coin_view_includes_outputs_of_unconfirmed_payments() {
 
 /// A slow version of [`Mempool::select`] that searches all transactions again for each transaction
 /// that it selects.
-fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
-    let mut chosen = Vec::new();
-    let mut skipped = Vec::new();
-    let mut bytes = 0;
+fn naive_selection(pool: &Mempool, bytes_max: usize) -> BTreeSet<TxId> {
+    let mut chosen = BTreeSet::new();
+    let mut skipped = BTreeSet::new();
+    let mut bytes_left = bytes_max;
     loop {
-        let available = pool.ids().find(|id| {
-            let mut parents = pool.parents(&pool.entry(id).tx);
-            !chosen.contains(id)
-                && !skipped.contains(id)
-                && parents.all(|parent| chosen.contains(&parent.tx.id()))
+        let open = pool.ids().filter(|id| !chosen.contains(id) && !skipped.contains(id));
+        let packages = open.filter_map(|id| {
+            let Entry { tx, rate, .. } = pool.entry(&id);
+            let mut ancestors = BTreeSet::new();
+            let mut unvisited = vec![tx];
+            while let Some(tx) = unvisited.pop() {
+                let parents = pool.parents(tx).map(|parent| &parent.tx);
+                let is_new = |it: &&Tx| !chosen.contains(&it.id()) && ancestors.insert(it.id());
+                unvisited.extend(parents.filter(is_new));
+            }
+            let of_package = ancestors.iter().fold(*rate, |sum, it| sum.with(pool.entry(it).rate));
+            let is_short = ancestors.len() <= pool.limits.ancestors_max;
+            is_short.then(|| (of_package.max(*rate), id, ancestors))
         });
-        let Some(id) = available else { return chosen };
-        if bytes + pool.entry(&id).tx.len() > bytes_max {
-            skipped.push(id);
-        } else {
-            bytes += pool.entry(&id).tx.len();
-            chosen.push(id);
+        let Some((_, id, mut package)) = packages.min() else { return chosen };
+        package.insert(id);
+        match bytes_left.checked_sub(package.iter().map(|it| pool.entry(it).tx.len()).sum()) {
+            Some(left) => {
+                bytes_left = left;
+                chosen.extend(package);
+            }
+            None => _ = skipped.insert(id),
         }
     }
 }
@@ -542,7 +567,7 @@ impl Peer {
     fn mine(&mut self, bytes_max: usize) {
         let payments = self.pool.select(bytes_max);
         assert_eq!(
-            payments.iter().map(Tx::id).collect::<Vec<_>>(),
+            payments.iter().map(Tx::id).collect::<BTreeSet<_>>(),
             naive_selection(&self.pool, bytes_max)
         );
         // The producer changes, so that a block differs from the one that it replaces.

@@ -109,8 +109,8 @@ pub struct EventsQuery {
     #[param(value_type = Option<String>)]
     pub address: Option<Address>,
     /// Send observations of these kinds instead, separated by commas, or `all`: block, connection,
-    /// fault, message, payment, search, timer, tip, vote. The kind `engine` must be named besides
-    /// `all`.
+    /// fault, message, payment, search, timer, tip, vote. The kinds `engine` and `item` must be
+    /// named besides `all`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kinds: Option<String>,
     /// Leave out the event `transaction`, of which a busy node has thousands a second.

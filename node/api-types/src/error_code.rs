@@ -7,6 +7,8 @@ use synod_machine::Reject;
 pub enum ErrorCode {
     /// This node's wallet would lose its stake by signing the block.
     AlreadySigned,
+    /// A transaction of the requested block is invalid.
+    BlockInvalid,
     /// The node has halted and takes no transactions.
     Halted,
     /// The node is still reading old blocks into its index. The same request goes on with that.
@@ -55,6 +57,7 @@ impl ErrorCode {
     pub const fn name(self) -> &'static str {
         match self {
             Self::AlreadySigned => "already_signed",
+            Self::BlockInvalid => "block_invalid",
             Self::Halted => "halted",
             Self::Indexing => "indexing",
             Self::Light => "light",
@@ -76,8 +79,9 @@ impl ErrorCode {
         }
     }
 
-    const ALL: [Self; 19] = [
+    const ALL: [Self; 20] = [
         Self::AlreadySigned,
+        Self::BlockInvalid,
         Self::Halted,
         Self::Indexing,
         Self::Light,

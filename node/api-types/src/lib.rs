@@ -46,9 +46,9 @@ pub use error_code::ErrorCode;
 pub use headers::{ForkInfo, HeaderInfo, Lead, SealProof, StakeDraw, Validity, Voter};
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
-    CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,
-    FinalBlock, Health, MempoolSize, RefusedPeer, Reloaded, RoundInfo, Shape, Status,
-    ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
+    CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, ConnectionRole, Direction,
+    EngineInfo, Faults, FinalBlock, Health, MempoolSize, RefusedPeer, Reloaded, RoundInfo, Shape,
+    Status, ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use outcome::{
     ConflictingTransaction, Progress, ProgressQuery, TransactionOutcome, TransactionStatus,

@@ -62,7 +62,7 @@ pub struct Status {
     /// The height of the best known header, which is above `height` while the node catches up.
     #[schema(value_type = u64)]
     pub syncing: Height,
-    /// The number of connected peers.
+    /// The number of connected peers. With a topology, those that only overlays use do not count.
     pub peers: u64,
     /// The size of the mempool.
     pub mempool: MempoolSize,
@@ -339,6 +339,9 @@ pub struct ConnectedPeer {
     pub address: String,
     /// Which side opened the connection.
     pub direction: Direction,
+    /// What the connection carries.
+    #[serde(default)]
+    pub role: ConnectionRole,
     /// The height that the peer announced last. The peer may be well ahead of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
@@ -356,6 +359,19 @@ pub struct ConnectedPeer {
     pub received_bytes: u64,
     /// Frames to it that were dropped because its queue was full.
     pub dropped_frames: u64,
+}
+
+/// What a connection carries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum ConnectionRole {
+    /// Nothing, because an injected fault cuts it. It stays open until it times out.
+    Cut,
+    /// Everything: blocks, transactions, votes, and the messages of overlays.
+    #[default]
+    Link,
+    /// Only the messages of overlays, because the devnet's topology has no such link.
+    Overlay,
 }
 
 /// Faults of a link, which apply to what this node sends. The default is a link without faults.

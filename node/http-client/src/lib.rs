@@ -381,14 +381,16 @@ impl Client {
     /// `GET /v1/events?kinds=all,engine`: the node's present state, and then all that it does. A
     /// reader that is too slow gets an error, and must ask again.
     pub fn observations(&self) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
-        Box::pin(async move { self.stream("/v1/events?kinds=all,engine").await })
+        self.observations_of("all,engine")
     }
 
-    /// `GET /v1/events?kinds=search`: the node's messages of the kinds that searches use.
-    pub fn search_observations(
+    /// `GET /v1/events?kinds=…`: the node's observations of these kinds, separated by commas.
+    pub fn observations_of(
         &self,
+        kinds: &str,
     ) -> BoxFuture<'_, Result<Events<Detailed<String>>, ClientError>> {
-        Box::pin(async move { self.stream("/v1/events?kinds=search").await })
+        let path = format!("/v1/events?kinds={kinds}");
+        Box::pin(async move { self.stream(&path).await })
     }
 
     async fn stream<T: DeserializeOwned>(&self, path: &str) -> Result<Events<T>, ClientError> {

@@ -269,7 +269,7 @@ impl From<MineError> for Failure {
             ),
             MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
-                "block_invalid",
+                ErrorCode::BlockInvalid.name(),
                 "`POST /v1/transactions/check` tells what is wrong with a transaction",
             ),
             MineError::PastEra { .. } => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::response::sse::Event;
 use futures::{Stream, stream};
-use synod_peer::detail::{ENGINE_KIND, SEARCH_KIND};
+use synod_peer::detail::{ENGINE_KIND, ITEM_KIND, SEARCH_KIND};
 use synod_peer::observation::KINDS;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -24,7 +24,7 @@ pub(super) async fn stream(
     api: &Api,
     kinds: &str,
 ) -> Result<impl Stream<Item = Result<Event, Infallible>> + use<>, Failure> {
-    let known = [&KINDS[..], &[SEARCH_KIND, ENGINE_KIND]].concat();
+    let known = [&KINDS[..], &[SEARCH_KIND, ITEM_KIND, ENGINE_KIND]].concat();
     let parse = |name: &str| match known.iter().find(|kind| **kind == name) {
         Some(kind) => Ok(vec![*kind]),
         // Readers that were written for `all` may not know the engine's events.
@@ -36,8 +36,10 @@ pub(super) async fn stream(
         }
     };
     let kinds = kinds.split(',').map(parse).collect::<Result<Vec<_>, _>>()?.concat();
-    let interest = kinds.contains(&ENGINE_KIND).then(|| api.handle.observers.want_engine());
-    let observations = api.handle.observers.subscribe();
+    let observers = &api.handle.observers;
+    let interest = [(ENGINE_KIND, &observers.engine), (ITEM_KIND, &observers.items)]
+        .map(|(kind, readers)| kinds.contains(&kind).then(|| readers.join()));
+    let observations = observers.subscribe();
     // Wakes the driver up.
     api.handle.query(|_| ()).await?;
     Ok(stream::unfold(

@@ -29,7 +29,7 @@ const IDLE_MAX: Duration = Duration::from_secs(120);
 pub(super) struct Dialler {
     dials: BTreeMap<PeerId, Dial>,
     connections: BTreeMap<PeerId, Connection>,
-    /// Peers whose connections are never closed: the validators.
+    /// Peers whose connections are never closed: the validators, and the neighbours in a topology.
     kept: BTreeSet<PeerId>,
     /// The number of connections above which some are closed.
     connections_high: usize,
@@ -118,6 +118,11 @@ impl Dialler {
             opened_at: None,
             tick_at: overlays.is_on().then_some(now),
         }
+    }
+
+    /// Keeps the connections to these peers, too.
+    pub(super) fn keep(&mut self, peers: &BTreeSet<PeerId>) {
+        self.kept.extend(peers);
     }
 
     /// The network has a new limit.

@@ -5,9 +5,8 @@ use std::time::Instant;
 use synod_consensus::{Command as ReplicaCommand, GossipItem};
 use synod_dht::content_routing::Command as DiscoveryCommand;
 use synod_dht::neighbours::Command as NeighboursCommand;
-use synod_ledger::{Block, PublicKey};
+use synod_ledger::Block;
 use synod_machine::{Input, Reject, WireError};
-use synod_peer::observation::Observation;
 use synod_peer::{ChainNode, Command, codec};
 
 use super::peer_table::Verdict;
@@ -61,7 +60,9 @@ impl Driver {
                 } else {
                     self.peer_table.add_addresses(&peer, &addresses);
                 }
-                self.command_with_contact(peer, &addresses, NeighboursCommand::Discovered);
+                if self.is_link(&peer) {
+                    self.command_with_contact(peer, &addresses, NeighboursCommand::Discovered);
+                }
             }
             NetEvent::Down { peer } => {
                 self.deliver_downloads_from(peer);
@@ -76,6 +77,12 @@ impl Driver {
                     FrameRefusal::Oversized => Reject::Oversized,
                 },
             ),
+            // A neighbour that has not heard the first tip relays no transactions to this node.
+            NetEvent::FramesLost { peer } => {
+                if let Some(handle) = self.peer_table.connected_handle(&peer) {
+                    self.command(Command::Replica(ReplicaCommand::Greet(handle)));
+                }
+            }
             NetEvent::GossipRefused { source, reason: GossipRefusal::Oversized } => {
                 self.reject_bytes(source, Reject::Oversized);
             }
@@ -104,27 +111,23 @@ impl Driver {
         self.parts.info.refused.retain(|it| it.era.is_none() || it.peer_id != peer.to_string());
         // An inbound peer connects from a temporary port, at which it does not listen.
         let addresses = if outbound { vec![address.clone()] } else { Vec::new() };
-        self.command_with_contact(peer, &addresses, NeighboursCommand::Connected);
         self.peer_table.add_addresses(&peer, &addresses);
         let (handle, was_up) = self.peer_table.up(peer);
         let frames = self.dialler.on_up(Instant::now(), peer, outbound);
         self.peer_table
             .commands
             .extend(frames.into_iter().map(|frame| NetCommand::Send { to: vec![peer], frame }));
-        if was_up {
-            // The protocols must see the old connection end before the new one begins.
-            self.step(Input::PeerDown(handle));
-        }
-        self.step(Input::PeerUp(handle));
-        if let Some(identity) = peer_table::identity_of(&peer) {
-            let key = PublicKey(identity.0);
-            self.command(Command::Replica(ReplicaCommand::Authenticated { peer: handle, key }));
+        if self.is_link(&peer) {
+            if was_up {
+                // The protocols must see the old connection end before the new one begins.
+                self.step(Input::PeerDown(handle));
+            }
+            self.on_link_up(peer, handle, &addresses);
         }
         if let Some(node) = self.peer_table.node(handle) {
             self.command(Command::Discovery(DiscoveryCommand::Met(node)));
         }
         self.parts.handle.publish(ApiEvent::Peer { peer_id: peer.to_string(), up: true });
-        self.observe(|| Observation::Connection { peer: peer.to_string(), up: true });
     }
 
     pub(super) fn on_down(&mut self, peer: PeerId) {
@@ -134,12 +137,11 @@ impl Driver {
             tracing::debug!(%peer, "disconnected");
         }
         self.dialler.on_down(&peer);
-        self.command_with_identity(peer, NeighboursCommand::Disconnected);
-        if let Some(handle) = self.peer_table.down(&peer) {
-            self.step(Input::PeerDown(handle));
+        let handle = self.peer_table.down(&peer);
+        if self.is_link(&peer) {
+            self.on_link_down(peer, handle);
         }
         self.parts.handle.publish(ApiEvent::Peer { peer_id: peer.to_string(), up: false });
-        self.observe(|| Observation::Connection { peer: peer.to_string(), up: false });
     }
 
     pub(super) fn on_refused(&mut self, peer: PeerId, era: Option<u32>, reason: String) {

@@ -4,9 +4,9 @@ use std::time::SystemTime;
 
 use synod_consensus::{Event as ReplicaEvent, GossipItem, GossipVerdict};
 use synod_machine::{Effect, PeerId as Handle};
-use synod_peer::detail::{Detail, EngineWatch};
+use synod_peer::detail::{Carried, Detail, EngineWatch};
 use synod_peer::observation::{MessageFacts, Observation, Observed, short_id, stored_block};
-use synod_peer::{ChainNode, Event, Peer};
+use synod_peer::{ChainNode, Event, Message, Peer};
 
 use super::Driver;
 use crate::net::PeerId;
@@ -25,18 +25,30 @@ impl Driver {
         }
     }
 
+    /// Publishes the observation of a message, with what traces need to know of it.
+    pub(super) fn observe_message(&self, message: &Message, make: impl FnOnce() -> Detail<String>) {
+        self.observe(|| {
+            make().with_search(message).carrying(self.if_traced(|| Carried::by(message)))
+        });
+    }
+
+    /// Lists what a message carries only for those who ask, because a block has thousands of ids.
+    fn if_traced(&self, list: impl FnOnce() -> Option<Carried>) -> Option<Carried> {
+        self.parts.handle.observers.items.has_any().then(list).flatten()
+    }
+
     /// Looks for readers, and describes the present state to new ones.
     pub(super) fn greet_observers(&mut self) {
         let has_newcomer = self.parts.handle.observers.take_newcomer();
         self.is_observed = !self.parts.handle.observers.is_empty();
-        let is_engine_wanted = self.is_observed && self.parts.handle.observers.is_engine_wanted();
+        let is_engine_wanted = self.is_observed && self.parts.handle.observers.engine.has_any();
         if has_newcomer || !is_engine_wanted {
             self.engine_watch = is_engine_wanted.then(EngineWatch::default);
         }
         if !has_newcomer {
             return;
         }
-        for peer in self.peer_table.connected_peers() {
+        for peer in self.peer_table.connected_peers().filter(|peer| self.is_link(peer)) {
             self.observe(|| Observation::Connection { peer: peer.to_string(), up: true });
         }
         self.observe_faults();
@@ -97,9 +109,12 @@ impl Driver {
         bytes: usize,
     ) {
         if self.is_observed {
-            let message = MessageFacts::of_item(&item.clone().into());
+            let item = item.clone().into();
+            let message = MessageFacts::of_item(&item);
             self.observed_gossip.insert(id, message.clone());
-            self.observe(|| Observation::Receive { from: from.to_string(), message, bytes });
+            let received = Observation::Receive { from: from.to_string(), message, bytes };
+            let carried = self.if_traced(|| Some(Carried::of_item(&item)));
+            self.observe(|| Detail::from(received).carrying(carried));
         }
     }
 
@@ -118,14 +133,17 @@ impl Driver {
         let observation = match effect {
             Effect::Broadcast { to, .. } if to.is_empty() => None,
             Effect::Broadcast { to, message } => {
-                return self.observe(|| Detail::sent(names(to), message).with_search(message));
+                return self.observe_message(message, || Detail::sent(names(to), message));
             }
             Effect::Send { to, message } => {
-                return self.observe(|| Detail::sent(names(&[*to]), message).with_search(message));
+                return self.observe_message(message, || Detail::sent(names(&[*to]), message));
             }
-            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => {
-                let message = MessageFacts::of_item(&item.clone().into());
-                sends_gossip.then(|| Observation::Send { to: Vec::new(), message })
+            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) if sends_gossip => {
+                let item = item.clone().into();
+                let sent =
+                    Observation::Send { to: Vec::new(), message: MessageFacts::of_item(&item) };
+                let carried = self.if_traced(|| Some(Carried::of_item(&item)));
+                return self.observe(|| Detail::from(sent).carrying(carried));
             }
             // Gossipsub forwards what the replica accepts.
             Effect::Emit(Event::Replica(ReplicaEvent::Verdict { id, verdict })) => {

@@ -9,6 +9,7 @@ use synod_ledger::Height;
 use synod_machine::{Bytes, PeerId as Handle};
 use tokio::sync::oneshot;
 
+use crate::api::types::ConnectionRole;
 use crate::handle::{PeerInfo, PeerNames};
 use crate::net::{self, Faults, MessageAcceptance, MessageId, Multiaddr, NetCommand, PeerId};
 
@@ -297,12 +298,14 @@ impl PeerTable {
     pub(super) fn peer_infos(
         &self,
         connected: &[net::PeerInfo],
+        role: impl Fn(&PeerId) -> ConnectionRole,
         height: impl Fn(Handle) -> Option<Height>,
     ) -> Vec<PeerInfo> {
         let info = |peer: &net::PeerInfo| PeerInfo {
             peer_id: peer.peer.to_string(),
             address: peer.address.to_string(),
             outbound: peer.outbound,
+            role: role(&peer.peer),
             agent: peer.agent.clone(),
             connected: peer.since,
             height: self.connected_handle(&peer.peer).and_then(&height),

@@ -208,6 +208,7 @@ impl Driver {
         let waited = now - *play.waiting_since.get_or_insert(now);
         let height = replica.state().height();
         self.refresh_info();
+        self.parts.play.turn.unlinked = self.parts.topology.unlinked.len() as u32;
         self.parts.play.turn.has_come(waited, height, &self.parts.info)
     }
 

@@ -59,8 +59,17 @@ impl Driver {
         match effect {
             Effect::Broadcast { to, message } => self.send_message(&to, message).await?,
             Effect::Emit(Event::Neighbours(neighbours::Event::Dial(contact))) => {
-                if let Some((peer, addresses)) = peer_table::dial_target(contact) {
-                    self.send(NetCommand::Dial { peer, addresses }).await?;
+                let identity = contact.identity;
+                match peer_table::dial_target(contact) {
+                    Some((peer, addresses)) if self.is_link(&peer) => {
+                        self.send(NetCommand::Dial { peer, addresses }).await?;
+                    }
+                    // A stored contact may be no neighbour in the topology.
+                    Some(_) => {
+                        let refused = neighbours::Command::Refused(identity);
+                        self.follow_up.push_back(Command::Neighbours(refused));
+                    }
+                    None => {}
                 }
             }
             Effect::Emit(Event::Discovery(event)) => self.on_discovery(event)?,

@@ -80,6 +80,7 @@ impl Driver {
                 }
                 self.apply_faults(before.behaviour);
                 self.observe_faults();
+                self.info_refreshed_at = None;
                 self.peer_table.shape_replies.push(reply);
             }
             DriverRequest::Submit { tx, reply } => {
@@ -123,11 +124,11 @@ impl Driver {
         self.info_refreshed_at = Some(Instant::now());
         self.parts.info.clock_wait = self.clock_wait();
         let chain_node = self.host.protocol().chain_node();
-        let info = &mut self.parts.info;
-        info.hash_rate = self.parts.miner.hash_rate() as f64;
-        info.peers = self.peer_table.peer_infos(&self.parts.network.peers(), |handle| {
-            Some(chain_node.tip_of(handle)?.height)
-        });
+        self.parts.info.hash_rate = self.parts.miner.hash_rate() as f64;
+        let height = |handle| Some(chain_node.tip_of(handle)?.height);
+        let connected = self.parts.network.peers();
+        self.parts.info.peers =
+            self.peer_table.peer_infos(&connected, |peer| self.role_of(peer), height);
     }
 
     /// Whether the chain cannot go on yet, because its newest block lies ahead of the clock.

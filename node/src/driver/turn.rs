@@ -16,6 +16,8 @@ pub struct Turn {
     earlier: Vec<String>,
     /// Whether the network has no other peer.
     is_alone: bool,
+    /// The peers to which a topology gives it no link. Each may lengthen a way by a hop.
+    pub(super) unlinked: u32,
     started_at: Instant,
     /// When the driver last ran.
     awake_at: Instant,
@@ -26,7 +28,7 @@ pub struct Turn {
 impl Turn {
     /// The turn of a peer that starts `now`, after the peers with the ids `earlier`.
     pub const fn new(earlier: Vec<String>, is_alone: bool, now: Instant) -> Self {
-        Self { earlier, is_alone, started_at: now, awake_at: now, resumed_at: None }
+        Self { earlier, is_alone, unlinked: 0, started_at: now, awake_at: now, resumed_at: None }
     }
 
     /// Peers have joined or left the network.
@@ -65,7 +67,7 @@ impl Turn {
         let delay = injected.chain(measured).max().unwrap_or_default();
         let connected = node.peers.iter().filter(|peer| self.earlier.contains(&peer.peer_id));
         // The transaction travels to an earlier peer and the block back, with one delay to spare.
-        STANDBY_PER_PEER * self.earlier.len() as u32
+        (STANDBY_PER_PEER + 2 * delay * self.unlinked) * self.earlier.len() as u32
             + (STANDBY_PER_NEIGHBOUR + 3 * delay) * connected.count() as u32
     }
 }

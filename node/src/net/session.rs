@@ -185,6 +185,7 @@ impl Session {
             entry: entry.clone(),
             protocol,
             control,
+            events: events.clone(),
             metrics: metrics.clone(),
             outbox: channels.outbox,
             queued_bytes: channels.queued_bytes,
@@ -237,6 +238,7 @@ struct Writer {
     entry: Arc<PeerEntry>,
     protocol: StreamProtocol,
     control: Control,
+    events: mpsc::Sender<NetEvent>,
     metrics: Metrics,
     outbox: mpsc::Receiver<Arc<[u8]>>,
     queued_bytes: Arc<AtomicUsize>,
@@ -269,6 +271,7 @@ impl Writer {
                     Ok(stream) => stream,
                     Err(end) => return end,
                 };
+            let _ = self.events.send(NetEvent::FramesLost { peer: self.entry.peer }).await;
         }
         SessionEnd::NoStream("the peer's frame streams keep breaking")
     }

@@ -390,6 +390,7 @@ async fn serve(
         connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
         removed: emulation.removed,
+        topology: emulation.topology,
         minting_hold: signer.hold,
         seed: (seed_of(&identity), unix_ms()),
         prune: config.prune,
@@ -433,18 +434,22 @@ async fn serve(
         }
     };
     // The order matters: remove the run file first, so that no new client finds the node. Then stop
-    // the API, and then the rest. If the folder is gone, another node may have its run file at this
-    // path.
-    if !matches!(result, Err(StartError::DataGone { .. }))
-        && let Err(error) = RunFile::remove(&config.data)
-    {
-        tracing::warn!(%error, "the run file cannot be removed");
-    }
+    // the API, and then the rest.
+    remove_run_file(&config.data, &result);
     stop_sender.send_replace(true);
     if let Err(error) = server.await {
         tracing::warn!(%error, "the API has failed");
     }
     shut_down(protocol_thread, network).await.and(result)
+}
+
+fn remove_run_file(data: &Path, result: &Result<(), StartError>) {
+    // If the folder is gone, another node may have its run file at this path.
+    if !matches!(result, Err(StartError::DataGone { .. }))
+        && let Err(error) = RunFile::remove(data)
+    {
+        tracing::warn!(%error, "the run file cannot be removed");
+    }
 }
 
 async fn stopped(mut stop: watch::Receiver<bool>) {

@@ -75,12 +75,17 @@ impl Reloader {
             changed: differences(&old.config, &applied),
             needs_restart: differences(&applied, &config),
         };
-        let has_same_nodes =
-            old.emulation.removed == emulation.removed && old.emulation.routes == emulation.routes;
+        let has_same_nodes = old.emulation.removed == emulation.removed
+            && old.emulation.routes == emulation.routes
+            && old.emulation.topology == emulation.topology;
         if has_same_nodes && applied == old.config {
             return Ok(reloaded);
         }
-        let update = DriverUpdate { config: applied.clone(), removed: emulation.removed.clone() };
+        let update = DriverUpdate {
+            config: applied.clone(),
+            removed: emulation.removed.clone(),
+            topology: emulation.topology.clone(),
+        };
         self.files = NodeFiles { config: applied, emulation };
         self.update_network().await?;
         self.driver.reconfigure(update).await?;

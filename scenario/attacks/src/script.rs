@@ -177,7 +177,7 @@ impl Params {
     /// The defaults for a strategy against a chain.
     pub fn of_strategy(strategy: &Strategy, chain: &Chain) -> Self {
         let defaults = Self::of(chain);
-        if strategy.outbids() { Self { confirmations: 0, ..defaults } } else { defaults }
+        Self { confirmations: strategy.confirmations.unwrap_or(defaults.confirmations), ..defaults }
     }
 
     /// How long the preparations of any attack may take, and the wait until the nodes agree

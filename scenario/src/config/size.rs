@@ -14,7 +14,10 @@ impl Scenario {
         let pairs = |peers: u64| peers * peers.saturating_sub(1) / 2;
         let of_topology = match self.topology {
             Topology::Complete {} => pairs(peers),
-            Topology::File { .. } => peers.saturating_sub(1),
+            Topology::File { .. } | Topology::Line {} | Topology::Star {} => {
+                peers.saturating_sub(1)
+            }
+            Topology::List { ref links } => links.len() as u64,
             Topology::RandomRegular { degree } => peers * u64::from(degree) / 2,
             Topology::Ring { neighbours } => peers * u64::from(neighbours),
             Topology::ScaleFree { links } => peers * u64::from(links),

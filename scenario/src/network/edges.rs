@@ -41,12 +41,7 @@ pub(super) fn build(
 fn whole(text: &str, choices: Choices<'_>, peers: u32) -> Result<(Graph, Vec<String>), String> {
     let edges = read_edges(text, choices, peers)?;
     let graph = Graph::new(peers, &edges.links);
-    if let Some(peer) = graph.components().iter().position(|&component| component != 0) {
-        let expected = "a path from node 0 to every node";
-        return Err(
-            ModelError::value("links", expected, format!("none to node {peer}")).to_string()
-        );
-    }
+    graph.check_connected().map_err(|error| error.to_string())?;
     Ok((graph, edges.warnings))
 }
 

@@ -55,11 +55,8 @@ impl Graph {
         further: impl Iterator<Item = (u32, u32)>,
     ) -> Result<Self, ModelError> {
         let peers = self.peer_count();
-        let existing = (0..peers)
-            .flat_map(|a| self.neighbours(a).iter().map(move |&b| (a, b)))
-            .filter(|(a, b)| a < b);
         let further = further.filter(|(a, b)| a != b).map(|(a, b)| (a.min(b), a.max(b)));
-        let mut links: Vec<_> = existing.chain(further).take(LINKS_MAX as usize + 1).collect();
+        let mut links: Vec<_> = self.links().chain(further).take(LINKS_MAX as usize + 1).collect();
         check_links(links.len() as u64, "links")?;
         links.sort_unstable();
         links.dedup();
@@ -95,6 +92,21 @@ impl Graph {
     /// Whether there is a path between any two nodes.
     pub fn is_connected(&self) -> bool {
         self.components().iter().all(|&component| component == 0)
+    }
+
+    /// Fails, and names a node, unless there is a path between any two nodes.
+    pub fn check_connected(&self) -> Result<(), ModelError> {
+        let Some(peer) = self.components().iter().position(|&component| component != 0) else {
+            return Ok(());
+        };
+        let expected = "a path from node 0 to every node";
+        Err(ModelError::value("links", expected, format!("none to node {peer}")))
+    }
+
+    /// Each link once, with the lower node first, in ascending order.
+    pub fn links(&self) -> impl Iterator<Item = (u32, u32)> {
+        let of_node = move |a| self.neighbours(a).iter().map(move |&b| (a, b));
+        (0..self.peer_count()).flat_map(of_node).filter(|(a, b)| a < b)
     }
 
     /// The connected component of each node. A component is identified by its lowest node.

@@ -32,6 +32,13 @@ pub enum Topology {
         /// behind it, the largest connected component is taken, and its nodes are numbered anew.
         path: String,
     },
+    /// Each node is linked to the one before it.
+    Line {},
+    /// The links are listed here, as in the export of a devnet.
+    List {
+        /// The two nodes of each link, numbered from 0, such as `[[0, 1], [1, 2]]`.
+        links: Vec<[u32; 2]>,
+    },
     /// A random graph in which each node has exactly `degree` links. It models nodes that choose
     /// their neighbours uniformly.
     RandomRegular {
@@ -53,6 +60,8 @@ pub enum Topology {
         /// are all linked to each other.
         links: u32,
     },
+    /// All nodes are linked to the first one, and to no other.
+    Star {},
 }
 
 impl Topology {
@@ -68,9 +77,12 @@ impl Topology {
                 complete(peers)
             }
             Self::File { path } => return Err(ModelError::file(path, &super::NO_FILES)),
+            Self::Line {} => Graph::new(peers, &Vec::from_iter((1..peers).map(|it| (it - 1, it)))),
+            Self::List { links } => listed(peers, links)?,
             &Self::RandomRegular { degree } => regular::build(peers, degree, rng)?,
             &Self::Ring { neighbours } => ring(peers, neighbours)?,
             &Self::ScaleFree { links } => scale_free(peers, links, rng)?,
+            Self::Star {} => Graph::new(peers, &Vec::from_iter((1..peers).map(|it| (0, it)))),
         };
         Ok(graph)
     }
@@ -79,6 +91,16 @@ impl Topology {
 fn complete(peers: u32) -> Graph {
     let links: Vec<_> = (0..peers).flat_map(|a| (a + 1..peers).map(move |b| (a, b))).collect();
     Graph::new(peers, &links)
+}
+
+fn listed(peers: u32, links: &[[u32; 2]]) -> Result<Graph, ModelError> {
+    if let Some([a, b]) = links.iter().find(|[a, b]| a == b || *a.max(b) >= peers) {
+        let expected = format!("two different nodes from 0 to {}", peers - 1);
+        return Err(ModelError::value("links", expected, format!("[{a}, {b}]")));
+    }
+    let graph = Graph::empty(peers).with_links(links.iter().map(|&[a, b]| (a, b)))?;
+    graph.check_connected()?;
+    Ok(graph)
 }
 
 fn ring(peers: u32, neighbours: u32) -> Result<Graph, ModelError> {

@@ -200,7 +200,7 @@ fn by_axis(
         } else {
             axis.values
                 .iter()
-                .map(|label| engine_styles::category(format::label_title(&axis.name, label)))
+                .map(|label| engine_styles::category(&format::label_title(&axis.name, label)))
                 .collect()
         },
         series,
@@ -287,7 +287,7 @@ pub(crate) fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -
         if axis.numbers().is_some() || matches!(label, "no" | "yes") {
             format::setting(axis, &[label])
         } else {
-            format::label_title(&axis.name, label).to_owned()
+            format::label_title(&axis.name, label)
         }
     };
     axes.iter().map(name).collect::<Vec<_>>().join(", ")

@@ -184,7 +184,8 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     for cell in &summary.cells {
         let figures = metrics.iter().map(|metric| figure(cell, metric));
         let labels = summary.axes.iter().zip(&cell.values);
-        let labels = labels.map(|(axis, label)| escape::markdown(label_title(&axis.name, label)));
+        let labels = labels
+            .map(|(axis, label)| escape::markdown(&label_title(&axis.name, label)).to_string());
         add(&row(labels.chain(figures).collect()));
     }
     add("");

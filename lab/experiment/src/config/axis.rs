@@ -80,7 +80,7 @@ impl AxisConfig {
         check_count(&self.name, labels.len(), CELLS_MAX, "values")?;
         let known = self.labels();
         // People also type a label as reports show it.
-        let shown_as = |text: &String| known.iter().find(|it| label_title(&self.name, it) == text);
+        let shown_as = |text: &String| known.iter().find(|it| label_title(&self.name, it) == *text);
         let labels =
             Vec::from_iter(labels.iter().map(|text| {
                 shown_as(text).filter(|_| !known.contains(text)).unwrap_or(text).clone()

@@ -144,7 +144,7 @@ impl<'a> Lineup<'a> {
         let axes = || self.axes.iter().map(|&index| (index, &self.summary.axes[index].name));
         let row = |member: &Member<'a>| {
             let labels = axes()
-                .map(|(at, axis)| Entry::text(format::label_title(axis, &member.cell.values[at])));
+                .map(|(at, axis)| Entry::text(&format::label_title(axis, &member.cell.values[at])));
             Row { family: None, entries: labels.chain(entries(member)).collect() }
         };
         Table {
@@ -231,7 +231,7 @@ impl Table {
         for (at, cell) in summary.cells.iter().enumerate() {
             if cell.runs + cell.failed > 0 {
                 let labels = axes.iter().map(|&axis| {
-                    Entry::text(format::label_title(&summary.axes[axis].name, &cell.values[axis]))
+                    Entry::text(&format::label_title(&summary.axes[axis].name, &cell.values[axis]))
                 });
                 let figures = metrics
                     .iter()

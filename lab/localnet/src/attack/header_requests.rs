@@ -199,6 +199,7 @@ impl HeaderRequester {
             | NetEvent::Discovered { .. }
             | NetEvent::Down { .. }
             | NetEvent::FrameRefused { .. }
+            | NetEvent::FramesLost { .. }
             | NetEvent::GossipRefused { .. }
             | NetEvent::Listening(_)
             | NetEvent::Providers { .. }

@@ -36,6 +36,7 @@ impl Description {
         self.check_regions()?;
         self.check_replacing()?;
         self.check_dht()?;
+        self.check_gossip_keeps_links()?;
         self.check_overlay_params()?;
         let mut names: Vec<&str> =
             self.chain.wallets.iter().map(|wallet| wallet.name.as_str()).collect();

@@ -10,6 +10,7 @@ use synod_scenario::keys::PEOPLE;
 use synod_scenario::{Scenario, ScenarioPlan};
 
 use crate::description::chain::ChainDescription;
+use crate::description::links::neighbours_in;
 use crate::description::nodes::{Node, Nodes};
 use crate::description::settings::{
     Consensus, Gossip, LedgerSettings, Replacing, Transport, WalletSettings,
@@ -33,6 +34,7 @@ impl Description {
             overlays: overlays(scenario, plan, gossip),
             deployment: Deployment {
                 transport: Transport::Tcp,
+                topology: None,
                 gossip,
                 regions: Vec::new(),
                 replace_by_fee: replacing(&nodes, plan),
@@ -108,9 +110,7 @@ fn nodes(scenario: &Scenario, plan: &ScenarioPlan) -> Nodes {
         light: plan.has_chain() && !plan.is_full(PeerId(peer)),
         own_hash_rate: Some((per_power * plan.power[peer as usize] as f64).ceil() as u64),
         adversary: adversary(PeerId(peer)),
-        neighbours: Some(
-            plan.graph.neighbours(peer).iter().map(|it| NodeId(*it as usize)).collect(),
-        ),
+        neighbours: Some(neighbours_in(&plan.graph, PeerId(peer).into())),
         ..Node::new(NodeId(peer as usize))
     };
     (0..scenario.peers).map(node).collect()

@@ -43,7 +43,7 @@ impl Description {
             light: node.light,
             prune: self.deployment.prune && !node.light,
             network: match node.neighbours {
-                Some(_) => with_fixed_neighbours(self.network_config(index), known.len()),
+                Some(_) => self.with_fixed_neighbours(self.network_config(index), known.len()),
                 None => self.network_config(index),
             },
             overlays: self.overlays_config(),
@@ -125,6 +125,19 @@ impl Description {
             ..defaults
         }
     }
+
+    /// The parameters of a node that has this many neighbours in a topology.
+    fn with_fixed_neighbours(&self, usual: NetworkConfig, count: usize) -> NetworkConfig {
+        NetworkConfig {
+            neighbours_min: count,
+            // Two nodes that dial each other have two connections for a moment.
+            connections_max: usual.connections_max.max(2 * count),
+            // Discovery fills the table of libp2p's Kademlia. It makes no links.
+            discover: self.overlays.dht.contains(&OverlayKind::KademliaLibp2p),
+            kad_public: false,
+            ..usual
+        }
+    }
 }
 
 /// The overlays' maintenance interval per node. The nodes share one machine, so a network of more
@@ -133,18 +146,6 @@ const ROUND_MS_PER_PEER: u64 = 50;
 
 /// The maximum number of connections of a node, besides those to validators.
 const CONNECTIONS_MAX: usize = 256;
-
-/// The parameters of a node that has this many neighbours, and looks for no other nodes.
-fn with_fixed_neighbours(usual: NetworkConfig, count: usize) -> NetworkConfig {
-    NetworkConfig {
-        neighbours_min: count,
-        // Two nodes that dial each other have two connections for a moment.
-        connections_max: usual.connections_max.max(2 * count),
-        discover: false,
-        kad_public: false,
-        ..usual
-    }
-}
 
 /// The bootstrap nodes of a node, with all nodes arranged in a ring: the next two, and the nodes a
 /// third and half of the way round. The network stays connected when some nodes are offline, and no

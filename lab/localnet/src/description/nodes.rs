@@ -68,7 +68,7 @@ pub struct Node {
     pub own_hash_rate: Option<u64>,
     /// Its behaviour, if it is Byzantine.
     pub adversary: Option<String>,
-    /// The indices of its neighbours, if a scenario fixes them. Some may have been removed.
+    /// The indices of its neighbours, if the network has a topology. Some may have been removed.
     pub neighbours: Option<Vec<NodeId>>,
     /// Whether it was added after the network was created.
     pub is_added: bool,

@@ -8,6 +8,7 @@ mod convert;
 mod file;
 mod overlay;
 mod replacing;
+mod topology;
 mod units;
 
 use std::collections::BTreeMap;
@@ -27,6 +28,7 @@ pub use self::consensus::Consensus;
 pub use self::file::SettingsFile;
 pub(crate) use self::file::decode;
 pub use self::replacing::Replacing;
+pub use self::topology::TopologySetting;
 use crate::description::overlay_params::OverlayFields;
 use crate::description::pace::Pace;
 use crate::description::settings::units::{coins, duration, hash_rate};
@@ -85,6 +87,9 @@ pub struct Settings {
     pub retarget_window: u32,
     /// The transport of connections.
     pub transport: Transport,
+    /// The links between the nodes. With `None`, the nodes find their own neighbours.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topology: Option<TopologySetting>,
     /// Regions of Amazon Web Services, assigned to the nodes round-robin. Links get the latencies
     /// between these regions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -205,6 +210,7 @@ impl Default for Settings {
             // Recommended by LWMA's author; two minutes with the default block time.
             retarget_window: 60,
             transport: Transport::Tcp, // Delays, losses and bandwidth limits need TCP.
+            topology: None,
             gossip: Gossip::Gossipsub, // Other libp2p programs support it.
             payments: None,
             replace_by_fee: Replacing::NONE,

@@ -66,9 +66,12 @@ impl Description {
         Ok(scenario)
     }
 
-    /// The topology of all nodes that the network ever had. The degree is scaled so that each node
-    /// has the usual number of neighbours while only `present` nodes run.
+    /// The topology of all nodes that the network ever had. Unless it is fixed, the degree is
+    /// scaled so that each node has the usual number of neighbours while only `present` nodes run.
     pub(crate) fn topology(&self, present: usize) -> Topology {
+        if let Some(fixed) = self.nodes.fixed_topology() {
+            return fixed;
+        }
         if present <= COMPLETE_MAX || !self.validators.is_empty() {
             return Topology::Complete {};
         }

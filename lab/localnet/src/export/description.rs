@@ -134,7 +134,9 @@ fn with_added_nodes(
     let light = network.nodes().ever().filter(|(_, node)| node.light);
     scenario.light = selection(&Vec::from_iter(light.map(|(index, _)| index)));
     scenario.peers = peers;
-    if !matches!(scenario.topology, Topology::Complete {}) {
+    if let Some(fixed) = network.nodes().fixed_topology() {
+        scenario.topology = fixed;
+    } else if !matches!(scenario.topology, Topology::Complete {}) {
         scenario.topology = topology;
         caveats.push(format!(
             "the network's topology is for {founders} nodes and has no place for added ones; the \

@@ -226,6 +226,12 @@ fn update(config: &mut Config, old: &Config, new: Config) {
         &old.network.connections_max,
         new.network.connections_max,
     );
+    set(&mut config.network.discover, &old.network.discover, new.network.discover);
+    set(
+        &mut config.network.neighbours_min,
+        &old.network.neighbours_min,
+        new.network.neighbours_min,
+    );
     set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
     set(&mut config.network.payments, &old.network.payments, new.network.payments);
     set(

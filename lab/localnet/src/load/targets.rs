@@ -1,6 +1,7 @@
 //! The nodes that a load sends to. An added node becomes a target only when it has caught up, so
 //! that its download is not measured as latency.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +41,8 @@ pub(super) struct Target {
     pub(super) site: Option<Site>,
     /// See [`Candidate::weight`].
     weight: u64,
+    /// See [`Candidate::unlinked`].
+    unlinked: BTreeSet<String>,
     /// Whether the node runs on the machine that sends the transactions.
     is_near: bool,
 }
@@ -48,7 +51,14 @@ impl Targets {
     /// The node whose API listens at `address`.
     pub fn at(name: &str, address: &str) -> Self {
         let client = Client::with_timeout(address, REQUEST_TIMEOUT);
-        let target = Target { name: name.to_owned(), client, site: None, weight: 0, is_near: true };
+        let target = Target {
+            name: name.to_owned(),
+            client,
+            site: None,
+            weight: 0,
+            unlinked: BTreeSet::new(),
+            is_near: true,
+        };
         Self { present: vec![target], joining: Vec::new(), added_from: None, changes: None }
     }
 
@@ -78,7 +88,12 @@ impl Targets {
     /// The target whose chain the load follows at first.
     pub(super) async fn witness(&self) -> Result<ReachablePeer, LocalnetError> {
         let Self { present, added_from, changes, .. } = self.now()?;
-        let candidate = |Target { name, client, weight, .. }| Candidate { name, client, weight };
+        let candidate = |Target { name, client, weight, unlinked, .. }| Candidate {
+            name,
+            client,
+            weight,
+            unlinked,
+        };
         let peer = witness::choose(present.into_iter().map(candidate).collect()).await?;
         Ok(ReachablePeer { choice: peer.choice.filter(|_| added_from.is_some()), changes, ..peer })
     }
@@ -154,13 +169,14 @@ impl Target {
             peer: index,
         });
         let machine = network.nodes()[index].place.as_ref().map(|place| &place.machine);
-        let Candidate { name, weight, .. } = witness::candidate(network, index);
+        let Candidate { name, weight, unlinked, .. } = witness::candidate(network, index);
         let client = network.client_with_timeout(index, REQUEST_TIMEOUT);
         Self {
             name,
             client,
             site,
             weight,
+            unlinked,
             is_near: machine.map(String::as_str) == network.share_of(),
         }
     }

@@ -40,6 +40,9 @@ pub struct NewNodes {
     /// The node whose side of a partition the new nodes join. The default is the witness, or the
     /// first node if the network is stopped.
     pub beside: Option<String>,
+    /// Their neighbours in the network's topology. By default, all nodes of a complete graph, or
+    /// else the node of `beside`, or else the last full node that runs.
+    pub links: Vec<NodeId>,
     /// The machine that runs the new nodes. By default, each goes to the machine with the fewest
     /// nodes.
     pub machine: Option<String>,
@@ -47,7 +50,14 @@ pub struct NewNodes {
 
 impl Default for NewNodes {
     fn default() -> Self {
-        Self { count: 1, light: false, mining: NodeChange::default(), beside: None, machine: None }
+        Self {
+            count: 1,
+            light: false,
+            mining: NodeChange::default(),
+            beside: None,
+            links: Vec::new(),
+            machine: None,
+        }
     }
 }
 
@@ -92,7 +102,8 @@ pub async fn add_nodes(
     let (mut new, indices) = describe_added(network, request)?;
     // No partition may begin or end between the choice of the side and the start.
     let faults_lock = faults::lock_faults(network).await?;
-    let side = side::choose_side(network, request).await?;
+    let side =
+        side::choose_side(network, request, new.nodes[indices[0]].neighbours.as_deref()).await?;
     stage_nodes(network, &lock, &mut new, &indices, &side.contacts)?;
     for &index in &indices {
         let data = lock.staging()?.join(&new.nodes[index].name).join(DATA);
@@ -118,7 +129,8 @@ pub async fn add_nodes(
         drop(faults_lock);
         restart::wait_ready(network, &indices, limit, |_| {}).await?;
     }
-    let members = side.is_apart().then_some(side.members);
+    let is_apart = side.is_apart() || side.members.len() + indices.len() < network.nodes().count();
+    let members = is_apart.then_some(side.members);
     Ok(Addition { indices, side: members, stale, goal: side.goal })
 }
 
@@ -128,6 +140,8 @@ pub(crate) fn describe_added(
     request: &NewNodes,
 ) -> Result<(Description, Vec<NodeId>), LocalnetError> {
     check_addition(network, request)?;
+    let is_complete = request.links.is_empty() && network.description().has_complete_topology();
+    let links = choose_links(network, request, is_complete)?;
     let mut new = network.description().clone();
     let mut indices = Vec::new();
     for site in machines::find_sites(network, request.count, request.machine.as_deref())? {
@@ -140,10 +154,47 @@ pub(crate) fn describe_added(
         node.port = site.port;
         node.api_port = api_port.unwrap_or(site.api_port);
         request.mining.apply(node);
+        if let Some(neighbours) = &links {
+            let mut neighbours = neighbours.clone();
+            if is_complete {
+                neighbours.extend(&indices);
+            }
+            new.nodes.attach(index, neighbours);
+        }
         indices.push(index);
     }
     new.check()?;
+    if links.is_some() && !is_complete {
+        new.check_relays()?;
+    }
     Ok((new, indices))
+}
+
+/// The present nodes to which new ones are linked, in ascending order. `None` without a topology.
+fn choose_links(
+    network: &Network,
+    request: &NewNodes,
+    is_complete: bool,
+) -> Result<Option<Vec<NodeId>>, LocalnetError> {
+    let nodes = network.nodes();
+    if !nodes.has_topology() {
+        if request.links.is_empty() {
+            return Ok(None);
+        }
+        let message = "`--link`: the nodes of this network find their own neighbours; leave it out, \
+                       or create a network with `--topology`";
+        return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
+    }
+    let mut links = nodes.indices();
+    if !request.links.is_empty() {
+        links.retain(|index| request.links.contains(index));
+    } else if !is_complete {
+        let full = nodes.full();
+        let last = network.ready(&full).last().or(full.last()).copied();
+        let beside = request.beside.as_ref().map(|name| network.find(name)).transpose()?;
+        links = Vec::from_iter(beside.or(last));
+    }
+    Ok(Some(links))
 }
 
 /// Stages the keys, wallets and configurations of new nodes. They dial `contacts` first,

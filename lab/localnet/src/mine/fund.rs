@@ -64,7 +64,11 @@ async fn pay_from_any(
         // Transactions at other nodes may spend the wallets' UTXOs.
         handover::gather(side, peer).await?;
     }
-    let order = PaymentOrder { payout: Payout::Exactly(vec![Recipient { to, amount }]), fee: None };
+    let order = PaymentOrder {
+        payout: Payout::Exactly(vec![Recipient { to, amount }]),
+        fee: None,
+        spend: Vec::new(),
+    };
     let mut payers = Vec::new();
     let mut in_use = None;
     for payer in &network.description().chain.wallets {

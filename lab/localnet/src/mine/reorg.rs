@@ -76,7 +76,7 @@ pub async fn reorganise(
     let mut blocks = Vec::new();
     loop {
         let request = MineRequest::branch(parent.id, &std::mem::take(&mut payments));
-        parent = mine_anywhere(side, &request).await?;
+        parent = mine_at_any(side, side.peers(), &request).await?[0];
         blocks.push(parent);
         // With `--mine payments`, the old branch may have grown meanwhile.
         if parent.height > first.status_now().await?.height || first.has_followed(parent.id).await?
@@ -116,18 +116,23 @@ async fn replaceable(
     Ok(info)
 }
 
-/// Makes a block at the first node that is able to. Under proof of stake, the node's wallet must
-/// have a stake and must not have signed another block at this height.
-async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock, LocalnetError> {
-    let no_block = || LocalnetError::Check { what: "no block was made".to_owned() };
+/// Makes blocks at the first of `makers` that is able to, and returns at least one. Under proof of
+/// stake, the node's wallet must have a stake and must not have signed another block at this
+/// height.
+pub(super) async fn mine_at_any(
+    side: &Side,
+    makers: &[ReachablePeer],
+    request: &MineRequest,
+) -> Result<Vec<MinedBlock>, LocalnetError> {
     let mut refusal = None;
-    for peer in side.peers() {
+    for peer in makers {
         if let Some(parent) = request.parent {
             let has_parent = async || Ok(peer.client.block(BlockRef::Id(parent)).await.is_ok());
             side.wait(peer, "the parent of the next block", has_parent).await?;
         }
         match peer.client.mine(request).await {
-            Ok(mined) => return mined.blocks.first().copied().ok_or_else(no_block),
+            Ok(mined) if mined.blocks.is_empty() => break,
+            Ok(mined) => return Ok(mined.blocks),
             Err(ClientError::Api(error)) if error.is(ErrorCode::AlreadySigned) => {
                 refusal = Some(peer.error(error.into()));
             }
@@ -138,7 +143,7 @@ async fn mine_anywhere(side: &Side, request: &MineRequest) -> Result<MinedBlock,
             Err(error) => return Err(peer.error(error)),
         }
     }
-    Err(refusal.unwrap_or_else(no_block))
+    Err(refusal.unwrap_or_else(|| LocalnetError::Check { what: "no block was made".to_owned() }))
 }
 
 /// Builds a conflicting transaction that returns the same UTXOs to their owner.

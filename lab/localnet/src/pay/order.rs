@@ -5,6 +5,7 @@ use synod_ledger::{Address, Amount, OutputKind, Tx};
 
 use crate::pay::spending::Need;
 use crate::pay::sweep::Quantity;
+use crate::query::utxos::UtxoName;
 
 /// A requested transaction.
 #[derive(Clone, Debug)]
@@ -13,6 +14,8 @@ pub struct PaymentOrder {
     pub payout: Payout,
     /// The fee; `None` for the network's minimum fee.
     pub fee: Option<Amount>,
+    /// The UTXOs to spend, all of them. If there are none, the wallet chooses.
+    pub spend: Vec<UtxoName>,
 }
 
 /// What a transaction pays.

@@ -8,9 +8,10 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_ledger::{Address, Amount, BlockId, ChainId, Height, PaymentBuilder, Tx, TxId};
 use synod_node::api::PRUNED_CONFIRMATIONS_MIN;
-use synod_node::api::client::{ClientError, ErrorCode};
+use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::types::{
-    CoinInfo, Progress, Submitted, TransactionInfo, TransactionOutcome, WaitState,
+    CheckedPayment, CoinInfo, ErrorDetail, Progress, Submitted, TransactionInfo,
+    TransactionOutcome, WaitState,
 };
 use synod_text::duration::format_duration;
 
@@ -25,7 +26,7 @@ use crate::pay::spending::{
 use crate::pay::sweep::Remainder;
 use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
-use crate::query::utxos::{UtxoName, find_named};
+use crate::query::utxos::find_named;
 use crate::query::witness::CATCH_UP_TIME;
 use crate::query::{side, waiting};
 
@@ -107,24 +108,23 @@ pub struct SignedPayment {
     pub remainder: Option<Remainder>,
 }
 
-/// Signs a transaction that spends all the UTXOs in `spend`. If `spend` is empty, chooses UTXOs as
-/// [`pay`] does. Reserves nothing, so the next transaction may spend the same UTXOs.
+/// Signs the transaction that [`pay`] would submit. Reserves nothing, so the next transaction may
+/// spend the same UTXOs.
 pub async fn sign(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
     reservations: &Reservations,
     order: &PaymentOrder,
-    spend: &[UtxoName],
 ) -> Result<SignedPayment, LocalnetError> {
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
-    if spend.is_empty() {
+    if order.spend.is_empty() {
         let spender = Spender { peer, wallet, reservations, fee };
         let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);
         let Spending { tx, remainder, .. } = spender.sign(order.need(), build).await?;
         return Ok(SignedPayment { recipients: order.recipients_in(&tx), tx, fee, remainder });
     }
     let list = peer.utxos(wallet.secret.address(), usize::MAX).await?;
-    let named = find_named(&wallet.name, &list.utxos, spend)?;
+    let named = find_named(&wallet.name, &list.utxos, &order.spend)?;
     let recipients = order.recipients(worth(named.iter().copied()), fee);
     let needed = Recipient::total(&recipients).checked_add(fee).unwrap_or(Amount::MAX);
     take_until(named.iter().copied(), needed).map_err(|got| LocalnetError::Utxo {
@@ -185,6 +185,21 @@ pub async fn submit(
     Ok(PaymentReceipt { fee, known, ..receipt })
 }
 
+/// Asks a node whether it would accept a transaction, and changes nothing. If it would not, the
+/// error is that of [`submit`].
+pub async fn check(peer: &ReachablePeer, tx: &Tx) -> Result<CheckedPayment, LocalnetError> {
+    let mut checked = peer.client.check(tx).await.map_err(|error| peer.error(error))?;
+    match checked.reason.take() {
+        Some(ErrorDetail { code, message, hint }) => {
+            Err(peer.error(ApiError { status: UNPROCESSABLE, code, message, hint }.into()))
+        }
+        None => Ok(checked),
+    }
+}
+
+/// The HTTP status with which a node refuses a transaction.
+const UNPROCESSABLE: u16 = 422;
+
 /// Submits a transaction to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
 /// `on_confirmations` is called repeatedly with the polled node and the number of confirmations
 /// there. Concurrent transactions from one wallet spend different UTXOs, even across processes.
@@ -202,6 +217,21 @@ pub async fn pay(
     on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<PaymentReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
+    if !order.spend.is_empty() {
+        let SignedPayment { tx, recipients, fee, .. } = tokio::select! {
+            signed = sign(peer, wallet, reservations, order) => signed?,
+            () = &mut interrupt => return Err(LocalnetError::Interrupted),
+        };
+        let receipt = submit(peer, &tx, reservations, wait, interrupt, on_confirmations).await?;
+        return Ok(PaymentReceipt {
+            from: wallet.name.clone(),
+            to: recipients[0].to,
+            amount: Recipient::total(&recipients),
+            recipients,
+            fee: receipt.fee.or(Some(fee)),
+            ..receipt
+        });
+    }
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);
     let spender = Spender { peer, wallet, reservations, fee };
     let build = |coins: &[CoinInfo]| build(peer, wallet, order, fee, coins);

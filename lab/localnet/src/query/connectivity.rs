@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use synod_ledger::{BlockId, Height};
-use synod_node::api::types::{ConnectedPeer, Faults, Status};
+use synod_node::api::types::{ConnectedPeer, ConnectionRole, Faults, Status};
 
 use crate::description::NodeId;
 use crate::error::LocalnetError;
@@ -27,7 +27,7 @@ pub struct Connectivity {
 
 /// Waits until the nodes at `indices` form one connected network, agree on a tip, and each have at
 /// least three connections. A node with fewer than three possible neighbours, or with neighbours
-/// fixed by a scenario, must be connected to all of them. In a partition, this applies to each
+/// fixed by a topology, must be connected to all of them. In a partition, this applies to each
 /// side. After a safety violation, the tips may differ.
 pub async fn wait_connected(
     network: &Network,
@@ -140,7 +140,7 @@ pub(crate) async fn wait_linked(
     limit: Duration,
 ) -> Result<(), LocalnetError> {
     let poll = Poll::within(limit);
-    let expected = others.iter().filter(|other| are_neighbours(network, index, **other)).count();
+    let expected = others.iter().filter(|other| network.nodes().can_link(index, **other)).count();
     let client = network.client(index);
     while client.status().await.map_or(true, |status| status.peers < expected as u64) {
         if !poll.again().await {
@@ -151,19 +151,11 @@ pub(crate) async fn wait_linked(
     Ok(())
 }
 
-/// Whether two nodes may have a link. This is always true unless a scenario fixes the topology.
-fn are_neighbours(network: &Network, one: NodeId, other: NodeId) -> bool {
-    network.nodes()[one].neighbours.as_ref().is_none_or(|fixed| fixed.contains(&other))
-}
-
-/// The faults of the nodes at `indices`. Links missing from a scenario's topology count as cut.
+/// The faults of the nodes at `indices`.
 async fn cuts(network: &Network, indices: &[NodeId]) -> BTreeMap<NodeId, Faults> {
-    let cuts = indices.iter().map(async |&index| {
-        let mut faults = network.client(index).faults().await.unwrap_or_default();
-        let strangers = indices.iter().filter(|other| !are_neighbours(network, index, **other));
-        faults.cut.extend(strangers.map(|other| network.nodes()[*other].peer_id.clone()));
-        (index, faults)
-    });
+    let cuts = indices
+        .iter()
+        .map(async |&index| (index, network.client(index).faults().await.unwrap_or_default()));
     join_all(cuts).await.into_iter().collect()
 }
 
@@ -171,22 +163,18 @@ async fn connections(network: &Network, index: NodeId) -> Connections {
     let client = network.client(index);
     let (status, others) = futures::join!(client.status(), client.peers());
     let status = status.ok();
+    let mut others = others.unwrap_or_default();
+    others.retain(|other| other.role != ConnectionRole::Overlay);
     let tip = status.as_ref().filter(|status| status.settled).map(|status| Tip {
         id: status.tip,
         height: status.height,
         work: status.work.clone(),
         is_light: status.light,
     });
-    Connections {
-        index,
-        peer_id: network.nodes()[index].peer_id.clone(),
-        others: others.unwrap_or_default(),
-        tip,
-        status,
-    }
+    Connections { index, peer_id: network.nodes()[index].peer_id.clone(), others, tip, status }
 }
 
-/// A node's tip and its connections to other nodes.
+/// A node's tip and its links to other nodes.
 struct Connections {
     index: NodeId,
     peer_id: String,
@@ -246,6 +234,7 @@ mod tests {
             peer_id: (*id).to_owned(),
             address: String::new(),
             direction: Direction::Inbound,
+            role: ConnectionRole::Link,
             height: None,
             connected_ms: 0,
             agent: String::new(),

@@ -1,4 +1,4 @@
-//! Divides nodes into the sides of a partition, by the faults of their links.
+//! Divides nodes into the sides of a partition, by the topology and the faults of their links.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ impl Separator {
     }
 }
 
-/// The nodes in `faults` whose link to the node at `index` is not cut.
+/// The nodes in `faults` that can have a link to the node at `index`, which is not cut.
 pub(crate) fn linked<'a>(
     nodes: &'a Nodes,
     faults: &'a BTreeMap<NodeId, Faults>,
@@ -83,7 +83,7 @@ fn are_linked(
     other: NodeId,
 ) -> bool {
     let end = |index: NodeId| End { peer_id: &nodes[index].peer_id, faults: &faults[&index] };
-    !Separator::Cut.separates(end(one), end(other))
+    nodes.can_link(one, other) && !Separator::Cut.separates(end(one), end(other))
 }
 
 #[cfg(test)]

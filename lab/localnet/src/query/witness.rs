@@ -38,6 +38,8 @@ pub(crate) struct Candidate {
     pub(crate) client: Client,
     /// A validator's stake, 1 for a full node of a chain without validators, and otherwise 0.
     pub(crate) weight: u64,
+    /// The names of the nodes to which a topology gives it no link.
+    pub(crate) unlinked: BTreeSet<String>,
 }
 
 /// The nodes among which a witness was chosen, and their state at that time.
@@ -88,7 +90,10 @@ pub(crate) fn candidate(network: &Network, index: NodeId) -> Candidate {
         None => u64::from(network.validators().is_empty() && !node.light),
     };
     let name = node.name.clone();
-    Candidate { name, client: network.client(index), weight }
+    let unlinked =
+        network.nodes().iter().filter(|(other, _)| !network.nodes().can_link(index, *other));
+    let unlinked = unlinked.map(|(_, other)| other.name.clone()).collect();
+    Candidate { name, client: network.client(index), weight, unlinked }
 }
 
 /// Reaches the witness among these nodes. It is an error if none answers.
@@ -160,6 +165,7 @@ pub(crate) async fn connected_groups(candidates: &[Candidate]) -> Vec<Vec<Reacha
 struct Answer {
     peer: ReachablePeer,
     weight: u64,
+    unlinked: BTreeSet<String>,
     faults: Faults,
 }
 
@@ -196,11 +202,11 @@ async fn ask_all(candidates: &[Candidate]) -> Result<Vec<Answer>, LocalnetError>
 const ANSWER_SPREAD_MAX: Duration = Duration::from_secs(2);
 
 async fn ask(index: usize, candidate: &Candidate) -> Result<(usize, Answer), LocalnetError> {
-    let Candidate { name, client, weight } = candidate.clone();
+    let Candidate { name, client, weight, unlinked } = candidate.clone();
     let peer = ReachablePeer::reach(name, client).await?;
     // A node that does not allow fault injection has no faults.
     let faults = peer.client.faults().await.unwrap_or_default();
-    Ok((index, Answer { peer, weight, faults }))
+    Ok((index, Answer { peer, weight, unlinked, faults }))
 }
 
 /// The sides of a partition, as positions in `answers`. A link that loses all messages counts as
@@ -210,7 +216,10 @@ fn sides(answers: &[Answer]) -> Vec<Vec<usize>> {
         let Answer { peer, faults, .. } = &answers[position];
         End { peer_id: &peer.status.peer_id, faults }
     };
-    let are_linked = |one, other| !Separator::CutOrLoss.separates(end(one), end(other));
+    let are_linked = |one: usize, other: usize| {
+        !answers[one].unlinked.contains(&answers[other].peer.name)
+            && !Separator::CutOrLoss.separates(end(one), end(other))
+    };
     partition::groups(0..answers.len(), are_linked)
 }
 

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use synod_machine::Rng;
-use synod_node::Emulation;
 use synod_node::net::{Route, Routes};
+use synod_node::{Emulation, FixedLinks};
 use synod_scenario::network::link_model;
 use synod_sim::model::{LinkEnd, LinkModel, Links};
 
@@ -37,6 +37,14 @@ pub fn emulation(config: &Path) -> Result<Emulation, LocalnetError> {
         .collect::<BTreeMap<_, _>>();
     emulation.removed =
         nodes.removed().filter_map(|(_, it)| it.peer_id.parse().ok()).collect::<BTreeSet<_>>();
+    if nodes.has_topology() {
+        let ids = |is_linked: bool| {
+            let others = nodes.iter().filter(|(other, _)| *other != index);
+            let meant = others.filter(|(other, _)| nodes.can_link(index, *other) == is_linked);
+            meant.filter_map(|(_, it)| it.peer_id.parse().ok()).collect()
+        };
+        emulation.topology = FixedLinks { neighbours: ids(true), unlinked: ids(false) };
+    }
     if description.has_scenario {
         let (scenario, plan) = super::stored_plan(dir)?;
         let has_own_gossip = description.deployment.gossip == gossip_of(&scenario);

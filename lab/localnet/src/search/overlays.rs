@@ -6,6 +6,7 @@ mod records;
 mod settling;
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -20,7 +21,7 @@ use crate::description::NodeId;
 use crate::network::Network;
 use crate::poll::Poll;
 use crate::query::reach::ReachablePeer;
-use crate::query::witness::{self, connected_groups};
+use crate::query::witness::{self, Candidate, connected_groups};
 
 /// The nodes among `indices` that answer, grouped by which nodes can reach each other.
 pub(super) async fn overlay_sides(
@@ -28,8 +29,10 @@ pub(super) async fn overlay_sides(
     indices: &[NodeId],
 ) -> Vec<Vec<ReachablePeer>> {
     let ready = network.ready(&network.within_reach(indices));
-    let candidates =
-        Vec::from_iter(ready.into_iter().map(|index| witness::candidate(network, index)));
+    // Overlays do not keep to a topology.
+    let candidate =
+        |index| Candidate { unlinked: BTreeSet::new(), ..witness::candidate(network, index) };
+    let candidates = Vec::from_iter(ready.into_iter().map(candidate));
     connected_groups(&candidates).await
 }
 

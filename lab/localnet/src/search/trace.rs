@@ -10,17 +10,14 @@ mod tests;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::future::join_all;
-use futures::stream::{self, BoxStream, SelectAll};
 use serde::Serialize;
 use synod_dht::content_routing::search_key;
 use synod_dht::search::{Name, Question};
 use synod_dht::{Id, OverlayKind};
-use synod_node::api::client::ClientError;
 use synod_node::api::types::{FindQuestion, FindRequest, OverlaysInfo};
-use synod_peer::detail::Detailed;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use synod_peer::detail::SEARCH_KIND;
+use tokio::time::Instant;
 
 use self::directory::Directory;
 pub use self::hops::{ChordEntry, Hop, Outcome, Reason, ring_share};
@@ -28,6 +25,7 @@ use self::messages::Log;
 pub use self::messages::TracedMessage;
 use crate::error::LocalnetError;
 use crate::network::Network;
+use crate::query::observations::Watch;
 use crate::query::reach::ReachablePeer;
 use crate::search::content::{SearchResult, search, search_traffic};
 
@@ -61,7 +59,7 @@ pub async fn trace(
     let searcher_id = own.own.id.into();
     let cache_messages_before = traced_cache_messages(request.mode, &own);
     let others = Vec::from_iter(all.iter().filter(|it| it.status.peer_id != peer.status.peer_id));
-    let mut watch = Watch::begin(peer, &others).await?;
+    let mut watch = Watch::begin(SEARCH_KIND, peer, all).await?;
     let tables = join_all(others.iter().map(|peer| peer.client.overlays())).await;
     let directory = Directory::new(network, tables.into_iter().flatten().chain([own]).collect());
     let searcher = directory.name(&peer.status.peer_id);
@@ -75,7 +73,7 @@ pub async fn trace(
     let mut messages = Vec::new();
     // A flood goes on after its first hit, and observations come later than the answer.
     loop {
-        for observed in watch.read(POLL).await {
+        for observed in watch.read().await {
             log.add(&directory, observed);
         }
         let latest = log.messages();
@@ -88,7 +86,7 @@ pub async fn trace(
             result.messages = after.messages.saturating_sub(before.messages);
             result.bytes = Some(after.bytes.saturating_sub(before.bytes));
         }
-        let watched = BTreeSet::from_iter(watch.peer_ids.iter().map(|id| directory.name(id)));
+        let watched = BTreeSet::from_iter(watch.peer_ids().iter().map(|id| directory.name(id)));
         let is_whole = |message: &TracedMessage| {
             (message.sent_ms.is_some() || !watched.contains(&message.from))
                 && (message.arrived_ms.is_some() || !watched.contains(&message.to))
@@ -116,9 +114,6 @@ fn traced_cache_messages(mode: OverlayKind, overlays: &OverlaysInfo) -> u64 {
     overlays.cache_traffic.get(mode.node_name()).map_or(0, |sent| sent.messages)
 }
 
-/// The interval between checks whether a trace is complete. Nodes batch their observations for
-/// 50 ms, so wait longer than that.
-const POLL: Duration = Duration::from_millis(80);
 /// A message counts as lost when the search has been quiet for this long. The overlays' default
 /// timeout for an answer is shorter.
 const LOST_AFTER: Duration = Duration::from_secs(3);
@@ -135,58 +130,4 @@ fn key_of(question: &FindQuestion) -> Result<Id, LocalnetError> {
         Ok(question) => Ok(search_key(&question)),
         Err(error) => Err(LocalnetError::InvalidRequest { message: error.to_string() }),
     }
-}
-
-/// A node's observations. If the stream breaks off, its last item is an error with the node's peer
-/// id.
-type Observations = BoxStream<'static, Result<Detailed<String>, String>>;
-
-/// The observations of several nodes.
-struct Watch {
-    streams: SelectAll<Observations>,
-    /// The peer ids of the nodes whose observations are complete so far.
-    peer_ids: BTreeSet<String>,
-}
-
-impl Watch {
-    /// Subscribes to the nodes' observations. Fails only if the searching node cannot be observed.
-    async fn begin(
-        searcher: &ReachablePeer,
-        others: &[&ReachablePeer],
-    ) -> Result<Self, LocalnetError> {
-        let own = observe(searcher).await.map_err(|error| searcher.error(error))?;
-        let peer_ids = BTreeSet::from([searcher.status.peer_id.clone()]);
-        let mut watch = Self { streams: stream::select_all([own]), peer_ids };
-        let streams = join_all(others.iter().copied().map(observe)).await;
-        for (peer, stream) in others.iter().zip(streams) {
-            if let Ok(stream) = stream {
-                watch.streams.push(stream);
-                watch.peer_ids.insert(peer.status.peer_id.clone());
-            }
-        }
-        Ok(watch)
-    }
-
-    /// Collects the observations that arrive within `time`.
-    async fn read(&mut self, time: Duration) -> Vec<Detailed<String>> {
-        let end = Instant::now() + time;
-        let mut observations = Vec::new();
-        while let Ok(Some(item)) = timeout_at(end, self.streams.next()).await {
-            match item {
-                Ok(observed) => observations.push(observed),
-                Err(peer_id) => _ = self.peer_ids.remove(&peer_id),
-            }
-        }
-        sleep_until(end).await;
-        observations
-    }
-}
-
-async fn observe(peer: &ReachablePeer) -> Result<Observations, ClientError> {
-    let events = peer.client.search_observations().await?;
-    let observations = stream::unfold(events, |mut events| async move {
-        let observed = events.next().await.ok()??;
-        Some((Ok(observed), events))
-    });
-    Ok(observations.chain(stream::iter([Err(peer.status.peer_id.clone())])).boxed())
 }

@@ -37,7 +37,7 @@ Example:
   synod attack double-spend --view           # watch both branches in the browser
   synod attack double-spend --amount 500 --share 0.6 --confirmations 2
   synod attack double-spend --strategy outbid   # after `synod up --replace-by-fee`
-  synod attack double-spend --strategy race --share 0 -z 0 --runs 20 --html report.html
+  synod attack double-spend --strategy race --share 0 --runs 20 --html report.html
   synod attack double-spend --sim --amount 5000 --share 0.2   # how many confirmations are safe?
   synod attack double-spend --sim --consensus pbft --nodes 7
   synod attack double-spend --sim --share 0.1,0.3 -z 1,3,6 --svg success.svg --depth-svg depth.svg
@@ -69,7 +69,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// The number of confirmations after which the merchant delivers; with --sim a list [default:
-    /// 6, with validators 2, for outbid 0, with --sim several that suit the strategy]
+    /// 6, with validators 2, for finney, outbid and race 0, for vector76 1, with --sim several that
+    /// suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
     confirmations: Vec<u64>,
     /// With validators: attack the network itself instead of a copy; twins may halt it
@@ -195,12 +196,19 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
     let options = args.options()?;
     let network = args.roles.target(context).await?;
     let attack = args.attack(network.target()?)?;
-    if context.network()?.description().is_on_demand() && attack.target.validators() == 0 {
-        warn_once(["with blocks on demand, attacks cannot mine, and may wait for `synod mine`"]);
-    }
+    let may_wait =
+        context.network()?.description().is_on_demand() && attack.target.validators() == 0;
     let attacked = async {
         let mut narrator = Narrator::new(shell, options.tries);
-        let mut show = |progress: AttackProgress<'_>| narrator.show(progress);
+        let mut show = |progress: AttackProgress<'_>| {
+            // An attack that would wait in vain is refused before it begins.
+            if may_wait && matches!(progress, AttackProgress::Begun(_)) {
+                warn_once([
+                    "with blocks on demand, attacks cannot mine, and may wait for `synod mine`",
+                ]);
+            }
+            narrator.show(progress);
+        };
         let stop = wait_for_signal();
         let report =
             attack::double_spend(network, &program()?, attack, options, stop, &mut show).await;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use synod_localnet::description::settings::NODES_MAX;
+use synod_localnet::folder::node_list;
 use synod_localnet::membership::add::{self, CatchUp, NewNodes};
 use synod_localnet::network::Network;
 use synod_localnet::query::status;
@@ -33,6 +34,7 @@ Example:
   synod node add --count 3 --light
   synod node add --miner alice         # mines for alice, or mints with her stake
   synod node add --beside peer2        # on peer2's side of a partition
+  synod node add --link peer1,peer6    # in a network with a topology
 
 Under an engine with validators, an added node follows the chain. It votes after
 `synod validator add`.")]
@@ -57,6 +59,10 @@ pub(in crate::cli) struct AddArgs {
     /// In a partition, join the side of this node [default: one with the best chain]
     #[arg(long, value_name = "NODE")]
     beside: Option<String>,
+    /// In a network with a topology, the neighbours of each new node, separated by commas [default:
+    /// the last full node that runs, or all of a complete graph]
+    #[arg(long, value_name = "NODES", conflicts_with = "beside")]
+    link: Option<String>,
     /// The machine that runs them, in a network that spans machines [default: the one with the
     /// fewest nodes]
     #[arg(long, value_name = "NAME")]
@@ -72,6 +78,9 @@ struct AddReport {
     added: Vec<NodeReport>,
     /// The earlier nodes on their side, in a partition.
     side: Option<Vec<String>>,
+    /// The earlier nodes to which they are linked, in a network with a topology.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    links: Option<Vec<String>>,
     /// Whether the nodes were started.
     running: bool,
     moved_records: Vec<MovedRecords>,
@@ -79,11 +88,13 @@ struct AddReport {
 
 pub(super) async fn run(context: &Context, args: AddArgs) -> Result<(), CommandError> {
     let mut network = context.network()?;
+    let links = args.link.map(|names| node_list::parse_peers(&network, &names)).transpose()?;
     let request = NewNodes {
         count: args.count.into(),
         light: args.light,
         mining: mining(context, &network, args.hash_rate, args.miner.as_deref(), &args.passphrase)?,
         beside: args.beside,
+        links: links.unwrap_or_default(),
         machine: args.machine,
     };
     let first = network.nodes().index_end();
@@ -130,7 +141,11 @@ async fn add(
     }
     let side = addition.side.as_ref().map(|side| names(network, side));
     let moved_records = census::record_census(network).await.moved_since(&before);
-    Ok(AddReport { added, side, running: addition.is_running(), moved_records })
+    let links = network.nodes()[addition.indices[0]].neighbours.clone().map(|mut links| {
+        links.retain(|other| !addition.indices.contains(other));
+        names(network, &links)
+    });
+    Ok(AddReport { added, side, links, running: addition.is_running(), moved_records })
 }
 
 /// After an error, names the nodes that the network has gained all the same.
@@ -150,6 +165,9 @@ fn text(network: &Network, report: &AddReport) -> String {
         line.extend(node.machine.as_ref().map(|machine| format!(" on {machine}")));
         line.extend(node.height.map(|height| format!(" at height {height}")));
         lines.push(format!("{line}: it {}; API on http://{}", node.role(network), node.api));
+    }
+    if let Some(links) = &report.links {
+        lines.push(format!("linked to {}", list(links, "and")));
     }
     if let Some(side) = &report.side {
         lines.push(format!("joined the side of {}", list(side, "and")));

@@ -6,6 +6,7 @@ use clap::Args;
 use synod_ledger::{Amount, OUTPUTS_MAX};
 use synod_localnet::folder::wallets::Wallets;
 use synod_localnet::pay::order::{PaymentOrder, Payout, Recipient};
+use synod_localnet::query::utxos::UtxoName;
 use synod_scenario::input;
 
 use crate::error::CommandError;
@@ -35,6 +36,10 @@ pub(super) struct OrderArgs {
     /// The fee in coins [default: the network's minimum]
     #[arg(long, allow_negative_numbers = true)]
     fee: Option<Amount>,
+    /// Spend this UTXO, as `synod wallet utxos` lists it or with fewer digits; can be repeated
+    /// [default: the largest that are free]
+    #[arg(long, value_name = "ID:INDEX")]
+    spend: Vec<UtxoName>,
 }
 
 #[derive(Clone, Debug)]
@@ -79,7 +84,7 @@ impl OrderArgs {
                 Payout::Exactly(recipients)
             }
         };
-        Ok(PaymentOrder { payout, fee: self.fee })
+        Ok(PaymentOrder { payout, fee: self.fee, spend: self.spend.clone() })
     }
 }
 

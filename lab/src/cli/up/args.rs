@@ -1,6 +1,6 @@
 //! The options of `synod up`, and the settings that they choose.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -10,7 +10,8 @@ use synod_dht::OverlayKind;
 use synod_dht::overlay::Quorum;
 use synod_localnet::description::pace::{Feature, Pace};
 use synod_localnet::description::settings::{
-    Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, SettingsFile, Transport,
+    Consensus, Gossip, NODES_MAX, PlaySettings, Replacing, Settings, SettingsFile, TopologySetting,
+    Transport,
 };
 use synod_localnet::description::{Description, Nodes};
 use synod_node::config::Defence;
@@ -20,13 +21,15 @@ use crate::cli::choices;
 use crate::cli::engine_args::{EngineArgs, fields, pace_warning, read_stakes_in};
 use crate::cli::machines::PlacementArgs;
 use crate::error::CommandError;
+use crate::shell::warn_once;
 use crate::units;
 
 const EXAMPLES: &str = "\
 Example:
   synod up                                   # five nodes and a live table; Ctrl-C stops them
-  synod up --nodes 25 --block-time 5s --detach
-  synod up --consensus pbft --nodes 7 --validators 4
+  synod up --consensus pbft --nodes 7 --validators 4 --detach
+  synod up --nodes 6 --topology line --mine on-demand
+  synod up --nodes 25 --block-time 5s
   synod up --consensus pos
   synod up --consensus jolteon --param timeout_ms=500
   synod up --consensus jolteon --nodes 10 --param stakes=zipf
@@ -65,13 +68,13 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "NODES", num_args = 0..=1, require_equals = true)]
     #[arg(default_missing_value = "all", value_parser = replacing, help_heading = "Consensus")]
     replace_by_fee: Option<Replacing>,
-    /// The number of validators, unless --consensus is pow or pos; at most 255, or 128 with pbft
-    /// [default: all nodes, up to 128]
+    /// The number of validators; not with pow or pos, and at most 255, or 128 with pbft [default:
+    /// all nodes, up to 128]
     #[arg(long, value_name = "N", help_heading = "Consensus")]
     validators: Option<usize>,
     #[command(flatten)]
     engine: EngineArgs,
-    /// The pace of blocks, which `synod switch --mine` changes later [default: continuous, or
+    /// The pace of blocks; `synod switch --mine` changes it later [default: continuous, or
     /// `payments` with --seed or --api-port]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
     #[arg(help_heading = "Testing your program")]
@@ -89,7 +92,7 @@ pub(in crate::cli) struct UpArgs {
     pub(super) has_pace_from_file: bool,
     /// Start from a copy of another devnet, or of its snapshot, on other ports
     #[arg(long, value_name = "FOLDER")]
-    #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
+    #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config", "topology"])]
     #[arg(help_heading = "Testing your program")]
     pub(super) copy_of: Option<PathBuf>,
     /// The number of light clients, which store headers only and fetch blocks from others; needs
@@ -101,7 +104,13 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_parser = choices::transport())]
     #[arg(help_heading = "Networking and overlays")]
     transport: Option<Transport>,
-    /// The gossip protocol for blocks and transactions [default: gossipsub]
+    /// The links between the nodes; line, ring, star, complete, random:DEGREE, or a file with an
+    /// edge list, in which peer1 is 0 [default: the nodes find their own neighbours]
+    #[arg(long, value_name = "SHAPE|FILE", value_parser = str::parse::<TopologySetting>)]
+    #[arg(help_heading = "Networking and overlays")]
+    topology: Option<TopologySetting>,
+    /// The gossip protocol for blocks and transactions [default: gossipsub, or flood with
+    /// --topology]
     #[arg(long, value_parser = choices::gossip())]
     #[arg(help_heading = "Networking and overlays")]
     gossip: Option<Gossip>,
@@ -142,7 +151,7 @@ pub(in crate::cli) struct UpArgs {
         "nodes", "consensus", "light_clients", "prune", "lottery", "no_slasher", "params",
         "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
         "copy_of", "transport", "gossip", "payments", "dht", "replicas", "defences", "search",
-        "overlay", "regions", "config", "replace_by_fee",
+        "overlay", "regions", "config", "replace_by_fee", "topology",
     ])]
     pub(super) scenario: Option<PathBuf>,
     /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
@@ -152,7 +161,7 @@ pub(in crate::cli) struct UpArgs {
     #[arg(long, value_name = "FILE")]
     pub(super) config: Option<PathBuf>,
     /// Return when the network is ready and leave it running in the background
-    #[arg(long)]
+    #[arg(long, short)]
     pub(super) detach: bool,
     /// Open the network's live page in the browser; with --detach, use `synod view`
     #[arg(long, conflicts_with = "detach")]
@@ -268,6 +277,29 @@ impl UpArgs {
         Ok(())
     }
 
+    /// Replaces the path of an edge list by its links, here and in the settings of `--config`.
+    /// `nodes` is the number of nodes unless `--nodes` says otherwise.
+    pub(super) fn read_topology(
+        &mut self,
+        from_file: Option<&mut SettingsFile>,
+        nodes: usize,
+    ) -> Result<(), CommandError> {
+        let nodes = self.nodes.map_or(nodes, usize::from);
+        if let Some(topology) = &mut self.topology {
+            warn_once(topology.read_file(Path::new(""), nodes)?);
+        } else if let Some((file, path)) = from_file.zip(self.config.as_deref())
+            && let Some(topology) = &mut file.settings.topology
+        {
+            warn_once(topology.read_file(path.parent().unwrap_or(path), nodes)?);
+        }
+        Ok(())
+    }
+
+    /// Whether the options give the network a topology.
+    pub(super) const fn names_topology(&self) -> bool {
+        self.topology.is_some()
+    }
+
     /// Applies the options to `settings`. With `may_imply_pace`, `--seed` and `--api-port` choose
     /// blocks on demand, unless something else sets the pace.
     pub(super) fn apply(&self, mut settings: Settings, may_imply_pace: bool) -> Settings {
@@ -290,6 +322,7 @@ impl UpArgs {
             api_port: self.api_port.or(play.api_port),
         });
         settings.transport = self.transport.unwrap_or(settings.transport);
+        settings.topology = self.topology.clone().or(settings.topology);
         settings.payments = self.engine.payments.or(settings.payments);
         settings.regions = self.regions.clone().unwrap_or(settings.regions);
         settings.regions.retain(|region| region != "none");

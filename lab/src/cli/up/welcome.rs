@@ -27,6 +27,10 @@ pub(super) fn welcome(network: &Network, started: &UpReport, is_detached: bool) 
         text +=
             &format!("It is in era {era}, with {}.\n", description.chain.consensus.about().name);
     }
+    if let Some(topology) = &description.deployment.topology {
+        let gossip = description.deployment.gossip.name();
+        text += &format!("Its topology is {topology}, and its gossip is {gossip}.\n");
+    }
     if started.created && description.chain.params.contains_key("stakes") {
         text.extend(shares::line(&started.network).map(|line| line + "\n"));
     }

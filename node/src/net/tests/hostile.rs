@@ -39,13 +39,14 @@ async fn peer_with_gossip(node: &Node) -> (libp2p_stream::Control, libp2p_stream
     let gossip = control.accept(GOSSIPSUB).expect("the protocol is accepted only once");
     swarm.dial(node.address()).expect("the address is valid");
     while !matches!(swarm.select_next_some().await, SwarmEvent::ConnectionEstablished { .. }) {}
-    // Accept the node's streams and keep them open.
+    // Accept the node's streams, and keep each open until a frame arrives.
     tokio::spawn(async move {
-        let mut streams = Vec::new();
         loop {
             tokio::select! {
                 _ = swarm.select_next_some() => {}
-                Some((_, stream)) = accepted.next() => streams.push(stream),
+                Some((_, mut stream)) = accepted.next() => {
+                    tokio::spawn(async move { stream.read(&mut [0]).await });
+                }
             }
         }
     });
@@ -97,6 +98,18 @@ async fn invalid_frames_are_refused_and_valid_ones_still_accepted() {
     assert_eq!(refusal(&mut node).await, FrameRefusal::Malformed);
     send_bytes(&mut control, peer, FRAMES, &[2, 0, 0, 0, 7, 8]).await;
     assert_eq!(node.wait_frame().await, [7, 8]);
+}
+
+#[tokio::test]
+async fn the_driver_learns_that_frames_may_be_lost() {
+    let mut node = Node::new(&[]).await;
+    let mut control = hostile_peer(&node).await;
+    let _stream = control.open_stream(node.peer(), FRAMES).await.expect("a stream");
+    let up = |event| if let NetEvent::Up { peer, .. } = event { Some(peer) } else { None };
+    let other = node.wait("the peer to be up", up).await;
+    node.command(NetCommand::Send { to: vec![other], frame: [7].into() }).await;
+    let is_lost = |event| matches!(event, NetEvent::FramesLost { peer } if peer == other);
+    node.wait("a broken stream", |event| is_lost(event).then_some(())).await;
 }
 
 #[tokio::test]

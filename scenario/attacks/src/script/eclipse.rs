@@ -10,6 +10,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Control all connections of the merchant's node and show it a separate branch (Heilman \
             et al. 2015)",
     family: Family::DoubleSpend,
+    confirmations: None,
     models: &[Model::ECLIPSE],
     script: Script::DoubleSpend {
         needs: |target, _| {

@@ -9,6 +9,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Mine a block with the conflicting transaction before paying the merchant (Hal Finney, \
             2011); not with --sim",
     family: Family::DoubleSpend,
+    confirmations: Some(0),
     models: &[],
     script: Script::DoubleSpend {
         needs: |target, _| {

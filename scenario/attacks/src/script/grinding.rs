@@ -15,6 +15,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     name: "grinding",
     about: "Choose each block such that the attacker wins the next one, too",
     family: Family::Grinding,
+    confirmations: None,
     models: &[Model::GRINDING],
     script: Script::Rewards { needs: needs_stake, steps: |stage| Box::pin(steps(stage)) },
 };

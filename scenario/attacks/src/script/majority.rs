@@ -13,6 +13,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Mine a secret branch and release it when it has more work than the public one \
             (Nakamoto 2008, section 11; Rosenfeld 2014)",
     family: Family::DoubleSpend,
+    confirmations: None,
     models: &[Model::MAJORITY, Model::STAKE],
     script: Script::DoubleSpend {
         needs,

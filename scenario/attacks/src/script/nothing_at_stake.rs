@@ -14,6 +14,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     name: "nothing-at-stake",
     about: "Mint on every branch with the same stake",
     family: Family::NothingAtStake,
+    confirmations: None,
     models: &[],
     script: Script::Rewards { needs: needs_stake, steps: |stage| Box::pin(steps(stage)) },
 };

@@ -15,6 +15,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Pay the merchant, and then send a conflicting transaction with a higher fee to the \
             miners that replace by fee",
     family: Family::DoubleSpend,
+    confirmations: Some(0),
     models: &[Model::OUTBID],
     script: Script::DoubleSpend {
         needs,

@@ -16,6 +16,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Split the network and send one of the two transactions to each side; the heavier side \
             wins",
     family: Family::DoubleSpend,
+    confirmations: None,
     models: &[Model::PARTITION, Model::VALIDATORS],
     script: Script::DoubleSpend {
         needs,

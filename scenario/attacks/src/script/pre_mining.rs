@@ -15,6 +15,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Always mine a secret branch, and pay with the lead that it has at a given moment \
             (Sompolinsky and Zohar 2016)",
     family: Family::DoubleSpend,
+    confirmations: None,
     models: &[Model::PRE_MINING],
     script: Script::DoubleSpend {
         needs: |target, _| {

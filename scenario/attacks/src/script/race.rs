@@ -10,6 +10,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Send the payment to the merchant's node and, at the same time, the conflicting one to \
             all others (Karame et al. 2012)",
     family: Family::DoubleSpend,
+    confirmations: Some(0),
     models: &[Model::RACE],
     script: Script::DoubleSpend {
         needs: |target, params| {

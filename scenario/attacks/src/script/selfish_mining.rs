@@ -20,6 +20,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     name: "eyal-sirer",
     about: "Algorithm 1 of Eyal and Sirer 2014",
     family: Family::SelfishMining,
+    confirmations: None,
     models: &[Model::SELFISH_MINING],
     script: Script::Rewards { needs, steps: |stage| Box::pin(steps(stage)) },
 };
@@ -29,6 +30,7 @@ pub(super) static OPTIMAL: Strategy = Strategy {
     about: "The best policy of the decision process of Sapirshtein, Sompolinsky and Zohar 2016; \
             with --sim",
     family: Family::SelfishMining,
+    confirmations: None,
     models: &[Model::OPTIMAL_SELFISH_MINING],
     script: Script::None {
         reason: "`--strategy optimal` needs `--sim`, because its policy depends on `--gamma`, \

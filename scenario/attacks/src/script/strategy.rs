@@ -25,6 +25,8 @@ pub struct Strategy {
     pub about: &'static str,
     /// What the attacker is after.
     pub family: Family,
+    /// The merchant's confirmations against which it is known to work, if they are particular.
+    pub confirmations: Option<u64>,
     /// The models for its statistics; at most one for miners, stakers and validators each.
     pub models: &'static [&'static Model],
     pub(super) script: Script,

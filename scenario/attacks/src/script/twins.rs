@@ -22,6 +22,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "Run some validators twice, one copy on each side of a partition, so that both sides \
             make a block final (Bano et al. 2021)",
     family: Family::DoubleSpend,
+    confirmations: None,
     models: &[Model::VALIDATORS],
     script: Script::DoubleSpend {
         needs,

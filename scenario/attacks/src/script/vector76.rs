@@ -19,6 +19,7 @@ pub(super) static STRATEGY: Strategy = Strategy {
     about: "When the others find a block, send a secret block with the payment to the merchant \
             alone (vector76, 2011)",
     family: Family::DoubleSpend,
+    confirmations: Some(1),
     models: &[Model::VECTOR76],
     script: Script::DoubleSpend {
         needs,

@@ -218,3 +218,18 @@ fn topologies_are_read_from_toml() {
     let unknown = read("topology = { kind = 'complete', degree = 8 }");
     assert!(unknown.is_err_and(|message| message.contains("unknown field `degree`")));
 }
+
+#[test]
+fn a_line_a_star_and_a_list_have_the_links_of_their_names() {
+    let links = |topology| {
+        let graph = build(&topology, 4, 1).map_err(|error| error.to_string())?;
+        Ok::<_, String>(Vec::from_iter(graph.links()))
+    };
+    let list = |links: &[[u32; 2]]| Topology::List { links: links.to_vec() };
+    assert_eq!(links(Topology::Line {}), Ok(vec![(0, 1), (1, 2), (2, 3)]));
+    assert_eq!(links(Topology::Star {}), Ok(vec![(0, 1), (0, 2), (0, 3)]));
+    assert_eq!(links(list(&[[3, 1], [1, 3], [0, 2], [2, 1]])), Ok(vec![(0, 2), (1, 2), (1, 3)]));
+    for (wrong, named) in [([0, 4], "[0, 4]"), ([2, 2], "[2, 2]"), ([0, 1], "none to node 2")] {
+        assert!(links(list(&[wrong])).is_err_and(|error| error.ends_with(named)), "{wrong:?}");
+    }
+}

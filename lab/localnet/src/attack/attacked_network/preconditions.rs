@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use synod_node::api::types::ConnectionRole;
 use synod_node::config::Config;
 
 use super::{AttackedNetwork, POLL};
@@ -107,7 +108,7 @@ impl AttackedNetwork {
         if !has_validators {
             message += ", or reverse a payment here with `synod reorg`";
         }
-        Err(LocalnetError::InvalidRequest { message })
+        Err(LocalnetError::NoTimedBlocks { message })
     }
 
     /// Refuses a network with Byzantine nodes: their behaviour would distort the results.
@@ -133,7 +134,7 @@ impl AttackedNetwork {
                 let names: Vec<&str> = numbers.iter().map(|&number| self.name(number)).collect();
                 let message = format!(
                     "{} are connected to each other only through other nodes; attack a smaller \
-                     network",
+                     network, or one with more links",
                     names.join(", ")
                 );
                 return Err(LocalnetError::InvalidRequest { message });
@@ -152,7 +153,11 @@ impl AttackedNetwork {
                 .map_err(|error| LocalnetError::api(self.name(number), error))?;
             links.insert(
                 self.peer_id(number),
-                peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>(),
+                peers
+                    .into_iter()
+                    .filter(|peer| peer.role != ConnectionRole::Overlay)
+                    .map(|peer| peer.peer_id)
+                    .collect::<Vec<String>>(),
             );
         }
         let mut reached: BTreeSet<&String> = links.keys().take(1).collect();

@@ -34,6 +34,10 @@ impl Settings {
             let [expected, got] = [self, new].map(|it| it.consensus.about().name.to_owned());
             return contradiction("consensus", expected, got);
         }
+        if new.topology != self.topology {
+            let show = |it: &Self| it.topology.as_ref().map_or("none".into(), ToString::to_string);
+            return contradiction("topology", show(self), show(new));
+        }
         // Leave out the settings that name nodes: they may be added ones, which the settings do not
         // cover.
         let as_new = |it: &Self| {
@@ -41,6 +45,7 @@ impl Settings {
                 adversaries: BTreeMap::new(),
                 overlay: BTreeMap::new(),
                 replace_by_fee: Replacing::NONE,
+                topology: None,
                 ..it.clone()
             }
             .describe()

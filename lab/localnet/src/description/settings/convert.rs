@@ -9,6 +9,7 @@ use synod_scenario::config::{expand_stakes, takes_stakes};
 use super::{PlaySettings, Settings};
 use crate::description::chain::ChainDescription;
 use crate::description::check::check_counts;
+use crate::description::links::neighbours_in;
 use crate::description::nodes::{Node, Nodes};
 use crate::description::validators::Validators;
 use crate::description::{Deployment, Description, NodeId, Overlays};
@@ -18,10 +19,16 @@ impl Settings {
     /// Checks the settings, and describes a new network that has them.
     pub fn describe(&self) -> Result<Description, LocalnetError> {
         check_counts(self.nodes, self.light)?;
-        let node = |index| Node { light: self.is_light(index), ..Node::new(index) };
+        let graph = self.topology.as_ref().map(|it| it.graph(self.nodes)).transpose()?;
+        let node = |index| Node {
+            light: self.is_light(index),
+            neighbours: graph.as_ref().map(|graph| neighbours_in(graph, index)),
+            ..Node::new(index)
+        };
         let mut description =
             self.describe_with(NodeId::all().take(self.nodes).map(node).collect());
         description.take_adversaries(self)?;
+        description.check_relays()?;
         Ok(description)
     }
 
@@ -95,6 +102,7 @@ impl Settings {
     fn deployment(&self) -> Deployment {
         Deployment {
             transport: self.transport,
+            topology: self.topology.clone(),
             gossip: self.gossip,
             regions: self.regions.clone(),
             replace_by_fee: self.replace_by_fee.clone(),
@@ -140,6 +148,7 @@ impl Description {
             search: overlays.search,
             overlay: overlays.params,
             transport: deployment.transport,
+            topology: deployment.topology,
             gossip: deployment.gossip,
             regions: deployment.regions,
             replace_by_fee: deployment.replace_by_fee,
@@ -203,6 +212,7 @@ impl Description {
             for index in NodeId::all().take(new.nodes) {
                 changed.nodes[index].light = new.is_light(index);
             }
+            changed.check_relays()?;
         }
         changed.take_adversaries(&new)?;
         Ok(changed)

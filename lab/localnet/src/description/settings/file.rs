@@ -6,8 +6,8 @@ use synod_machine::text;
 use synod_node::config::ConfigError;
 use synod_scenario::input;
 
-use super::Settings;
 use super::consensus::Consensus;
+use super::{Gossip, Settings};
 use crate::error::LocalnetError;
 
 /// The settings file that `--config` names.
@@ -44,6 +44,7 @@ impl SettingsFile {
         Settings {
             name: self.choose("name", own.name, stored.name),
             nodes: self.choose("nodes", own.nodes, stored.nodes),
+            topology: self.choose("topology", own.topology, stored.topology),
             validators: self.choose("validators", own.validators, stored.validators),
             consensus: self.choose("consensus", own.consensus, stored.consensus),
             hash_rate: self.choose("hash_rate", own.hash_rate, stored.hash_rate),
@@ -67,6 +68,11 @@ impl SettingsFile {
     /// The engine, if the file names one.
     pub fn consensus(&self) -> Option<Consensus> {
         self.choose("consensus", Some(self.settings.consensus), None)
+    }
+
+    /// The gossip protocol, if the file names one.
+    pub fn gossip(&self) -> Option<Gossip> {
+        self.choose("gossip", Some(self.settings.gossip), None)
     }
 
     fn choose<T>(&self, name: &str, own: T, stored: T) -> T {

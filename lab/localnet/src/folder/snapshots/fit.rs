@@ -2,7 +2,8 @@
 //!
 //! Reverting to a snapshot keeps the current nodes, because the name of a removed node is never
 //! used again. A node that was added since the snapshot gets the chain and the cut links of a saved
-//! node. The transactions and files of a node that was removed since go to a remaining node.
+//! node, in a topology of a neighbour. The transactions and files of a node that was removed since
+//! go to a remaining node.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -65,6 +66,11 @@ pub(super) fn fit_to_nodes(
         return Err(LocalnetError::Check { what });
     }
     for &index in &added {
+        // In a topology, the chain of a node far away could cross a cut.
+        let mut neighbours = folder.nodes()[index].neighbours.iter().flatten().copied();
+        let is_ready = |it: &NodeId| faults.contains_key(it) && !folder.nodes()[*it].light;
+        let has_model = folder.nodes().can_link(index, model);
+        let model = if has_model { model } else { neighbours.find(is_ready).unwrap_or(model) };
         let path = store_in(folder, dir, index);
         copy_file(&store_in(folder, dir, model), &path)?;
         stores::open_store(folder, model, path, Store::open)?

@@ -27,7 +27,7 @@ use crate::network::Network;
 use crate::process::PeerState;
 use crate::query::connectivity::CONNECTIONS_MIN;
 use crate::query::reach::{self, ReachablePeer};
-use crate::query::witness;
+use crate::query::{partition, witness};
 
 /// Where new nodes join.
 pub(super) struct JoinedSide {
@@ -50,24 +50,36 @@ impl JoinedSide {
     }
 }
 
-/// Chooses the side that new nodes join. Fails if they could not catch up there.
+/// Chooses the side that new nodes join. Fails if they could not catch up there. `links` are their
+/// neighbours, if the network has a topology.
 pub(super) async fn choose_side(
     network: &Network,
     request: &NewNodes,
+    links: Option<&[NodeId]>,
 ) -> Result<JoinedSide, LocalnetError> {
     let is_running = network.running_count() > 0;
-    let beside = match &request.beside {
-        Some(name) => network.find(name)?,
-        None if is_running => network.find(&witness::witness(network).await?.name)?,
-        None => network.nodes().first(),
+    let some_links = links.filter(|links| links.len() < network.nodes().count());
+    let beside = match (&request.beside, some_links) {
+        (Some(name), _) => network.find(name)?,
+        (None, Some(links)) => network.ready(links).first().copied().unwrap_or(links[0]),
+        (None, None) if is_running => network.find(&witness::witness(network).await?.name)?,
+        (None, None) => network.nodes().first(),
     };
-    let faults = cuts_of(network, beside).await;
-    let lists = [&faults.cut, &faults.lost_to, &faults.lost_from];
+    let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
+    let all: BTreeMap<NodeId, Faults> = join_all(all).await.into_iter().collect();
+    let mut faults = cuts_of(network, &all, beside);
     let mut members = network.indices();
+    if let Some(links) = some_links {
+        // The links that were asked for work, even if they go round a cut.
+        faults.retain_cuts(|id| links.iter().all(|it| network.nodes()[*it].peer_id != *id));
+        let sides = partition::sides(network.nodes(), &all).into_iter();
+        members = sides.filter(|side| links.iter().any(|it| side.contains(it))).flatten().collect();
+    }
+    let lists = [&faults.cut, &faults.lost_to, &faults.lost_from];
     members.retain(|index| !lists.iter().any(|it| it.contains(&network.nodes()[*index].peer_id)));
     let mut side = JoinedSide { beside, members, contacts: vec![beside], goal: None, faults };
     if is_running {
-        find_contacts(network, &mut side, request.light).await?;
+        find_contacts(network, &mut side, request.light, some_links).await?;
     } else if !request.light && configs::configs(network)?.values().all(|it| it.prune || it.light) {
         let message = "all nodes prune their blocks, and only a running node can tell whether \
                            it still has them all; run `synod up` first";
@@ -108,9 +120,7 @@ pub(super) async fn cut_far_ends(
 }
 
 /// Returns a node's links that either end has cut, expressed as faults of that node alone.
-async fn cuts_of(network: &Network, index: NodeId) -> Faults {
-    let all = network.indices().into_iter().map(async |it| (it, last_faults(network, it).await));
-    let all: BTreeMap<NodeId, Faults> = join_all(all).await.into_iter().collect();
+fn cuts_of(network: &Network, all: &BTreeMap<NodeId, Faults>, index: NodeId) -> Faults {
     let id = &network.nodes()[index].peer_id;
     let merged = |own: &[String], far_end: fn(&Faults) -> &Vec<String>| {
         let mut ids: BTreeSet<String> = own.iter().cloned().collect();
@@ -152,17 +162,19 @@ async fn find_contacts(
     network: &Network,
     side: &mut JoinedSide,
     light: bool,
+    links: Option<&[NodeId]>,
 ) -> Result<(), LocalnetError> {
     let refuse = |message| Err(LocalnetError::InvalidRequest { message });
     let name = &network.nodes()[side.beside].name;
     // A node that is down may be the only link between two sides.
     if reach::reach(network, side.beside).await.is_err() {
-        return refuse(format!("{name} does not answer; name a running node with `--beside`"));
+        let option = if links.is_some() { "--link" } else { "--beside" };
+        return refuse(format!("{name} does not answer; name a running node with `{option}`"));
     }
     let asked =
         side.members.iter().map(async |&it| Some((it, reach::reach(network, it).await.ok()?)));
     let mut full = Vec::from_iter(join_all(asked).await.into_iter().flatten());
-    full.retain(|(_, peer)| !peer.status.light);
+    full.retain(|(index, peer)| !peer.status.light && links.is_none_or(|it| it.contains(index)));
     full.sort_by_key(|(_, peer)| Reverse(ChainRank::of(&peer.status)));
     let place = if side.is_apart() { format!(" on the side of {name}") } else { String::new() };
     let Some((node, best)) = full.first() else {

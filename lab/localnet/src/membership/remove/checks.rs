@@ -124,7 +124,7 @@ fn needs_work(description: &Description) -> bool {
 /// Finds two remaining nodes that are connected only through the nodes to remove.
 fn separated(description: &Description, plan: &Plan) -> Option<[NodeId; 2]> {
     let nodes = &description.nodes;
-    if nodes.values().all(|node| node.neighbours.is_none()) {
+    if !nodes.has_topology() {
         return None;
     }
     // A node that discovers peers may find more, but only these links are certain.
