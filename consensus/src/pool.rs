@@ -391,7 +391,9 @@ impl PaymentPool {
     /// transactions may depend on them. Any of them may be an accepted transaction that was removed
     /// from disk, so none is dropped for want of room.
     fn return_disconnected(&mut self, store: &ChainStore, out: &mut Effects) {
-        let txs = core::mem::take(&mut self.disconnected).into_iter().rev();
+        let mut txs = core::mem::take(&mut self.disconnected);
+        txs.reverse();
+        self.mempool.check_signatures_ahead(store.state(), store.rules(), &txs);
         for id in self.mempool.revalidate(store.state(), store.rules(), txs, |_| true).returned {
             self.note_arrival(store, id);
             if let Some(tx) = self.mempool.get(&id).cloned() {
@@ -405,6 +407,7 @@ impl PaymentPool {
     fn add_all(&mut self, store: &ChainStore, mut txs: Vec<Tx>, out: &mut Effects) {
         loop {
             let count = txs.len();
+            self.mempool.check_signatures_ahead(store.state(), store.rules(), &txs);
             txs.retain(|tx| self.add(store, tx.clone(), true, out).is_err());
             if txs.is_empty() || txs.len() == count {
                 self.has_all_open &= txs.is_empty();

@@ -237,6 +237,11 @@ impl Mempool {
         self.by_fee_rate().map(|(_, tx)| tx)
     }
 
+    /// Returns all transactions in any order, which is faster than [`iter`](Mempool::iter).
+    pub fn unordered(&self) -> impl Iterator<Item = &Tx> + '_ {
+        self.entries.iter().map(|entry| &entry.tx)
+    }
+
     /// Returns the number of transactions.
     pub fn len(&self) -> usize {
         self.entries.len()
@@ -449,7 +454,8 @@ impl Mempool {
         count < self.limits.payments_max && bytes <= self.limits.bytes_max
     }
 
-    fn first_conflict(&self, tx: &Tx) -> Option<(OutPoint, TxId)> {
+    /// Returns the first UTXO of `tx` that a transaction in the mempool spends, and that spender.
+    pub fn first_conflict(&self, tx: &Tx) -> Option<(OutPoint, TxId)> {
         tx.inputs.iter().find_map(|input| Some((input.coin, self.spender(&input.coin)?)))
     }
 }

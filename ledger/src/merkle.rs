@@ -20,6 +20,34 @@ pub fn root(leaves: &[Bytes<32>]) -> Bytes<32> {
     hash_root(leaves.len() as u64, level.first().unwrap_or(&Bytes::ZERO))
 }
 
+/// A whole tree, which gives many proofs without hashing again.
+#[derive(Clone, Debug)]
+pub struct Tree {
+    /// The leaves, and then each level above them.
+    levels: Vec<Vec<Bytes<32>>>,
+}
+
+impl Tree {
+    /// Hashes the tree over `leaves`.
+    pub fn new(leaves: Vec<Bytes<32>>) -> Self {
+        let above = |level: &Vec<Bytes<32>>| (level.len() > 1).then(|| next_level(level));
+        Self { levels: core::iter::successors(Some(leaves), above).collect() }
+    }
+
+    /// Returns the leaves.
+    pub fn leaves(&self) -> &[Bytes<32>] {
+        &self.levels[0]
+    }
+
+    /// Returns the proof for the leaf at `index`, if there is one.
+    pub fn proof(&self, index: usize) -> Option<Proof> {
+        self.leaves().get(index)?;
+        let sibling = |(up, level): (usize, &Vec<_>)| level.get((index >> up) ^ 1).copied();
+        let siblings = self.levels.iter().enumerate().filter_map(sibling).collect();
+        Some(Proof { index: index as u64, leaves: self.leaves().len() as u64, siblings })
+    }
+}
+
 /// A proof that a leaf is at a certain position of a Merkle tree.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proof {
@@ -35,16 +63,7 @@ pub struct Proof {
 impl Proof {
     /// Creates the proof for the leaf at `index`. Panics if `leaves` has no such leaf.
     pub fn new(leaves: &[Bytes<32>], index: usize) -> Self {
-        assert!(index < leaves.len(), "the index must be that of a leaf");
-        let mut level = leaves.to_vec();
-        let mut position = index;
-        let mut siblings = Vec::new();
-        while level.len() > 1 {
-            siblings.extend(level.get(position ^ 1));
-            level = next_level(&level);
-            position /= 2;
-        }
-        Self { index: index as u64, leaves: leaves.len() as u64, siblings }
+        Tree::new(leaves.to_vec()).proof(index).expect("the index must be that of a leaf")
     }
 
     /// Returns whether `leaf` is at position `index` of the tree with this root.

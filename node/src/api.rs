@@ -75,6 +75,8 @@ pub struct Api {
     era_rules: Arc<validity::EraCache>,
     /// The blocks off the main chain.
     forks: Arc<forks::ForkIndex>,
+    /// The blocks in which transactions were looked up.
+    opened: Arc<lookup::OpenedBlocks>,
     /// Permits for concurrent reads.
     readers: Arc<Semaphore>,
     /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all
@@ -132,6 +134,7 @@ pub fn router(
         gate: watch::Sender::default(),
         era_rules: Arc::default(),
         forks: Arc::default(),
+        opened: Arc::default(),
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };

@@ -140,9 +140,9 @@ pub struct FullChainView<'a> {
 }
 
 impl FullChainView<'_> {
-    /// Clones the unconfirmed transactions, for use on another thread.
+    /// Clones the unconfirmed transactions, in any order, for use on another thread.
     pub fn pending(&self) -> Vec<Tx> {
-        self.mempool.iter().cloned().collect()
+        self.mempool.unordered().cloned().collect()
     }
 }
 

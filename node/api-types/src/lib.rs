@@ -61,7 +61,7 @@ pub use transactions::{
     AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,
     CoinInfo, CoinPage, CoinRef, ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo,
     MempoolEntry, MempoolInfo, MempoolPage, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo,
-    RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo,
+    RawTransaction, RepliesInfo, StakeInfo, SubmitQuery, SubmitRequest, Submitted, TransactionInfo,
 };
 
 /// The time limit for a request's headers, from the start of the connection or the end of the

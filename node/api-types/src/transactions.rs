@@ -261,11 +261,15 @@ pub struct CoinPage {
     /// `tip` fit together, apart from pending transactions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip: Option<u64>,
+    /// If true, lists and counts only the UTXOs that are mature and that no pending transaction
+    /// spends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spendable: Option<bool>,
 }
 
 impl From<AddressQuery> for CoinPage {
     fn from(AddressQuery { coins }: AddressQuery) -> Self {
-        Self { coins, skip: None }
+        Self { coins, ..Self::default() }
     }
 }
 
@@ -439,6 +443,17 @@ pub struct ConflictInfo {
     pub seen: TxId,
 }
 
+/// The query of `POST /v1/transactions`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(deny_unknown_fields)]
+pub struct SubmitQuery {
+    /// If true, and a transaction that is already pending spends one of the UTXOs, the node only
+    /// answers `tx_conflict`: it replaces nothing, and records no double spend. This is for a
+    /// wallet whose list of UTXOs may be out of date. Simultaneous requests can both pass.
+    pub if_unspent: Option<bool>,
+}
+
 /// The body of `POST /v1/transactions`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -545,6 +560,10 @@ pub struct HistoryEntry {
     pub id: TxId,
     /// What the address received, less what it spent, in base units. Negative if it paid.
     pub amount: i64,
+    /// The transaction's fee in base units, if the address has paid.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u64>)]
+    pub fee: Option<Amount>,
     /// The other side: who was paid, or who paid. Empty for a block's reward, and if the address
     /// paid itself.
     #[schema(value_type = Vec<String>)]

@@ -13,8 +13,8 @@ use synod_node::api::extract::{PathParam, QueryParams};
 use synod_node::api::history::{self, TxPlace};
 use synod_node::api::types::{
     AddressInfo, BatchOutcome, BatchRequest, CoinPage, ConflictedList, ConflictedQuery, ErrorBody,
-    HistoryPage, HistoryQuery, MempoolInfo, MempoolPage, RawTransaction, Spenders, SubmitRequest,
-    Submitted,
+    HistoryPage, HistoryQuery, MempoolInfo, MempoolPage, RawTransaction, Spenders, SubmitQuery,
+    SubmitRequest, Submitted,
 };
 use synod_node::api::{Api, LongAnswer, balance, conflicted, lookup, submit, views};
 use synod_node::handle::{ChainView, View};
@@ -27,6 +27,7 @@ use crate::status;
     post,
     path = "/v1/transactions",
     tag = "transactions",
+    params(SubmitQuery),
     request_body = SubmitRequest,
     responses(
         (status = 202, description = "The transaction is on this node's disk", body = Submitted),
@@ -102,9 +103,11 @@ pub(crate) async fn address(
     PathParam(address): PathParam<Address>,
     QueryParams(page): QueryParams<CoinPage>,
 ) -> Result<LongAnswer, Failure> {
-    let first = usize::try_from(page.skip.unwrap_or_default()).unwrap_or(usize::MAX);
-    let page =
-        first..first.saturating_add(page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize);
+    let listing = balance::Listing {
+        skip: usize::try_from(page.skip.unwrap_or_default()).unwrap_or(usize::MAX),
+        count: page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize,
+        is_spendable: page.spendable == Some(true),
+    };
     // Only a settled node has UTXOs, pending transactions and a snapshot on disk that belong
     // together. The UTXOs are read on another thread, with a clone that shares memory with the
     // original. They are read again if the replica replaces them meanwhile.
@@ -117,11 +120,10 @@ pub(crate) async fn address(
     for _ in 0..ATTEMPTS_MAX {
         if let Some((state, chain, pending)) = api.handle.query(read_view).await?? {
             let archive = api.handle.archive();
-            let page = page.clone();
             let info = api.scan(move || {
                 let coins = balance::coins_of(&*archive, &state, &address)?;
                 Ok(coins.map(|coins| {
-                    views::address(&state, chain.rules(), &coins, &pending, address, page)
+                    balance::address(&state, chain.rules(), &coins, &pending, address, listing)
                 }))
             });
             if let Some(info) = info.await? {

@@ -131,7 +131,7 @@ fn pending_entries(full: &FullChainView<'_>, address: Address) -> Vec<HistoryEnt
 
 fn pending_spenders(full: &FullChainView<'_>, id: TxId) -> Vec<Spender> {
     let mut spenders = Vec::new();
-    for tx in full.mempool.iter() {
+    for tx in full.mempool.unordered() {
         for input in tx.inputs.iter().filter(|input| input.coin.tx == id) {
             spenders.push(Spender { output: input.coin.index, tx: tx.id(), height: None });
         }

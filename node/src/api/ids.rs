@@ -50,7 +50,7 @@ fn transactions(view: &View<'_>) -> impl Iterator<Item = TxId> {
     let pending = full.into_iter().flat_map(|full| {
         let noticed = full.mempool.conflicts().flat_map(|it| [it.kept, it.seen.id()]);
         let displaced = full.recent.displaced_transactions().into_iter().map(|tx| tx.id());
-        full.mempool.ids().chain(noticed).chain(displaced)
+        full.mempool.unordered().map(Tx::id).chain(noticed).chain(displaced)
     });
     // The index does not have the genesis.
     let recent =

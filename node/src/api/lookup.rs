@@ -6,6 +6,7 @@
 //! and after the disk has caught up.
 
 mod double_spends;
+mod opened;
 mod status;
 
 use std::collections::BTreeSet;
@@ -19,6 +20,8 @@ use synod_ledger::{
 };
 
 pub use self::double_spends::double_spends;
+use self::opened::OpenedBlock;
+pub(super) use self::opened::OpenedBlocks;
 pub use self::status::{progress, refused, transaction, would_replace};
 use super::client::ErrorCode;
 use super::error::Failure;
@@ -133,6 +136,26 @@ impl BlockPosition {
         }
         let id = self.id;
         read_flushed(api, move |archive| archive.undo(&id)).await
+    }
+
+    /// Prepares the block for lookups. Returns `Ok(None)` if it is not on disk yet, and an error if
+    /// it was pruned.
+    async fn open(&self, api: &Api) -> Result<Option<Arc<OpenedBlock>>, Failure> {
+        if let Some(opened) = api.opened.get(self.id) {
+            return Ok(Some(opened));
+        }
+        let undo = self.undo(api).await?;
+        let (position, archive) = (self.clone(), api.handle.archive());
+        let opening = api.read(move || {
+            let block = position.body(&*archive)?;
+            Ok(block.map(|block| Arc::new(OpenedBlock::new(block, undo.as_deref()))))
+        });
+        let Some(opened) = opening.await? else {
+            let failure = self.missing(Failure::unsettled);
+            return if failure == Failure::unsettled() { Ok(None) } else { Err(failure) };
+        };
+        api.opened.offer(&opened);
+        Ok(Some(opened))
     }
 
     /// Why the block is neither in memory nor on disk: it was pruned if it is old enough for that,
@@ -253,10 +276,8 @@ pub(super) async fn find_transaction(
                 }));
             }
             Some(FoundTx::InBlock { block, index }) if settled || block.confirmations > 0 => {
-                let archive = api.handle.archive();
-                let undo = block.undo(api).await?;
-                let describe = move || in_block(&*archive, &block, undo.as_deref(), id, index);
-                if let Some(info) = api.read(describe).await? {
+                let opened = block.open(api).await?;
+                if let Some(info) = opened.and_then(|it| in_block(&it, &block, id, index)) {
                     return Ok(Some(TransactionInfo { replies, taken_back, ..info }));
                 }
                 // The block is still being written to disk.
@@ -445,20 +466,16 @@ pub fn conflicted(tx: &Tx) -> TransactionInfo {
     }
 }
 
-/// Describes a transaction in a block. Returns `Ok(None)` if the block is not on disk yet, and an
-/// error if it was pruned.
+/// Describes the transaction at the leaf `index` of a block.
 fn in_block(
-    archive: &dyn Archive,
+    opened: &OpenedBlock,
     position: &BlockPosition,
-    undo: Option<&Undo>,
     id: TxId,
     index: u32,
-) -> Result<Option<TransactionInfo>, Failure> {
-    let Some(block) = position.body(archive)? else {
-        let failure = position.missing(Failure::unsettled);
-        return if failure == Failure::unsettled() { Ok(None) } else { Err(failure) };
-    };
-    let mut info = match (index as usize).checked_sub(1) {
+) -> Option<TransactionInfo> {
+    let block = &opened.block;
+    let is_confirmed = position.confirmations > 0;
+    let info = match (index as usize).checked_sub(1) {
         None => TransactionInfo {
             id,
             payment: None,
@@ -466,30 +483,27 @@ fn in_block(
             bytes: synod_machine::wire::encoded_len(block.coinbase()) as u64,
             ..conflicted(&Tx::from(synod_ledger::Payment::default()))
         },
-        Some(payment_index) => match block.payments().get(payment_index) {
-            Some(tx) => conflicted(tx),
-            None => return Ok(None),
-        },
+        Some(at) => {
+            let tx = block.payments().get(at)?;
+            let amounts = opened.spent_by(at).filter(|_| is_confirmed);
+            with_amounts(conflicted(tx), tx, amounts.unwrap_or_default())
+        }
     };
-    if position.confirmations == 0 {
+    if !is_confirmed {
         // The transaction is only on a losing branch and not in the mempool, so its UTXOs are spent
         // or missing on the main chain.
-        return Ok(Some(info));
+        return Some(info);
     }
-    info.status = TransactionStatus::Confirmed;
-    info.confirmations = position.confirmations;
-    info.is_final = position.is_final;
-    info.block = Some(position.id);
-    info.height = Some(position.height);
-    info.index = Some(index);
-    info.proof = views::proof(&block, index);
-    let Some(tx) = (index as usize).checked_sub(1).and_then(|index| block.payments().get(index))
-    else {
-        return Ok(Some(info));
-    };
-    let amounts =
-        undo.and_then(|undo| views::spent_amounts(&block, undo, index)).unwrap_or_default();
-    Ok(Some(with_amounts(info, tx, &amounts)))
+    Some(TransactionInfo {
+        status: TransactionStatus::Confirmed,
+        confirmations: position.confirmations,
+        is_final: position.is_final,
+        block: Some(position.id),
+        height: Some(position.height),
+        index: Some(index),
+        proof: opened.proof(index as usize),
+        ..info
+    })
 }
 
 /// The number of recent blocks to search in memory, which is as many as a replica keeps there.

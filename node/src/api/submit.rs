@@ -9,8 +9,8 @@ use synod_ledger::{Tx, TxError};
 
 use super::client::ErrorCode;
 use super::error::Failure;
-use super::extract::Body;
-use super::types::{BatchOutcome, BatchRequest, SubmitRequest, Submitted};
+use super::extract::{Body, QueryParams};
+use super::types::{BatchOutcome, BatchRequest, SubmitQuery, SubmitRequest, Submitted};
 use super::{Api, BATCH_BYTES_MAX, lookup};
 use crate::handle::{Acknowledged, ChainView, SubmitError};
 
@@ -39,11 +39,15 @@ pub fn decode(text: &str) -> Result<Tx, Failure> {
 
 async fn submit(
     State(api): State<Api>,
+    QueryParams(query): QueryParams<SubmitQuery>,
     Body(request): Body<SubmitRequest>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let result = async {
         let _admission = api.admit()?;
         let tx = decode(&request.transaction)?;
+        if query.if_unspent == Some(true) {
+            check_unspent(&api, &tx).await?;
+        }
         let result = api.handle.submit(tx.clone()).await;
         accept_if_confirmed(&api, &tx, result).await
     };
@@ -83,6 +87,19 @@ async fn submit_batch(
         }
     }));
     Ok(Json(outcomes.await))
+}
+
+/// Refuses a transaction if another pending one spends one of its UTXOs.
+async fn check_unspent(api: &Api, tx: &Tx) -> Result<(), Failure> {
+    let own = tx.clone();
+    let conflict = api.handle.query(move |view| match &view.chain_view {
+        ChainView::Full(full) => full.mempool.first_conflict(&own),
+        ChainView::Light(_) => None,
+    });
+    match conflict.await? {
+        Some((coin, kept)) if kept != tx.id() => Err(TxError::Conflict { coin, kept }.into()),
+        Some(_) | None => Ok(()),
+    }
 }
 
 /// Turns the refusal of a transaction that is already confirmed into success. The mempool refuses

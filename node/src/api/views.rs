@@ -2,26 +2,25 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_dht::search::Item;
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Coin, Coinbase, Conflict,
-    Evidence, Genesis, Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal,
-    SharedHeader, Signature, State, Tx, TxInput, Undo, merkle,
+    Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Coinbase, Conflict, Evidence,
+    Genesis, Header, Height, Mempool, OutPoint, Output, Seal, SharedHeader, Signature, Tx, TxInput,
+    Undo,
 };
 
 use super::eras;
 use super::lookup::BlockPosition;
 use super::types::{
-    AddressInfo, BlockIds, BlockInfo, BlockQuery, BlockSummary, BlockTransaction, CertifiedBlock,
-    ChainInfo, CoinInfo, CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo,
-    EvidenceInfo, FinalBlock, InputInfo, ItemInfo, MempoolEntry, MempoolInfo, MempoolPage,
-    MempoolSize, NodeStatus, OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo,
-    SealKind, StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
+    BlockIds, BlockInfo, BlockQuery, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo,
+    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo, EvidenceInfo,
+    FinalBlock, InputInfo, ItemInfo, MempoolEntry, MempoolInfo, MempoolPage, MempoolSize,
+    NodeStatus, OutputInfo, PaymentInfo, RepliesInfo, RoundInfo, SealInfo, SealKind, StakeHeader,
+    Status, TreeNode, ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
@@ -310,24 +309,6 @@ const fn coin_ref(coin: &OutPoint) -> CoinRef {
     CoinRef { tx: coin.tx, index: coin.index }
 }
 
-/// The Merkle proof of the leaf at `index`.
-pub(super) fn proof(block: &Block, index: u32) -> Option<ProofInfo> {
-    let leaves = block.leaves();
-    let leaf = *leaves.get(index as usize)?;
-    let merkle::Proof { index, leaves, siblings } = merkle::Proof::new(&leaves, index as usize);
-    Some(ProofInfo { index, leaves, siblings, leaf })
-}
-
-/// The amounts that the transaction at leaf `index` spends. The block's undo data has the UTXOs of
-/// all inputs, in order.
-pub(super) fn spent_amounts(block: &Block, undo: &Undo, index: u32) -> Option<Vec<Amount>> {
-    let position = (index as usize).checked_sub(1)?;
-    let tx = block.payments().get(position)?;
-    let earlier_inputs: usize = block.payments()[..position].iter().map(|tx| tx.inputs.len()).sum();
-    let spent = undo.spent.get(earlier_inputs..earlier_inputs + tx.inputs.len())?;
-    Some(spent.iter().map(|(_, coin)| coin.output.amount).collect())
-}
-
 /// The amounts that a pending transaction spends.
 pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<Amount>> {
     let amount = |TxInput { coin, .. }: &TxInput| match full.mempool.get(&coin.tx) {
@@ -341,79 +322,6 @@ pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<A
 pub(super) fn fee(tx: &Tx, spent: &[Amount]) -> Option<Amount> {
     let outputs_total = Amount::checked_sum(tx.outputs.iter().map(|output| output.amount))?;
     Amount::checked_sum(spent.iter().copied())?.checked_sub(outputs_total)
-}
-
-/// The balance of `address` in `state`, where it owns the UTXOs `confirmed`, and after the
-/// unconfirmed transactions `pending`.
-pub fn address(
-    state: &State,
-    rules: &Rules,
-    confirmed: &[(OutPoint, Coin)],
-    pending: &[Tx],
-    address: Address,
-    page: Range<usize>,
-) -> AddressInfo {
-    let spent: BTreeSet<OutPoint> =
-        pending.iter().flat_map(|tx| tx.inputs.iter().map(|input| input.coin)).collect();
-    let next = state.height().next();
-    let info = |outpoint: &OutPoint, output: &Output, coin: Option<&Coin>| CoinInfo {
-        tx: outpoint.tx,
-        index: outpoint.index,
-        amount: output.amount,
-        height: coin.map(|coin| coin.height),
-        coinbase: coin.is_some_and(|coin| coin.coinbase),
-        // Plain outputs of unconfirmed transactions can be spent at once.
-        mature: match (output.kind, coin) {
-            (OutputKind::Plain, None) => true,
-            (OutputKind::Plain | OutputKind::Unbonding, Some(coin)) => {
-                coin.spendable_from(rules) <= next
-            }
-            (OutputKind::Stake, _) | (OutputKind::Unbonding, None) => false,
-        },
-        kind: output.kind,
-        pending: coin.is_none(),
-        spent_by_pending: spent.contains(outpoint),
-    };
-    let confirmed =
-        confirmed.iter().map(|(outpoint, coin)| info(outpoint, &coin.output, Some(coin)));
-    let created =
-        pending.iter().flat_map(Tx::created_outputs).filter(|(_, output)| output.to == address);
-    let mut coins: Vec<CoinInfo> =
-        confirmed.chain(created.map(|(outpoint, output)| info(&outpoint, &output, None))).collect();
-    let sum = |keep: &dyn Fn(&CoinInfo) -> bool| {
-        let amounts = coins.iter().filter(|coin| keep(coin)).map(|coin| coin.amount);
-        Amount::checked_sum(amounts).expect("the supply fits into an amount")
-    };
-    let balance = sum(&|coin| !coin.pending);
-    let spendable = sum(&|coin| !coin.pending && coin.mature && !coin.spent_by_pending);
-    let immature = sum(&|coin| !coin.pending && !coin.mature);
-    let pending_in = sum(&|coin| coin.pending && !coin.spent_by_pending);
-    let pending_out = sum(&|coin| !coin.pending && coin.spent_by_pending);
-    let stake = rules.stake.map(|_| StakeInfo {
-        locked: state.stake_of(&address),
-        counting: state.eligible_stake(&address),
-        unlocking: sum(&|coin| coin.kind == OutputKind::Unbonding && !coin.pending && !coin.mature),
-        total: state.stake_total(),
-        lost_at: state.last_slashed_at(&address),
-    });
-    coins.sort_unstable_by_key(|coin| (Reverse(coin.amount), coin.tx, coin.index));
-    let coins_total = coins.len() as u64;
-    let coins = coins.into_iter().skip(page.start).take(page.len()).collect();
-    let height = state.height();
-    let tip = state.tip();
-    AddressInfo {
-        address,
-        balance,
-        spendable,
-        immature,
-        pending_in,
-        pending_out,
-        height,
-        tip,
-        coins,
-        coins_total,
-        stake,
-    }
 }
 
 /// Describes the mempool, with at most `limit` transactions. The caller adds the

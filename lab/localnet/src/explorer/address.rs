@@ -97,7 +97,7 @@ impl Explorer {
             before.as_ref().and_then(|before| before.strip_prefix(PENDING_CURSOR)?.parse().ok());
         let before = before.filter(|_| skip_pending.is_none());
         let query = &HistoryQuery { limit: Some(PAGE_ROWS), before };
-        let page = CoinPage { coins: Some(PAGE_ROWS), skip: Some(skip.into()) };
+        let page = CoinPage { coins: Some(PAGE_ROWS), skip: Some(skip.into()), spendable: None };
         let poll = &self.poll;
         let (funds, histories, losers) = tokio::join!(
             poll.ask_each(poll.full(), |peer| peer.client.coins(address, page).err_into().boxed()),

@@ -107,9 +107,7 @@ async fn read(peer: &ReachablePeer, address: Address) -> Result<Option<History>,
     let mut entries = Vec::new();
     let is_pruned = loop {
         let page = peer.history_page(address, &query).await?;
-        for listed in page.transactions {
-            entries.push(entry(peer, listed, account.height).await);
-        }
+        entries.extend(page.transactions.into_iter().map(|listed| entry(listed, account.height)));
         query.before = page.next;
         if query.before.is_none() {
             break page.pruned_up_to.is_some();
@@ -149,7 +147,7 @@ async fn read(peer: &ReachablePeer, address: Address) -> Result<Option<History>,
 }
 
 /// A transaction of a block above `tip` counts as pending.
-async fn entry(peer: &ReachablePeer, listed: HistoryEntry, tip: Height) -> Entry {
+fn entry(listed: HistoryEntry, tip: Height) -> Entry {
     let kind = match listed {
         HistoryEntry { coinbase: true, height: Some(Height::GENESIS), .. } => Kind::Genesis,
         HistoryEntry { coinbase: true, .. } => Kind::Reward,
@@ -157,11 +155,6 @@ async fn entry(peer: &ReachablePeer, listed: HistoryEntry, tip: Height) -> Entry
         _ if listed.amount < 0 => Kind::Sent,
         _ => Kind::Received,
     };
-    let mut fee = None;
-    if matches!(kind, Kind::Internal | Kind::Sent) {
-        // The fee stays empty if its block was pruned meanwhile.
-        fee = peer.client.transaction(listed.id).await.ok().and_then(|info| info.fee);
-    }
     let height = listed.height.filter(|height| *height <= tip);
     Entry {
         id: Some(listed.id),
@@ -172,7 +165,7 @@ async fn entry(peer: &ReachablePeer, listed: HistoryEntry, tip: Height) -> Entry
         confirmations: height.map_or(0, |height| tip.0 - height.0 + 1),
         amount: if height.is_some() { listed.amount } else { 0 },
         unconfirmed_amount: height.is_none().then_some(listed.amount),
-        fee,
+        fee: listed.fee.filter(|_| kind != Kind::Received),
         others: listed.others,
     }
 }

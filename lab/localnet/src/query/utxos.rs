@@ -37,7 +37,11 @@ impl ReachablePeer {
         let mut utxos = Vec::new();
         loop {
             let count = (limit - utxos.len()).min(COINS_MAX as usize);
-            let page = CoinPage { coins: Some(count as u32), skip: Some(utxos.len() as u64) };
+            let page = CoinPage {
+                coins: Some(count as u32),
+                skip: Some(utxos.len() as u64),
+                spendable: None,
+            };
             let info = self.client.coins(address, page).await.map_err(|error| self.error(error))?;
             let is_last = info.coins.len() < COINS_MAX as usize;
             utxos.extend(info.coins.into_iter().take(count));

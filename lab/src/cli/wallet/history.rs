@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use serde::Serialize;
 use serde_json::json;
+use synod_ledger::Address;
 use synod_localnet::folder::files;
 use synod_localnet::mine::format_time;
 use synod_localnet::query::history::{self, Entry, History, Status};
@@ -24,6 +26,15 @@ pub(in crate::cli) struct HistoryArgs {
     csv: Option<PathBuf>,
     #[command(flatten)]
     peer: PeerArg,
+}
+
+/// The result of `wallet history`.
+#[derive(Serialize)]
+struct HistoryReport<'a> {
+    address: Address,
+    peer: &'a str,
+    #[serde(flatten)]
+    history: &'a History,
 }
 
 const COLUMNS: [&str; 11] = [
@@ -54,20 +65,17 @@ pub(super) async fn run(context: &Context, args: HistoryArgs) -> Result<(), Comm
     if history.is_partial {
         write_remark("warning", "older transactions that have lost to a double spend are missing");
     }
-    let rows = rows(context, &history);
-    let mut value = json!(history);
-    value["address"] = json!(address);
-    value["peer"] = json!(peer.name);
+    let rows = || rows(context, &history);
+    let report = HistoryReport { address, peer: &peer.name, history: &history };
     match &args.csv {
-        Some(_) if to_stdout => context.shell.print_verbatim(csv_text(&rows).trim_end()),
+        Some(_) if to_stdout => context.shell.print_verbatim(csv_text(&rows()).trim_end()),
         Some(path) => {
-            files::write(path, csv_text(&rows).as_bytes())?;
+            files::write(path, csv_text(&rows()).as_bytes())?;
             let file = escape::line(&path.to_string_lossy()).into_owned();
-            context
-                .shell
-                .result(&value, || format!("wrote {} to {file}", counted(rows.len(), "row")));
+            let count = counted(history.entries.len(), "row");
+            context.shell.result(&report, || format!("wrote {count} to {file}"));
         }
-        None => context.shell.result(&value, || table(context, rows)),
+        None => context.shell.result(&report, || table(context, rows())),
     }
     Ok(())
 }
@@ -77,7 +85,8 @@ fn rows(context: &Context, history: &History) -> Vec<[String; 11]> {
     let mut balance = 0;
     let row = |entry: &Entry| {
         balance += entry.amount;
-        let others = entry.others.iter().map(|it| names.get(it).cloned().unwrap_or(it.to_string()));
+        let others =
+            entry.others.iter().map(|it| names.get(it).cloned().unwrap_or_else(|| it.to_string()));
         let word = |value: serde_json::Value| value.as_str().unwrap_or_default().to_owned();
         let cells = [
             entry.time_unix_ms.map(|time_unix_ms| format_time(ChainTime { time_unix_ms })),

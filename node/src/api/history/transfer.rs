@@ -73,11 +73,17 @@ impl Transfer {
         Some(HistoryEntry {
             id: self.id,
             amount: received.unwrap_or(0) - paid.unwrap_or(0),
+            fee: paid.and_then(|_| self.fee()),
             others: BTreeSet::from_iter(others).into_iter().collect(),
             coinbase: self.inputs.is_empty(),
             height,
             time_unix_ms: self.time_unix_ms,
         })
+    }
+
+    fn fee(&self) -> Option<Amount> {
+        let sum = |side: &[(Address, Amount)]| Amount::checked_sum(side.iter().map(|it| it.1));
+        sum(&self.inputs)?.checked_sub(sum(&self.outputs)?)
     }
 }
 
