@@ -312,6 +312,7 @@ export class Network {
    * @returns {Promise<any>}
    */
   async synod(...words) {
+    for (const node of this.nodes) node.forgetCoins();
     const result = await this.#run(words);
     await this.refresh();
     return result;

@@ -1,8 +1,8 @@
 /** The HTTP API of a node. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { follow, readTip } from "./events.js";
+import { INPUTS_MAX, Purse } from "./purse.js";
 import { ApiError, Transport, isConnectionError, isTemporary, timeoutError } from "./transport.js";
-import { choose } from "./wallet.js";
 
 export { ApiError };
 
@@ -30,6 +30,8 @@ export class Node {
   #transport;
   /** @type {string[]} */
   #acknowledged = [];
+  /** @type {Map<string, Purse>} */
+  #purses = new Map();
 
   /**
    * `timeoutMs` is the limit for a request with all its attempts, 30 s by default. `token` is that
@@ -140,26 +142,42 @@ export class Node {
    * @param {bigint} [fee]
    */
   async payMany(wallet, recipients, fee) {
-    const amount = recipients.reduce((total, [, value]) => total + value, 0n);
-    const { chain } = await this.status();
-    fee ??= BigInt(chain.fee_min);
+    // While the purse is out, other calls fill their own.
+    const remembered = this.#purses.get(wallet.address);
+    this.#purses.delete(wallet.address);
+    for (const [to] of recipients) this.#purses.delete(to);
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const coins = choose(await this.coins(wallet.address), amount + fee);
-      const payment = wallet.payMany(chain.id, coins, recipients, fee);
-      const request = paymentRequest("/v1/transactions", payment);
+      const purse = attempt === 0 && remembered?.isUsable() ? remembered : await this.#fillPurse(wallet.address);
+      let payment, request;
       try {
+        payment = purse.pay(wallet, recipients, fee);
+        request = paymentRequest("/v1/transactions?if_unspent=true", payment);
         // A known transaction is somebody else's, unless an earlier attempt arrived.
-        if (!(await this.#submit(request)).known || request.isInDoubt) return payment.id;
+        if (!(await this.#submit(request)).known || request.isInDoubt) {
+          this.#purses.set(wallet.address, purse);
+          return payment.id;
+        }
       } catch (error) {
-        if (request.isInDoubt) throw Object.assign(/** @type {Error} */ (error), { payment });
-        const code = error instanceof ApiError ? error.code : "";
-        if (!["tx_conflict", "tx_missing_coin"].includes(code)) throw error;
+        if (request?.isInDoubt) throw Object.assign(/** @type {Error} */ (error), { payment });
+        if (!mayBeOutdated(error, purse === remembered)) throw error;
       }
     }
     throw new ApiError(409, {
       code: "tx_conflict",
       message: `other transactions spent the chosen UTXOs ${ATTEMPTS} times`,
     });
+  }
+
+  async #fillPurse(/** @type {string} */ address) {
+    return new Purse((await this.status()).chain, await this.#address(address, `coins=${INPUTS_MAX}&spendable=true`));
+  }
+
+  /**
+   * Makes the next `pay` of each wallet read its UTXOs, and so choose as a new client would. A
+   * payment is right without this, but may have other inputs, and thus another id.
+   */
+  forgetCoins() {
+    this.#purses.clear();
   }
 
   /**
@@ -178,6 +196,7 @@ export class Node {
    * @returns {Promise<{ id: string, known: boolean }>}
    */
   submitWithReceipt(payment) {
+    this.forgetCoins();
     return this.#submit(paymentRequest("/v1/transactions", payment));
   }
 
@@ -358,6 +377,7 @@ export class Node {
    * @returns {Promise<Block[]>}
    */
   async mine(blocks = 1, to) {
+    if (to) this.#purses.delete(to);
     return (await this.send("POST", "/v1/mine", { blocks, ...(to && { to }) })).blocks;
   }
 
@@ -370,6 +390,7 @@ export class Node {
    * @returns {Promise<Block[]>}
    */
   async reorganise(depth, payment) {
+    this.forgetCoins();
     const { height } = await this.status();
     const { id: parent } = await this.send("GET", `/v1/blocks/${height - depth}`);
     const payments = payment ? [payment.transaction] : [];
@@ -383,4 +404,14 @@ const getRequest = (path) => ({ method: "GET", path, isIdempotent: true });
 /** @type {(path: string, payment: Payment) => Request} */
 function paymentRequest(path, { transaction }) {
   return { method: "POST", path, body: { transaction }, isIdempotent: true };
+}
+
+/**
+ * Whether a payment that has failed may succeed with the UTXOs that the node lists now.
+ * @type {(error: unknown, isRemembered: boolean) => boolean}
+ */
+function mayBeOutdated(error, isRemembered) {
+  if (!(error instanceof ApiError)) return isRemembered && error instanceof RangeError;
+  const isSpent = ["tx_conflict", "tx_missing_coin"].includes(error.code);
+  return isSpent || (isRemembered && [409, 422].includes(error.status));
 }

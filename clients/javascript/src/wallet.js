@@ -83,22 +83,6 @@ export class Wallet {
   }
 }
 
-/**
- * Chooses the fewest UTXOs that suffice, the largest first.
- * @param {Coin[]} available
- * @param {bigint} needed
- */
-export function choose(available, needed) {
-  const largest = available.toSorted((left, right) => Number(right.amount - left.amount) || (left.tx < right.tx ? -1 : 1));
-  const enough = largest.findIndex((_, last) => sum(largest.slice(0, last + 1)) >= needed);
-  if (enough < 0) throw new RangeError(`the wallet can spend ${sum(available)}, but ${needed} are needed`);
-  if (enough >= INPUTS_MAX) throw new RangeError(`more than ${INPUTS_MAX} UTXOs would be needed; combine them first`);
-  return largest.slice(0, enough + 1);
-}
-
-/** The maximum number of UTXOs that one transaction can spend. */
-const INPUTS_MAX = 512;
-
 const sum = (/** @type {Coin[]} */ list) => list.reduce((total, coin) => total + coin.amount, 0n);
 
 function number(/** @type {bigint} */ value) {

@@ -64,6 +64,11 @@ export class Node {
      */
     payMany(wallet: Wallet, recipients: [string, bigint][], fee?: bigint): Promise<string>;
     /**
+     * Makes the next `pay` of each wallet read its UTXOs, and so choose as a new client would. A
+     * payment is right without this, but may have other inputs, and thus another id.
+     */
+    forgetCoins(): void;
+    /**
      * Submits a transaction and returns its id. The node has it on its disk then.
      * @param {Payment} payment
      * @returns {Promise<string>}

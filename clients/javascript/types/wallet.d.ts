@@ -6,12 +6,6 @@
  */
 export function coins(amount: string | number): bigint;
 /**
- * Chooses the fewest UTXOs that suffice, the largest first.
- * @param {Coin[]} available
- * @param {bigint} needed
- */
-export function choose(available: Coin[], needed: bigint): Coin[];
-/**
  * Writes the 20 bytes of an address as bech32m text (BIP 350).
  * @param {Uint8Array} payload
  */

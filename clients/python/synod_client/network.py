@@ -186,6 +186,8 @@ class Network:
     def synod(self, *arguments: str | int | os.PathLike[str]) -> Any:
         """Runs a command of `synod` on this network, such as `"fund", "bob", 100`, and returns its
         result."""
+        for node in self.nodes:
+            node.forget_coins()
         result = self._run(*arguments)
         self.refresh()
         return result

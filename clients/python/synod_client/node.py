@@ -11,9 +11,10 @@ from typing import Any
 from urllib.parse import quote, urlencode
 
 from .events import Events
+from .purse import Purse
 from .transport import CONNECTION_ERRORS, Request, Transport, is_temporary
 from .transport import ApiError as ApiError
-from .wallet import Address, Coin, Payment, Wallet, choose
+from .wallet import INPUTS_MAX, Address, Coin, Payment, Wallet
 
 PAGE = 10_000
 """The maximum number of UTXOs that one answer lists."""
@@ -53,6 +54,7 @@ class Node:
     def __init__(self, address: str, timeout: float = 30, *, token: str | None = None) -> None:
         self._transport = Transport(address, timeout, token)
         self._acknowledged: deque[str] = deque(maxlen=ACKNOWLEDGED_MAX)
+        self._purses: dict[Address, Purse] = {}
 
     def get(self, path: str, **query: Any) -> Any:
         """Sends a `GET` request to any route, and returns the parsed answer."""
@@ -113,27 +115,44 @@ class Node:
         self, wallet: Wallet, recipients: Sequence[tuple[Address, int]], fee: int | None = None
     ) -> str:
         """Like `pay`, with one transaction for several pairs of an address and an amount."""
-        amount = sum(value for _, value in recipients)
-        chain = self.status()["chain"]
-        fee = chain["fee_min"] if fee is None else fee
-        for _ in range(ATTEMPTS):
-            spent = choose(self.coins(wallet.address), amount + fee)
-            payment = wallet.pay_many(chain["id"], spent, recipients, fee)
-            request = _payment_request("/v1/transactions", payment)
+        # While the purse is out, other threads fill their own. So no lock is needed.
+        remembered = self._purses.pop(wallet.address, None)
+        for to, _ in recipients:
+            self._purses.pop(to, None)
+        for attempt in range(ATTEMPTS):
+            if remembered and attempt == 0 and remembered.is_usable():
+                purse = remembered
+            else:
+                purse = self._fill_purse(wallet.address)
+            request = None
             try:
+                payment = purse.pay(wallet, recipients, fee)
+                request = _payment_request("/v1/transactions?if_unspent=true", payment)
                 # A known transaction is somebody else's, unless an earlier attempt arrived.
                 if not self._submit(request)["known"] or request.is_in_doubt:
+                    self._purses[wallet.address] = purse
                     return payment.id
             except Exception as error:
-                if request.is_in_doubt:
+                if request and request.is_in_doubt:
                     vars(error)["payment"] = payment
                     raise
-                code = error.code if isinstance(error, ApiError) else None
-                if code not in ("tx_conflict", "tx_missing_coin"):
+                is_refused = request is None or isinstance(error, ApiError)
+                if not (is_refused and _may_be_outdated(error, purse is remembered)):
                     raise
         raise ApiError(
             409, "tx_conflict", f"other transactions spent the chosen UTXOs {ATTEMPTS} times"
         )
+
+    def _fill_purse(self, address: Address) -> Purse:
+        path = f"/v1/addresses/{_segment(address)}"
+        return Purse(self.status()["chain"], self.get(path, coins=INPUTS_MAX, spendable="true"))
+
+    def forget_coins(self) -> None:
+        """Makes the next `pay` of each wallet read its UTXOs, and so choose as a new client would.
+
+        A payment is right without this, but may have other inputs, and thus another id.
+        """
+        self._purses.clear()
 
     def submit(self, payment: Payment) -> str:
         """Submits a transaction and returns its id. The node has it on its disk then."""
@@ -142,6 +161,7 @@ class Node:
     def submit_with_receipt(self, payment: Payment) -> dict[str, Any]:
         """Like `submit`, but returns the `id` and whether the node had the transaction already
         (`known`), pending or confirmed. Then nothing more is paid."""
+        self.forget_coins()
         answer: dict[str, Any] = self._submit(_payment_request("/v1/transactions", payment))
         return answer
 
@@ -303,6 +323,8 @@ class Node:
     def mine(self, blocks: int = 1, to: Address | None = None) -> list[Block]:
         """Makes blocks at once, on a network with blocks on demand. Unlike `Network.mine`, it does
         not wait for the transactions of other nodes."""
+        if to:
+            self._purses.pop(to, None)
         request: dict[str, Any] = {"blocks": blocks} | ({"to": to} if to else {})
         return _blocks(self.send("POST", "/v1/mine", request))
 
@@ -310,6 +332,7 @@ class Node:
         """Replaces the last `depth` blocks by a longer branch. Their transactions wait for a block
         again, unless `payment` spends the same UTXOs. With proof of stake, call a node that has
         made none of these blocks."""
+        self.forget_coins()
         parent = self.get(f"/v1/blocks/{self.height() - depth}")["id"]
         payments = [payment.transaction] if payment else []
         request = {"blocks": depth + 1, "parent": parent, "payments": payments}
@@ -318,6 +341,14 @@ class Node:
 
 def _blocks(answer: dict[str, Any]) -> list[Block]:
     return [Block(block["id"], block["height"]) for block in answer["blocks"]]
+
+
+def _may_be_outdated(error: Exception, is_remembered: bool) -> bool:
+    """Whether a payment that has failed may succeed with the UTXOs that the node lists now."""
+    if not isinstance(error, ApiError):
+        return is_remembered and isinstance(error, ValueError)
+    is_spent = error.code in ("tx_conflict", "tx_missing_coin")
+    return is_spent or (is_remembered and error.status in (409, 422))
 
 
 def _payment_request(path: str, payment: Payment) -> Request:

@@ -7,6 +7,7 @@ import secrets
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import lru_cache
 
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
@@ -96,21 +97,6 @@ class Wallet:
         )
 
 
-def choose(available: Iterable[Coin], needed: int) -> list[Coin]:
-    """Chooses the fewest UTXOs that suffice, the largest first."""
-    chosen: list[Coin] = []
-    for coin in sorted(available, key=lambda coin: (-coin.amount, coin.tx, coin.index))[
-        :INPUTS_MAX
-    ]:
-        if sum(coin.amount for coin in chosen) >= needed:
-            break
-        chosen.append(coin)
-    total = sum(coin.amount for coin in chosen)
-    if total < needed:
-        raise ValueError(f"the wallet can spend {total}, but {needed} are needed")
-    return chosen
-
-
 def _number(value: int) -> bytes:
     if value < 251:
         return bytes([value])
@@ -146,6 +132,7 @@ def encode_address(payload: bytes) -> Address:
     return f"{_PREFIX}1" + "".join(_CHARACTERS[digit] for digit in digits)
 
 
+@lru_cache(maxsize=1024)
 def decode_address(address: Address) -> bytes:
     """Reads the 20 bytes of an address, and refuses mistyped ones."""
     prefix, _, text = (

@@ -15,7 +15,7 @@ from synod_client import ApiError, Network, Node, Wallet, simulate, transport
 ALICE = Wallet.seeded(1, "alice")
 STATUS = Mock.answer({"height": 3, "tip": "aa", "chain": {"id": "00" * 8, "fee_min": 1}})
 COIN = {"tx": "11" * 32, "index": 0, "amount": 100, "mature": True, "spent_by_pending": False}
-COINS = Mock.answer({"coins": [COIN]})
+COINS = Mock.answer({"immature": 0, "coins": [COIN]})
 MINED = Mock.answer({"blocks": []})
 
 
