@@ -6,33 +6,43 @@ use std::time::{Duration, Instant};
 
 use crate::error::LocalnetError;
 
-/// The polling interval and the time limit of one wait. The limit counts from the creation of this
-/// value.
+/// The pauses and the time limit of one wait. The limit counts from the creation of this value.
+///
+/// A pause is a share of the time that has passed, within its bounds. So a short wait ends soon
+/// after its condition holds, and a long one costs little.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Poll {
     start: Instant,
     limit: Duration,
-    interval: Duration,
+    pause_min: Duration,
+    pause_max: Duration,
 }
 
 impl Poll {
     pub(crate) fn within(limit: Duration) -> Self {
-        Self { start: Instant::now(), limit, interval: POLL }
+        Self { start: Instant::now(), limit, pause_min: PAUSE_MIN, pause_max: POLL }
     }
 
     pub(crate) fn endless() -> Self {
         Self::within(Duration::MAX)
     }
 
-    /// Sets the time between two checks.
+    /// Makes all pauses equally long.
     pub(crate) const fn every(self, interval: Duration) -> Self {
-        Self { interval, ..self }
+        Self { pause_min: interval, pause_max: interval, ..self }
     }
 
-    /// Lengthens the interval if each check queries many nodes, so that the requests do not slow
+    /// Sets the longest pause.
+    pub(crate) const fn slowing_to(self, pause_max: Duration) -> Self {
+        Self { pause_max, ..self }
+    }
+
+    /// Lengthens the pauses if each check queries many nodes, so that the requests do not slow
     /// the nodes down.
     pub(crate) fn for_nodes(self, count: usize) -> Self {
-        self.every(self.interval.max(INTERVAL_PER_NODE * count as u32))
+        let pause = PAUSE_PER_NODE * count as u32;
+        let pause_min = self.pause_min.max(pause.saturating_sub(PAUSE_PER_NODE));
+        Self { pause_min, pause_max: self.pause_max.max(pause), ..self }
     }
 
     /// Waits until `is_reached` returns `true`. Returns `false` if the time limit passes first.
@@ -51,7 +61,7 @@ impl Poll {
             if self.is_overdue() {
                 return false;
             }
-            std::thread::sleep(self.interval);
+            std::thread::sleep(self.pause_after(self.start.elapsed()));
         }
         true
     }
@@ -68,7 +78,11 @@ impl Poll {
 
     /// Sleeps until the next check, even if the time is over.
     pub(crate) async fn pause(&self) {
-        tokio::time::sleep(self.interval).await;
+        tokio::time::sleep(self.pause_after(self.start.elapsed())).await;
+    }
+
+    fn pause_after(&self, waited: Duration) -> Duration {
+        (waited / 8).min(self.pause_max).max(self.pause_min)
     }
 
     pub(crate) fn is_overdue(&self) -> bool {
@@ -94,13 +108,27 @@ pub(crate) async fn lock(file: &File) -> io::Result<()> {
     }
 }
 
-/// The default interval for polling files and processes.
+/// The longest pause, by default.
 pub(crate) const POLL: Duration = Duration::from_millis(50);
-const INTERVAL_PER_NODE: Duration = Duration::from_millis(10);
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+const PAUSE_PER_NODE: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pauses_grow_with_the_wait_unless_they_are_fixed() {
+        let poll = Poll::endless();
+        let pauses = |poll: Poll| {
+            [0, 80, 8_000].map(|it| poll.pause_after(Duration::from_millis(it)).as_millis())
+        };
+        assert_eq!(pauses(poll), [1, 10, 50]);
+        assert_eq!(pauses(poll.slowing_to(4 * POLL)), [1, 10, 200]);
+        assert_eq!(pauses(poll.every(POLL)), [50, 50, 50]);
+        assert_eq!(pauses(poll.for_nodes(1)), [1, 10, 50]);
+        assert_eq!(pauses(poll.for_nodes(20)), [190, 190, 200]);
+    }
 
     #[tokio::test]
     async fn a_wait_looks_once_more_than_it_sleeps_and_at_least_once() {

@@ -188,6 +188,7 @@ async fn send_faults(network: &Network, indices: &[NodeId]) -> Result<(), Localn
 /// moment, and has no API yet.
 async fn wait_started(network: &Network, index: NodeId) {
     Poll::within(START_TIME_MAX)
+        .every(poll::POLL)
         .until(|| !matches!(network.state(index), PeerState::Starting { .. }))
         .await;
 }

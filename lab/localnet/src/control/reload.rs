@@ -8,7 +8,7 @@ use synod_node::api::client::ClientError;
 
 use crate::description::NodeId;
 use crate::network::Network;
-use crate::poll::Poll;
+use crate::poll::{POLL, Poll};
 use crate::process::PeerState;
 
 /// A running node that has not applied a change to its files.
@@ -41,7 +41,7 @@ pub async fn reload_nodes(network: &Network) -> Vec<StaleNode> {
 }
 
 async fn reload_node(network: &Network, index: NodeId) -> Option<StaleNode> {
-    let poll = Poll::within(RELOAD_TIME_MAX);
+    let poll = Poll::within(RELOAD_TIME_MAX).every(POLL);
     let client = network.client_with_timeout(index, RELOAD_TIME_MAX);
     while network.state(index).is_active() {
         let result = tokio::select! {

@@ -27,7 +27,8 @@ pub async fn wait_ready(
     limit: Duration,
     mut on_ready: impl FnMut(usize),
 ) -> Result<(), LocalnetError> {
-    let poll = Poll::within(limit);
+    // A look at a process is cheaper than a request.
+    let poll = Poll::within(limit).for_nodes(indices.len().div_ceil(10));
     let mut unready = indices.to_vec();
     loop {
         unready.retain(|index| !matches!(network.state(*index), PeerState::Ready(_)));

@@ -35,6 +35,15 @@ pub(crate) fn description_with_params(folder: &Folder) -> Result<Description, Lo
 /// until the system has released its memory. On a busy machine, that is long after the process has
 /// disappeared from the process list.
 pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[NodeId]) {
+    Poll::within(PORTS_GRACE).until(|| are_ports_free(folder, indices)).await;
+}
+
+/// Like [`wait_for_ports`], for code that cannot await.
+pub(crate) fn wait_for_ports_blocking(folder: &Folder, indices: &[NodeId]) {
+    Poll::within(PORTS_GRACE).until_blocking(|| are_ports_free(folder, indices));
+}
+
+fn are_ports_free(folder: &Folder, indices: &[NodeId]) -> bool {
     let transport = folder.description().deployment.transport;
     let is_free = |&index: &NodeId| {
         let entry = &folder.nodes()[index];
@@ -42,7 +51,7 @@ pub(crate) async fn wait_for_ports(folder: &Folder, indices: &[NodeId]) {
             .and(ports::check_free(entry.ip(), entry.api_port, Transport::Tcp))
             .is_ok()
     };
-    Poll::within(PORTS_GRACE).until(|| folder.own(indices).iter().all(is_free)).await;
+    folder.own(indices).iter().all(is_free)
 }
 
 /// Reads the configurations of all nodes, which users may have edited.

@@ -395,7 +395,9 @@ async fn wait_confirmed(
     wait: ConfirmationWait,
     mut on_confirmations: impl FnMut(&ReachablePeer, u64),
 ) -> Result<TransactionInfo, LocalnetError> {
-    let poll = Poll::within(wait.timeout).every(POLL);
+    let poll = Poll::within(wait.timeout);
+    // A light client searches an overlay for each answer.
+    let poll = if peer.status.light { poll.every(POLL) } else { poll.slowing_to(POLL) };
     let mut has_moved = false;
     loop {
         let waiting = wait_at(peer, tx, has_moved, wait, poll, &mut on_confirmations);

@@ -35,7 +35,7 @@ pub async fn wait_connected(
     limit: Duration,
     mut on_change: impl FnMut(Connectivity),
 ) -> Result<(), LocalnetError> {
-    let poll = Poll::within(limit).every(POLL).for_nodes(indices.len());
+    let poll = Poll::within(limit).slowing_to(POLL).for_nodes(indices.len());
     let cuts = cuts(network, indices).await;
     let sides = partition::sides(network.nodes(), &cuts);
     let needed = |index: NodeId| match network.nodes()[index].neighbours {
@@ -114,7 +114,7 @@ pub async fn wait_reconnected(
     indices: &[NodeId],
     limit: Duration,
 ) -> Vec<NodeId> {
-    let poll = Poll::within(limit.min(RECONNECT_TIME_MAX)).every(POLL);
+    let poll = Poll::within(limit.min(RECONNECT_TIME_MAX)).slowing_to(POLL);
     loop {
         let mut cuts = cuts(network, &network.ready(&network.indices())).await;
         cuts.retain(|_, faults| !fault_files::are_more_than_cuts(faults));
@@ -197,7 +197,7 @@ pub(crate) const CONNECTIONS_MIN: usize = 3;
 /// The longest wait for a restarted node to reconnect. The node may never find the others, for
 /// example if it has lost their addresses with its store.
 const RECONNECT_TIME_MAX: Duration = Duration::from_secs(20);
-/// The interval between requests to the nodes.
+/// The longest pause between requests to the nodes.
 const POLL: Duration = Duration::from_millis(200);
 
 /// Whether every node can be reached from the first node. A connection counts if at least one of

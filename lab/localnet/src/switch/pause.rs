@@ -176,10 +176,12 @@ impl Drop for Pause<'_> {
     /// Errors are ignored, because `synod status` shows a node that is down.
     fn drop(&mut self) {
         let poll = Poll::within(STOP_GRACE);
-        for index in mem::take(&mut self.stopping) {
+        let stopping = mem::take(&mut self.stopping);
+        for &index in &stopping {
             poll.until_blocking(|| self.network.has_ended(index));
             let _ = change::kill_own(self.network, index);
         }
+        configs::wait_for_ports_blocking(self.network, &stopping);
         let _ = self.start();
         for index in mem::take(&mut self.to_pause) {
             if self.network.state(index).pid().is_none() {

@@ -34,8 +34,8 @@ pub async fn wait_caught_up(
     let Some(mut goal) = addition.goal else { return Ok(Vec::new()) };
     let indices = &addition.indices;
     let mut progress = 0;
-    let renewed = || Poll::within(limit).for_nodes(indices.len());
-    let mut poll = renewed();
+    let pace = Poll::endless().for_nodes(indices.len());
+    let mut poll = Poll::within(limit);
     let mut next_check = Poll::within(Duration::ZERO);
     loop {
         // A revert or a reset makes the chain shorter.
@@ -60,14 +60,14 @@ pub async fn wait_caught_up(
             let fetched = fetched(network, goal, &statuses).await;
             if fetched > progress {
                 progress = fetched;
-                poll = renewed();
+                poll = Poll::within(limit);
             } else if poll.is_overdue() {
                 let name = &network.nodes()[late].name;
                 let what = format!("waiting until {name} has a peer and block {}", goal.height.0);
                 return Err(poll.timed_out(what, processes::log_tail(network, late)));
             }
         }
-        poll.pause().await;
+        pace.pause().await;
     }
 }
 
