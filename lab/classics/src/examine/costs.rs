@@ -106,3 +106,22 @@ fn estimate_figure(figure: &str, findings: &[Finding]) -> (f64, Interval) {
 
 /// It gives intervals of 95 %.
 const SIGNIFICANCE_LEVEL: f64 = 0.05;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The tables of these classics end earlier, because their largest sizes take seconds.
+    #[test]
+    fn the_formulas_hold_at_the_largest_size() {
+        let largest: [(&str, &[usize]); 4] =
+            [("can", &[1_024]), ("pastry", &[1_024]), ("swim", &[256]), ("tapestry", &[1_024])];
+        for (name, values) in largest {
+            let classic = crate::find(name).expect(name);
+            let fewer_seeds = |cost: &Cost| Cost { values, seeds: cost.seeds.div_ceil(3), ..*cost };
+            let costs = Vec::from_iter(classic.costs.iter().map(fewer_seeds));
+            let tables = measure_all(classic, &costs, 1, &|| false);
+            assert!(tables.iter().all(CostTable::holds), "{name}: {tables:?}");
+        }
+    }
+}

@@ -49,7 +49,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     ..Classic::USUAL
 };
 
-const SIZES: Cost = Cost { values: &[4, 16, 64, 256], ..Cost::EXACT };
+const SIZES: Cost = Cost { values: &[4, 16, 64], ..Cost::EXACT };
 /// The paper's T′: at least three round trips.
 const PERIOD: Duration = DELAY_MAX.saturating_mul(7);
 /// The paper's k.

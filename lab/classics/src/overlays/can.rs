@@ -32,6 +32,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             formula: "at most (d/4) n^(1/d), with d = 2",
             theory: |n| n.sqrt() / 2.0,
             bound: Bound::AtMost,
+            values: SIZES,
             ..HOPS
         },
         Cost {
@@ -39,12 +40,15 @@ pub(crate) const CLASSIC: Classic = Classic {
             theory: |n| libm::pow(n, 0.25),
             bound: Bound::AtMost,
             options: "--set d=4",
+            values: SIZES,
             ..HOPS
         },
     ],
     run: simulate::<Node<CanRouting>>,
     ..LOOKUPS
 };
+
+const SIZES: &[usize] = &[16, 64, 256];
 
 /// CAN as a search protocol.
 pub type Can = HashTable<CanRouting>;

@@ -19,8 +19,9 @@ pub(super) const LOOKUPS: Classic = Classic {
     ..Classic::USUAL
 };
 
+/// Among fewer nodes, the leaves alone find most keys, and the formulas of prefixes do not hold.
 pub(super) const HOPS: Cost =
-    Cost { figure: "hops", values: &[64, 256, 1_024], seeds: 3, ..Cost::EXACT };
+    Cost { figure: "hops", values: &[64, 128, 256], seeds: 3, ..Cost::EXACT };
 
 /// By then the tables are complete, and all records have been published through them.
 const SETTLED: Duration = ms(70_000);
