@@ -9,18 +9,12 @@ COLUMNS_MAX = 100
 MISSING = "\N{EN DASH}"
 
 
-def paragraph(text: str, columns_max: int = COLUMNS_MAX) -> str:
+def paragraph(text: str) -> str:
     # A no-break space keeps a code span, or a number and its unit, in one line.
     joined = " ".join(text.split())
     joined = re.sub(r"`[^`]*`|\d %", lambda found: found[0].replace(" ", "\xa0"), joined)
-    lines = textwrap.fill(joined, columns_max, break_long_words=False, break_on_hyphens=False)
+    lines = textwrap.fill(joined, COLUMNS_MAX, break_long_words=False, break_on_hyphens=False)
     return lines.replace("\xa0", " ")
-
-
-def notes(texts: list[str]) -> list[str]:
-    """A list with an item for each text, or no block if there is none."""
-    items = ["- " + paragraph(text, COLUMNS_MAX - 2).replace("\n", "\n  ") for text in texts]
-    return ["\n".join(items)] if items else []
 
 
 def commands(*lines: str) -> str:
@@ -45,10 +39,6 @@ def read_rows(text: str) -> list[dict[str, str]]:
         header, _, *body = map(entries, lines.splitlines())
         rows += [dict(zip(header, row, strict=True)) for row in body]
     return rows
-
-
-def capitalised(text: str) -> str:
-    return text[:1].upper() + text[1:]
 
 
 def number(value: float | None, unit: str = "", digits: int = 3) -> str:

@@ -16,28 +16,25 @@ OVERLAYS = {
     "superpeer": "superpeers",
     "index": "central index",
 }
-METRICS = {
-    "messages_per_question": "Messages of a search",
-    "hops": "Hops",
-    "upkeep_messages_per_peer_second": "Maintenance messages of a node in a second",
-}
 
 
 def against_nodes(summary: Json, entry: Callable[[Json, str], str]) -> list[str]:
-    """A table for each metric, with a row for each overlay and a column for each size."""
+    """Each overlay's messages for a search at each size, and its hops at the largest."""
     cells = {}
     for cell in summary["cells"]:
         axes = labels(summary, cell["values"])
         cells[axes["mode"], int(axes["peers"])] = cell
     sizes = sorted({size for _, size in cells})
-    tables = []
-    for metric, title in METRICS.items():
-        rows = [
-            [name, *(entry(cells[mode, size], metric) for size in sizes)]
-            for mode, name in OVERLAYS.items()
+    rows = [
+        [
+            name,
+            *(entry(cells[mode, size], "messages_per_question") for size in sizes),
+            entry(cells[mode, sizes[-1]], "hops"),
         ]
-        tables.append(table([title, *(f"{size:,} nodes" for size in sizes)], rows))
-    return tables
+        for mode, name in OVERLAYS.items()
+    ]
+    header = ["Messages of a search", *(f"{size:,} nodes" for size in sizes)]
+    return [table([*header, f"Hops, {sizes[-1]:,} nodes"], rows)]
 
 
 def figure(cell: Json, metric: str) -> str:
@@ -54,8 +51,7 @@ def measure_real(program: Program) -> Json:
 
 
 def real_blocks(summary: Json) -> list[str]:
-    method = """The same searches run once on real nodes. A round of maintenance takes 1 s there, so
-        its traffic does not compare with the table above. The figures in brackets are from the
+    method = """The same searches run once on real nodes. The figures in brackets are from the
         simulation of the same run."""
     return [commands(f"synod {REAL}"), paragraph(method), *against_nodes(summary, with_simulated)]
 

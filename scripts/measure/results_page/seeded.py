@@ -5,7 +5,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from .markdown import MISSING, capitalised, commands, notes, number, paragraph, seconds, table
+from .markdown import MISSING, commands, number, paragraph, seconds, table
 from .part import Json, Part, Section
 from .program import STORE, Program
 
@@ -90,15 +90,24 @@ def mean(cell: Json, metric: str) -> float | None:
 
 
 def costs(summary: Json) -> list[str]:
-    """The report's measured figures with their setting, and the cost of a year."""
+    """Three measured figures and the cost of a year, with the setting and the prices."""
     opening = summary["answer"]["opening"]
-    measured = [*report_table(opening["table"]), paragraph(opening["conditions"])]
-    return [*measured, paragraph(opening["year"]["caption"] + ":"), *report_table(opening["year"])]
+    measured = ["Engine", "Median client latency", "Bytes per node and second", "Chain per day"]
+    year = ["Resources used", "Interest forgone on stake"]
+    rows = zip(columns(opening["table"], measured), columns(opening["year"], year), strict=True)
+    header = [*measured, *(f"{title}, a year" for title in year)]
+    prices = opening["year"]["notes"][0]
+    return [
+        table(header, (left + right for left, right in rows)),
+        *map(paragraph, [opening["conditions"], prices]),
+    ]
 
 
 def real_chains(summary: Json) -> list[str]:
-    """The table that the report opens with, and all published points."""
+    """What was simulated, and all published points."""
     answer = summary["answer"]
+    header = ["Chain", "Time to finality", "Sent by a node", "At a load of", "Our nodes"]
+    header += ["Real size"]
     rows = [
         [
             point["cell"][0],
@@ -111,38 +120,34 @@ def real_chains(summary: Json) -> list[str]:
         for point in group["points"]
     ]
     return [
+        table(header, columns(answer["opening"]["table"], header)),
         paragraph(answer["opening"]["conditions"]),
-        *report_table(answer["opening"]["table"]),
         paragraph("These are the published and derived points, with times in seconds:"),
         table(["Chain", "Metric", "Published", "Simulated", "Verdict"], rows),
     ]
 
 
-def report_table(source: Json) -> list[str]:
-    header = [capitalised(column["title"]) for column in source["columns"]]
-    rows = [[entry["text"] for entry in row["entries"]] for row in source["rows"]]
-    if any("family" in row for row in source["rows"]):
-        header.insert(1, "Family")
-        for entries, row in zip(rows, source["rows"], strict=True):
-            entries.insert(1, row.get("family", MISSING))
-    return [table(header, rows), *notes(source["notes"])]
+def columns(source: Json, titles: list[str]) -> list[list[str]]:
+    """The rows of a report's table, with only these columns."""
+    known = [column["title"].lower() for column in source["columns"]]
+    places = [known.index(title.lower()) for title in titles]
+    return [[row["entries"][place]["text"] for place in places] for row in source["rows"]]
 
 
 def capacities(summary: Json) -> list[str]:
+    limits = dict(columns(summary["answer"]["opening"]["table"], ["Engine", "Limited by"]))
+
     def row(cell: Json) -> list[str]:
-        knee = cell["figures"].get("knee")
+        engine, knee = labels(summary, cell["values"])["engine"], cell["figures"].get("knee")
         return [
-            f"`{labels(summary, cell['values'])['engine']}`",
+            f"`{engine}`",
             f"{number(knee['low'])} to {number(knee['high'], 'tx/s')}" if knee else MISSING,
             seconds(mean(cell, "client_latency_p50")),
-            seconds(mean(cell, "client_latency_p99")),
-            number(mean(cell, "bytes_per_payment")),
+            limits[engine],
         ]
 
-    header = ["Engine", "Capacity", "Median latency", "99th percentile", "Bytes a transaction"]
-    opening = summary["answer"]["opening"]
-    remarks = notes(opening["table"]["notes"] + opening["cautions"])
-    return [table(header, map(row, summary["cells"])), *remarks]
+    header = ["Engine", "Capacity", "Median latency", "Limited by"]
+    return [table(header, map(row, summary["cells"]))]
 
 
 def gossip_costs(summary: Json) -> list[str]:
@@ -236,21 +241,22 @@ THROUGHPUT = Comparison(
     minutes=15,
     method="""Ten validators are in five regions of AWS, on machines with 32 cores and 10 Gbit/s.
         Transactions have 512 bytes, and nothing checks or executes them. A search finds the
-        capacity, the highest rate that an engine sustains, to within a fifth. The other columns
-        are measured at 70 % of its lower end. Each figure is from {runs}.""",
+        capacity, the highest rate that an engine sustains, to within a fifth. The latency is
+        measured at 70 % of its lower end. The largest window of a connection and a worker's speed
+        are fitted to published runs. Each figure is from {runs}.""",
     tables=capacities,
 )
 CONSENSUS = Comparison(
     name="consensus",
     minutes=1,
-    method="""All engines get the same transactions over the same links. `synod compare scaling`
-        has other loads and sizes.""",
+    method="""All engines get the same transactions over the same links. The report has further
+        columns, and `synod compare scaling` other loads and sizes.""",
     tables=costs,
 )
 CHAINS = Comparison(
     name="chains",
     minutes=2,
-    method="Nothing is fitted. The report names the source of each published figure.",
+    method="Nothing is fitted. The report has each chain's assumptions, and the sources.",
     tables=real_chains,
 )
 GOSSIP = Comparison(
@@ -291,7 +297,7 @@ DISSEMINATION = Comparison(
     method="""This is the experiment of the Narwhal paper (Danezis et al. 2022), with ten validators
         in five regions of AWS. It has the authors' settings for batches and connections, and not
         those of the table above. The capacity is the highest rate at which transactions wait less
-        than 8 s, to within a tenth. The other columns are measured at 70 % of its lower end. Each
+        than 8 s, to within a tenth. The latency is measured at 70 % of its lower end. Each
         figure is from {runs}.""",
     tables=capacities,
 )
