@@ -17,7 +17,7 @@ COMMANDS = {
     "sim run pow-speed --seed {seed} --set peers={size} --trace trace{size}.json": 30,
     "swarm --consensus pow --first-seed {seed} --seeds {size}": 3,
     "swarm --consensus pbft --first-seed {seed} --seeds {size}": 3,
-    "attack double-spend --sim --seed {seed} --runs {size}": 20,
+    "attack double-spend --sim --seed {seed} --runs {size} --runs-max {size}": 200,
 }
 
 
