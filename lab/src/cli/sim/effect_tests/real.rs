@@ -9,6 +9,7 @@ use synod_localnet::control::up;
 use synod_localnet::folder::scenario::RealScenario;
 use synod_localnet::scenario::{emulation, first_peers};
 use synod_machine::PeerId;
+use synod_node::FixedLinks;
 use synod_scenario::config::Founders;
 use synod_scenario::log::searches::SearchLog;
 use synod_scenario::{ArrivalSchedule, Scenario, real};
@@ -65,10 +66,13 @@ fn input_of_nodes(cases: &Cases, scenario: &Scenario) -> Option<String> {
         let index_of = |id: String| network.nodes().find_id(&id);
         let routes = std::mem::take(&mut emulation.routes.to).into_iter();
         let routes = BTreeMap::from_iter(routes.map(|(id, it)| (index_of(id.to_string()), it)));
+        let FixedLinks { neighbours, unlinked } = std::mem::take(&mut emulation.topology);
+        let links = [neighbours, unlinked]
+            .map(|ids| BTreeSet::from_iter(ids.iter().map(|id| index_of(id.to_string()))));
         emulation.names.clear();
         emulation.routes.members.clear();
         emulation.routes.jitter.truncate(10);
-        write!(text, "{:?}", (emulation, routes)).expect("a string can grow");
+        write!(text, "{:?}", (emulation, routes, links)).expect("a string can grow");
     }
     let plan = real_scenario.plan();
     if let Some(mut log) = SearchLog::of(plan) {
