@@ -46,7 +46,8 @@ class Ledger:
 
     def fill(self) -> None:
         self.confirmed, self.pending = self.sign("dave", "erin"), self.sign("carol", "bob")
-        self.node.mine(self.size // 10)
+        for _ in range(10):
+            self.node.mine(self.size // 100)
         self.submit(self.confirmed, "submit a batch")
         ms = clock(self.mine_all)
         self.timings.record("mine the pending transactions", "Python", ms, self.size)
