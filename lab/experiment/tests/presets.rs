@@ -104,8 +104,8 @@ fn the_comparison_of_throughput_sets_batches_and_timeouts_only_where_engines_hav
     // Its full grid is valid.
     chosen(presets::THROUGHPUT, "");
     for (only, batch_bytes, timeout_ms) in [
-        ("engine=hotstuff crashed=0", Some(500_000), Some(5_000)),
-        ("engine=hotstuff crashed=3", Some(500_000), Some(1_000)),
+        ("engine=hotstuff crashed=0", Some(1_000_000), Some(5_000)),
+        ("engine=hotstuff crashed=3", Some(1_000_000), Some(1_000)),
         ("engine=pbft crashed=3", None, None),
     ] {
         let (_, cells) = chosen(presets::THROUGHPUT, &format!("peers=10 silent=0 {only}"));
