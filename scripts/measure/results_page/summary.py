@@ -90,7 +90,7 @@ def headline_figures() -> str:
     simulation = scenarios["`pow-speed`"]
     rows = [
         [
-            "throughput of four real nodes with 1,000 payers, by engine that commits at once",
+            "throughput of four real nodes with 1,000 payers, across engines with instant finality",
             span([row["Throughput"] for row in loads]),
         ],
         ["memory of an idle node", node["memory when idle"]],
