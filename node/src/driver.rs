@@ -31,6 +31,7 @@ mod requests;
 mod submissions;
 mod traffic;
 mod turn;
+mod uploads;
 mod verifier;
 mod waiting;
 
@@ -65,6 +66,7 @@ pub use self::release::writes;
 use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
 pub use self::turn::Turn;
+use self::uploads::Uploads;
 use self::verifier::{Verifier, received_payments};
 use crate::FixedLinks;
 use crate::config::OverlaysConfig;
@@ -182,6 +184,7 @@ struct Driver {
     traffic: OverlayTraffic,
     disk: Disk,
     downloads: Downloads,
+    uploads: Uploads,
     verifier: Verifier,
     /// Effects that wait for the disk, in order.
     effects: Batch,
@@ -270,6 +273,7 @@ impl Driver {
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             downloads: Downloads::default(),
+            uploads: Uploads::default(),
             verifier: Verifier::new(),
             event_log: EventLog::new(Instant::now()),
             quorum_watch: QuorumWatch::of(host.protocol().chain_node()),
@@ -304,6 +308,7 @@ impl Driver {
         loop {
             self.read_early()?;
             self.flush().await?;
+            self.resume_uploads().await?;
             if self.is_block_due() {
                 self.make_wanted_block();
                 continue;
@@ -350,6 +355,7 @@ impl Driver {
             .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
         let wait = wait.min(self.parts.play.sleep_max()).min(self.event_log.sleep_max());
         let wait = self.quorum_watch.as_ref().map_or(wait, |watch| wait.min(watch.sleep_max()));
+        let wait = wait.min(self.uploads.sleep_max());
         let has_room = self.has_room();
         let takes_input = has_room && self.verifier.has_room();
         let is_download_due = self.is_download_due();

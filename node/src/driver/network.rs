@@ -66,6 +66,7 @@ impl Driver {
             }
             NetEvent::Down { peer } => {
                 self.deliver_downloads_from(peer);
+                self.uploads.remove_peer(&peer);
                 self.on_down(peer);
             }
             // `Driver::decode` has turned these into other inputs.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use synod_consensus::engine::{EngineEvent, ValidatorId};
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict,
-    Record as ReplicaRecord, SafetyViolation,
+    Message as ReplicaMessage, Record as ReplicaRecord, SafetyViolation,
 };
 use synod_dht::neighbours;
 use synod_ledger::{Block, BlockId, Height, Tx, TxId};
@@ -78,6 +78,9 @@ impl Driver {
                 if let Some(peer) = self.peer_table.connected_peer(peer) {
                     self.count_fault(peer, reason);
                 }
+            }
+            Effect::Send { to, message: Message::Replica(ReplicaMessage::Block(block)) } => {
+                self.upload(to, block).await?;
             }
             Effect::Send { to, message } => self.send_message(&[to], message).await?,
             // The disk thread has written the records, and `Host` keeps the timers.
